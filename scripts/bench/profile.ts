@@ -20,7 +20,13 @@ import { engineName } from '#src/crypto/math/modpow.js';
 import { type SecurityBits, type SecurityLevel, securityLevel } from '#src/crypto/math/params.js';
 import type { ProofContext } from '#src/crypto/zk/context.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
-import { moveAcross, wipeSecrets, withCopiedSecrets } from '#src/protocol/compute/secrets.js';
+import {
+  moveAcross,
+  takeSecrets,
+  wipeSecrets,
+  withCopiedSecrets,
+  withSharedSecrets,
+} from '#src/protocol/compute/secrets.js';
 import { paillierMultiplication } from '#src/protocol/multiplication/paillier.js';
 import * as jobs from '#src/protocol/multiplication/paillier-jobs.js';
 import { testSafePrimes } from '#test/support/primes.js';
@@ -216,7 +222,10 @@ async function step<I, O>(
   );
   const copied = process.cpuUsage();
   for (let k = 0; k < times; k += 1)
-    wipeSecrets([input, output].map((value) => moveAcross(withCopiedSecrets(value))));
+    wipeSecrets([
+      moveAcross(withCopiedSecrets(input)),
+      takeSecrets(structuredClone(withSharedSecrets(output))),
+    ]);
   return { step: { name, total, seen: perRun, copying: cpuSince(copied) / times }, output };
 }
 

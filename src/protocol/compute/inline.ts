@@ -3,7 +3,7 @@ import type { Random } from '../../core/bytes.js';
 import { asMpcError, throwIfAborted } from '../../core/errors.js';
 import type { Compute } from '../session/run.js';
 import { runJob } from './job.js';
-import { moveAcross, wipeSecrets, withCopiedSecrets } from './secrets.js';
+import { moveAcross, takeSecrets, wipeSecrets, withCopiedSecrets } from './secrets.js';
 
 /** A {@link Compute} without worker threads; jobs get `random` as their source of randomness. */
 export const inlineCompute =
@@ -13,7 +13,7 @@ export const inlineCompute =
     try {
       const aborted = () => signal?.aborted ?? false;
       const own = moveAcross(withCopiedSecrets(input));
-      const output = moveAcross(await runJob(job, own, { random, aborted }));
+      const output = takeSecrets(structuredClone(await runJob(job, own, { random, aborted })));
       if (aborted()) wipeSecrets(output);
       throwIfAborted(signal);
       return output;

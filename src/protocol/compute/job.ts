@@ -4,7 +4,7 @@
  */
 import { invariant } from '../../core/errors.js';
 import type { Job, JobContext } from '../session/run.js';
-import { wipeSecrets, withCopiedSecrets } from './secrets.js';
+import { wipeSecrets, withSharedSecrets } from './secrets.js';
 
 const jobs = new Map<string, Job<unknown, unknown>>();
 
@@ -23,14 +23,14 @@ export function defineJob<I, O>(module: string, name: string, run: Job<I, O>['ru
 export const findJob = (name: string): Job<unknown, unknown> | undefined => jobs.get(name);
 
 /**
- * Runs `job` and returns its output, with copies of its secrets that can be moved to another thread. Always wipes the secrets
+ * Runs `job` and returns its output, with copies of its secrets in shared memory. Always wipes the secrets
  * of `input`, which must be the job's own copy, and those of the original output.
  */
 export async function runJob<I, O>(job: Job<I, O>, input: I, context: JobContext): Promise<O> {
   try {
     const output = await job.run(input, context);
     try {
-      return withCopiedSecrets(output);
+      return withSharedSecrets(output);
     } finally {
       wipeSecrets(output);
     }

@@ -5,7 +5,7 @@ import type { Piscina } from 'piscina';
 import { anyOf, whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
 import type { Compute } from '../session/run.js';
-import { transferOf, wipeSecrets, withCopiedSecrets } from './secrets.js';
+import { takeSecrets, transferOf, wipeSecrets, withCopiedSecrets } from './secrets.js';
 import type { ErrorData, Outcome, Task } from './worker.js';
 
 export class WorkerPool {
@@ -51,7 +51,7 @@ export class WorkerPool {
     const outcome = await this.#post(task);
     if ('error' in outcome) throw rebuilt(outcome.error);
     if (Atomics.load(task.flag, 0) !== 0) wipeSecrets(outcome.output);
-    return outcome.output;
+    return takeSecrets(outcome.output);
   }
 
   async #post(task: Task): Promise<Outcome> {

@@ -1,6 +1,9 @@
 /**
- * Copies, moves and wipes the secrets in the input and output of a job: byte arrays under a key `secret`, at any
- * depth. Each job gets its own copies. They move between threads instead of being cloned, and are wiped after use.
+ * Copies and wipes the secrets in the input and output of a job: byte arrays under a key `secret`, at any depth. They are never
+ * cloned between threads, which would leave copies that nobody can wipe.
+ *
+ * Those of the input move to the job's thread. Those of the output come back in shared memory: once a thread has moved any buffer
+ * away, V8 checks for that at every access to an array, and the arithmetic takes a fifth longer.
  */
 
 /** All byte arrays under a key `secret` in plain data. */
@@ -9,10 +12,31 @@ export function secretsIn(value: unknown, secret = false): Uint8Array<ArrayBuffe
   return entriesOf(value).flatMap(([key, item]) => secretsIn(item, secret || key === 'secret'));
 }
 
-/** Copies every secret in `value` into a buffer of its own, so that it can be moved. Everything else is shared. */
-export function withCopiedSecrets<T>(value: T, secret = false): T {
-  if (value instanceof Uint8Array) return (secret ? Uint8Array.from(value) : value) as T;
-  const copy = (key: unknown, item: unknown) => withCopiedSecrets(item, secret || key === 'secret');
+/** Copies every secret in `value` into a buffer of its own, so that it can be moved. Nothing else is copied. */
+export const withCopiedSecrets = <T>(value: T): T => mapSecrets(value, (bytes) => copyTo(ArrayBuffer, bytes));
+
+/** Copies every secret in `value` into shared memory, for {@link takeSecrets} in another thread. */
+export const withSharedSecrets = <T>(value: T): T =>
+  mapSecrets(value, (bytes) => copyTo(SharedArrayBuffer, bytes));
+
+/** Copies every secret in `value` into memory of this thread, and wipes it where it was. */
+export function takeSecrets<T>(value: T): T {
+  try {
+    return withCopiedSecrets(value);
+  } finally {
+    wipeSecrets(value);
+  }
+}
+
+function copyTo(Memory: new (length: number) => ArrayBufferLike, bytes: Uint8Array): Uint8Array {
+  const copy = new Uint8Array(new Memory(bytes.length));
+  copy.set(bytes);
+  return copy;
+}
+
+function mapSecrets<T>(value: T, change: (secret: Uint8Array) => Uint8Array, secret = false): T {
+  if (value instanceof Uint8Array) return (secret ? change(value) : value) as T;
+  const copy = (key: unknown, item: unknown) => mapSecrets(item, change, secret || key === 'secret');
   if (Array.isArray(value)) return value.map((item) => copy(undefined, item)) as T;
   if (value instanceof Map)
     return new Map(entriesOf(value).map(([key, item]) => [key, copy(key, item)])) as T;

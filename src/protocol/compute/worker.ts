@@ -1,9 +1,8 @@
 /** Runs in a worker thread: finds a job by module and name, runs it, and returns its output or error as plain data. */
-import { move, transferableSymbol, valueSymbol } from 'piscina';
 import { randomBytes } from '../../core/bytes.js';
 import { asMpcError, describeError, type ErrorDescription, invariant, MpcError } from '../../core/errors.js';
 import { findJob, runJob } from './job.js';
-import { transferOf, wipeSecrets } from './secrets.js';
+import { wipeSecrets } from './secrets.js';
 
 /** A job to run. The pool sets `flag` to 1 when the caller has cancelled it. */
 export interface Task {
@@ -23,16 +22,12 @@ export type Outcome = { readonly output: unknown } | { readonly error: ErrorData
 /** The entry point that piscina calls. */
 export default async function work(task: Task): Promise<Outcome> {
   try {
-    const output = await runTask(task);
-    return move({
-      [transferableSymbol]: transferOf(output),
-      [valueSymbol]: { output },
-    }) as unknown as Outcome;
+    return { output: await runTask(task) };
   } catch (cause) {
     const error = asMpcError(cause);
     return { error: { ...describeError(error), stack: error.stack } };
   } finally {
-    // Also wipes the secrets of a job that never started. Those that were moved or wiped are empty.
+    // Also wipes the secrets of a job that never started.
     wipeSecrets(task.input);
   }
 }

@@ -18,7 +18,7 @@ async function packagesOf(path: string): Promise<string[]> {
 const CURVES = ['@noble/curves', '@noble/hashes', 'bigint-crypto-utils'];
 
 test('a thread reads no messages or files, and loads nothing for that', async () => {
-  assert.deepEqual(await packagesOf('protocol/compute/worker.js'), ['piscina']);
+  assert.deepEqual(await packagesOf('protocol/compute/worker.js'), []);
   assert.deepEqual(await packagesOf('protocol/multiplication/prime-jobs.js'), ['bigint-crypto-utils']);
   assert.deepEqual(await packagesOf('protocol/multiplication/ot-jobs.js'), CURVES);
   assert.deepEqual(await packagesOf('protocol/pve/pve.js'), CURVES);

@@ -2,7 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
 import { defineJob } from '#src/protocol/compute/job.js';
-import { secretsIn, transferOf, wipeSecrets, withCopiedSecrets } from '#src/protocol/compute/secrets.js';
+import {
+  secretsIn,
+  takeSecrets,
+  transferOf,
+  wipeSecrets,
+  withCopiedSecrets,
+} from '#src/protocol/compute/secrets.js';
 import work from '#src/protocol/compute/worker.js';
 
 const bytes = (value: number) => new Uint8Array(4).fill(value);
@@ -62,6 +68,16 @@ test('a worker wipes the secrets also of a job that it never begins', async () =
     assert.equal('error' in outcome && outcome.error.code, code);
     assert.deepEqual(input.secret, bytes(0));
   }
+});
+
+test('the secrets of an output are in shared memory only until they are taken, and no buffer is moved', async () => {
+  const made = sample();
+  const { module, name } = defineJob(import.meta.url, 'secrets test output', () => made);
+  const sent = await work({ module, name, input: null, flag: Int32Array.of(0) });
+  const taken = takeSecrets(structuredClone(sent));
+  assert.deepEqual(taken, { output: sample() });
+  assert.ok(secretsIn(taken).every(({ buffer }) => buffer instanceof ArrayBuffer));
+  assert.deepEqual(secretsIn([made, sent]), new Array(8).fill(bytes(0)));
 });
 
 test('a job is defined once', () => {
