@@ -134,7 +134,7 @@ test('Prometheus takes the configuration in docs/operations.md', (context) => {
 });
 
 test('docs/protocol.md lists every hash tag', () => {
-  const used = matches(allSources, /\b(?:hash|hasher|hashToScalar|hashStream|challenge)\(\s*'([^']+)'/g);
+  const used = matches(allSources, /\b(?:hash|hashToScalar|hashStream|challenge)\(\s*'([^']+)'/g);
   const listed = rows(section('docs/protocol.md', '## Appendix A: every hash'))
     .slice(1)
     .map(([tag]) => tag!.replaceAll('`', ''));

@@ -29,6 +29,10 @@ function parseHex(hex: string): Uint8Array {
   return bytes;
 }
 
+/** Reads and writes integers in `bytes`. */
+export const viewOf = ({ buffer, byteOffset, length }: Uint8Array): DataView =>
+  new DataView(buffer, byteOffset, length);
+
 export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   const out = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
   let offset = 0;

@@ -2,12 +2,11 @@
  * The hash H(tag; f1, …, fk) of docs/protocol.md: SHAKE256 of the fields, encoded unambiguously as in NIST SP 800-185
  * (encode_string, right_encode). Long outputs are an AES-256-CTR stream with the hash as key.
  */
-import { createCipheriv, createHash } from 'node:crypto';
-import { bigintToBytes, bytesToBigint, concatBytes, signedToBytes } from './bytes.js';
+import { createCipheriv, createHash, type Hash } from 'node:crypto';
+import { bigintToBytes, bytesToBigint, signedToBytes } from './bytes.js';
 import { invariant } from './errors.js';
 
 const DOMAIN = 'ecdsa-mpc/v1/';
-const text = new TextEncoder();
 
 /** An integer that may be negative. Hashed as one field: a sign byte (0 or 1), then the magnitude. */
 export interface SignedField {
@@ -20,33 +19,61 @@ export interface SignedField {
  */
 export type Field = Uint8Array | string | bigint | SignedField | readonly Field[];
 
-/** left_encode and right_encode of SP 800-185 §2.3.1: the value in minimal bytes, with their number before or after. */
-function lengthEncode(value: number, side: 'left' | 'right'): Uint8Array {
-  let length = 1;
-  for (let rest = value; rest >= 256; rest = Math.floor(rest / 256)) length += 1;
-  const bytes = new Uint8Array(length + 1);
-  const first = side === 'left' ? 1 : 0;
-  for (let [k, rest] = [length - 1, value]; k >= 0; k -= 1) {
-    bytes[first + k] = rest % 256;
-    rest = Math.floor(rest / 256);
+/** Short fields are collected here, because a call of OpenSSL costs more than hashing one. They may be secret, and are wiped. */
+const collected = Buffer.alloc(4096);
+
+/** The longest left_encode or right_encode. */
+const LENGTH_BYTES = 7;
+
+/** The input of one hash. There is one at a time. */
+class Input {
+  readonly #hash: Hash;
+  #end = 0;
+
+  constructor(hash: Hash) {
+    this.#hash = hash;
   }
-  bytes[side === 'left' ? 0 : length] = length;
-  return bytes;
-}
 
-/** Appends encode_string of SP 800-185 §2.3.2. */
-const pushString = (parts: Uint8Array[], bytes: Uint8Array): void => {
-  parts.push(lengthEncode(bytes.length * 8, 'left'), bytes);
-};
+  field(field: Field): void {
+    if (typeof field === 'string' || field instanceof Uint8Array) this.#string(field);
+    else if (typeof field === 'bigint') this.#string(bigintToBytes(field));
+    else if ('signed' in field) this.#string(signedToBytes(field.signed));
+    else {
+      this.field(BigInt(field.length));
+      for (const item of field) this.field(item);
+    }
+  }
 
-function pushField(parts: Uint8Array[], field: Field): void {
-  if (field instanceof Uint8Array) pushString(parts, field);
-  else if (typeof field === 'string') pushString(parts, text.encode(field));
-  else if (typeof field === 'bigint') pushString(parts, bigintToBytes(field));
-  else if ('signed' in field) pushString(parts, signedToBytes(field.signed));
-  else {
-    pushField(parts, BigInt(field.length));
-    for (const item of field) pushField(parts, item);
+  /** left_encode and right_encode of SP 800-185 §2.3.1: the value in minimal bytes, with their number before or after. */
+  length(value: number, side: 'left' | 'right'): void {
+    if (this.#end + LENGTH_BYTES > collected.length) this.flush();
+    let bytes = 1;
+    for (let rest = value; rest >= 256; rest = Math.floor(rest / 256)) bytes += 1;
+    if (side === 'left') collected[this.#end++] = bytes;
+    this.#end = collected.writeUIntBE(value, this.#end, bytes);
+    if (side === 'right') collected[this.#end++] = bytes;
+  }
+
+  /** Hashes and wipes what was collected. */
+  flush(): void {
+    const bytes = new Uint8Array(collected.buffer, 0, this.#end);
+    this.#hash.update(bytes);
+    bytes.fill(0);
+    this.#end = 0;
+  }
+
+  /** encode_string of SP 800-185 §2.3.2. */
+  #string(value: Uint8Array | string): void {
+    const bytes = Buffer.byteLength(value);
+    this.length(bytes * 8, 'left');
+    if (this.#end + bytes > collected.length) {
+      this.flush();
+      this.#hash.update(value);
+      return;
+    }
+    if (typeof value === 'string') collected.write(value, this.#end);
+    else collected.set(value, this.#end);
+    this.#end += bytes;
   }
 }
 
@@ -57,34 +84,19 @@ function pushField(parts: Uint8Array[], field: Field): void {
  * not hashed: 'a', the byte 0x61 and the integer 97 count as the same field. So always use a tag with the same types in
  * the same order.
  */
-export const hash = (tag: string, fields: readonly Field[], length = 32): Uint8Array =>
-  digestOf(prefixOf(tag, fields), [], length);
-
-/** Computes H(tag; first, fields) for a fixed tag and fixed first fields, which are encoded only once. */
-export type Hasher = (fields: readonly Field[], length?: number) => Uint8Array;
-
-/** The {@link Hasher} for `tag` and `first`. It keeps the encoding of `first`, which must not be secret. */
-export function hasher(tag: string, first: readonly Field[]): Hasher {
-  const prefix = concatBytes(...prefixOf(tag, first));
-  return (fields, length = 32) => digestOf([prefix], fields, length);
-}
-
-function prefixOf(tag: string, fields: readonly Field[]): Uint8Array[] {
-  const parts: Uint8Array[] = [];
-  pushField(parts, DOMAIN + tag);
-  for (const field of fields) pushField(parts, field);
-  return parts;
-}
-
-function digestOf(parts: Uint8Array[], fields: readonly Field[], length: number): Uint8Array {
+export function hash(tag: string, fields: readonly Field[], length = 32): Uint8Array {
   invariant(length > 0 && length <= 4096, 'hash: use hashStream for long outputs');
-  for (const field of fields) pushField(parts, field);
-  parts.push(lengthEncode(length * 8, 'right'));
-  // One call of OpenSSL for all fields, because a call costs more than hashing a field. Fields and hash may be secret,
-  // so the copies are wiped.
-  const input = concatBytes(...parts);
-  const digest = createHash('shake256', { outputLength: length }).update(input).digest();
-  input.fill(0);
+  const shake = createHash('shake256', { outputLength: length });
+  const input = new Input(shake);
+  try {
+    input.field(DOMAIN + tag);
+    for (const field of fields) input.field(field);
+    input.length(length * 8, 'right');
+  } finally {
+    input.flush();
+  }
+  // The hash may be secret, too.
+  const digest = shake.digest();
   const output = new Uint8Array(digest);
   digest.fill(0);
   return output;

@@ -5,7 +5,7 @@ import { shake256 } from '@noble/hashes/sha3.js';
 import { cshake256, tuplehash256 } from '@noble/hashes/sha3-addons.js';
 import * as fc from 'fast-check';
 import { bytesToBigint, fromHex, toHex } from '#src/core/bytes.js';
-import { challenge, type Field, hash, hasher, hashStream, hashToScalar } from '#src/core/transcript.js';
+import { challenge, type Field, hash, hashStream, hashToScalar } from '#src/core/transcript.js';
 
 // An independent implementation of NIST SP 800-185 §2.3, on hex strings.
 
@@ -79,22 +79,17 @@ test('the hash is SHAKE256 of that encoding', () => {
   );
 });
 
-test('a hasher gives the same hashes as hash()', () => {
-  fc.assert(
-    fc.property(
-      fc.string(),
-      fc.array(fields, { maxLength: 3 }),
-      fc.array(fc.array(fields, { maxLength: 3 }), { maxLength: 3 }),
-      fc.integer({ min: 1, max: 256 }),
-      (tag, first, lists, n) => {
-        const hashOf = hasher(tag, first);
-        for (const list of lists) {
-          assert.deepEqual(hashOf(list, n), hash(tag, [...first, ...list], n));
-          assert.deepEqual(hashOf(list), hash(tag, [...first, ...list]));
-        }
-      },
-    ),
-  );
+test('fields of every kind hash the same wherever the buffer that collects them ends', () => {
+  for (let length = 4030; length < 4110; length += 1) {
+    const first = new Uint8Array(length).fill(length);
+    for (const rest of [[], ['zwölf €\ud800', 2n ** 70n, [first, '']], ['é'.repeat(length)]])
+      assert.equal(toHex(hash('end', [first, ...rest])), reference('end', [first, ...rest], 32));
+  }
+});
+
+test('a hash that fails leaves nothing for the next one', () => {
+  assert.throws(() => hash('first', ['a field', -1n]), { code: 'BUG' });
+  assert.equal(toHex(hash('next', ['a'])), reference('next', ['a'], 32));
 });
 
 test('fields whose lengths need two and three bytes', () => {

@@ -73,7 +73,8 @@ const range = (count: number): number[] => [...new Array(count).keys()];
 
 const bitAt = (value: bigint, k: number): bigint => (value >> BigInt(k)) & 1n;
 
-const prg = (ctx: OtContext, k: Uint8Array): bigint => littleEndian(hash('ot prg', [...fields(ctx), k], 73));
+const prg = (ctx: OtContext, k: Uint8Array, length = 73): bigint =>
+  littleEndian(hash('ot prg', [...fields(ctx), k], length));
 
 const keyAt = (keys: Uint8Array, i: number): Uint8Array => keys.subarray(16 * i, 16 * i + 16);
 
@@ -86,17 +87,37 @@ function product(a: bigint, b: bigint): bigint {
   }, wide);
 }
 
-/** The weighted sum ĉ of a column's four blocks of 128 bits (the last has 72), and of the 128 bits that hide it. */
+/** The weighted sum ĉ of a column's blocks of 128 bits (the last may be shorter), and of the 128 bits that hide it. */
 function sumOf(ctx: OtContext, u: Uint8Array, column: bigint): bigint {
-  const weights = hashStream('ot check', [...fields(ctx), u], 4 * 16);
-  const block = (from: number, bits: number) => BigInt.asUintN(bits, column >> BigInt(from));
-  return range(4).reduce(
-    (sum, b) => {
-      const weight = littleEndian(weights.subarray(16 * b, 16 * b + 16));
-      return sum ^ product(weight, block(128 * b, b === 3 ? 72 : 128));
-    },
-    block(TRANSFERS, 128),
+  const transfers = (8 * u.length) / COLUMNS - 128;
+  const blocks = Math.ceil(transfers / 128);
+  const weights = hashStream('ot check', [...fields(ctx), u], blocks * 16);
+  const block = (b: number) => BigInt.asUintN(128, BigInt.asUintN(transfers, column) >> BigInt(128 * b));
+  return range(blocks).reduce(
+    (sum, b) => sum ^ product(littleEndian(keyAt(weights, b)), block(b)),
+    column >> BigInt(transfers),
   );
+}
+
+/** Message 1 for the choice bits `x`, of any number of multiplications. Column i is made with x ⊕ `errors(i)` instead of x. */
+export function naiveExtend(
+  ctx: OtContext,
+  both: Uint8Array,
+  choice: Uint8Array,
+  errors: (i: number) => bigint = () => 0n,
+) {
+  const { length } = choice;
+  const x = littleEndian(choice);
+  const t = range(COLUMNS).map((i) => prg(ctx, keyAt(both, i), length));
+  const columns = t.map((t_i, i) => t_i ^ prg(ctx, keyAt(both, COLUMNS + i), length) ^ x ^ errors(i));
+  const u = concatBytes(...columns.map((column) => toLittleEndian(column, length)));
+  const sums = t.map((t_i) => sumOf(ctx, u, t_i));
+  const message1: Extension = {
+    u,
+    x: toLittleEndian(sumOf(ctx, u, x), 16),
+    t: concatBytes(...range(128).map((k) => toLittleEndian(rowOf(sums, k), 16))),
+  };
+  return { message1, x, t };
 }
 
 /** The row j of columns. */
@@ -148,16 +169,7 @@ export function naiveOpen(
   both: Uint8Array,
   errors: (i: number) => bigint = () => 0n,
 ): NaiveOpened {
-  const x = littleEndian(randomBytes(73));
-  const t = range(COLUMNS).map((i) => prg(ctx, keyAt(both, i)));
-  const columns = t.map((t_i, i) => t_i ^ prg(ctx, keyAt(both, COLUMNS + i)) ^ x ^ errors(i));
-  const u = concatBytes(...columns.map((column) => toLittleEndian(column, 73)));
-  const sums = t.map((t_i) => sumOf(ctx, u, t_i));
-  const message1 = {
-    u,
-    x: toLittleEndian(sumOf(ctx, u, x), 16),
-    t: concatBytes(...range(128).map((k) => toLittleEndian(rowOf(sums, k), 16))),
-  };
+  const { message1, x, t } = naiveExtend(ctx, both, randomBytes(73), errors);
   const chi = gadget(ctx).reduce((total, g, j) => total + g * bitAt(x, j), 0n);
   return { message1, chi: curveByName(ctx.curve).mod(chi), x, t };
 }

@@ -1,209 +1,187 @@
 /**
- * Linear forms modulo q: Σ m_l·X_l mod q for fixed residues m_l and many lists of numbers X_l.
+ * Linear forms modulo q: Σ m_l·X_l mod q for fixed public residues m_l and many lists of numbers X_l.
  *
- * The X_l are words of 16 bits. A residue is ten limbs of 26 bits in floating point, where integers below 2^53 are
- * multiplied and added exactly. So only the last sum is reduced. This takes a fraction of the time of BigInt, and the time
- * does not depend on the X_l.
+ * Numbers are words of 24 bits, the most significant first. Their products are added in floating point, which is exact up to 53
+ * bits, and only the sums are reduced. This takes a fraction of the time of BigInt, and the time does not depend on the X_l.
  */
-import { endianness } from 'node:os';
-import { bigintToBytes } from '../../core/bytes.js';
+import { bigintToBytes, viewOf } from '../../core/bytes.js';
 
-const IS_LITTLE_ENDIAN = endianness() === 'LE';
+const WORD = 2 ** 24;
+const MASK = WORD - 1;
 
-const WORD = 2 ** 16;
-const HALF = 5;
-const LIMBS = 2 * HALF;
-const LIMB_BITS = 26;
-const LIMB = 2 ** LIMB_BITS;
-
-/** Length of a residue. */
+/** Length of a residue. Its first word has 16 bits. */
 const RESIDUE_BYTES = 32;
-const RESIDUE_WORDS = RESIDUE_BYTES / 2;
+const RESIDUE_WORDS = 11;
 
-/** Where the words of a number below 2^256 begin in its limbs: in which limb, and 2 to the number of the bit in it. */
-const PLACES = Array.from({ length: RESIDUE_WORDS }, (_, k) => 16 * (RESIDUE_WORDS - 1 - k));
-const PLACE_LIMBS = Int32Array.from(PLACES, (bit) => Math.floor(bit / LIMB_BITS));
-const PLACE_FACTORS = Float64Array.from(PLACES, (bit) => 2 ** (bit % LIMB_BITS));
+/** So many products are added before a reduction. Each is at most 2^24·2^23 in magnitude, so that 64 would reach 2^53. */
+const RUN = 60;
 
-/** The words of big-endian numbers, the most significant first. The numbers have whole words. */
-export function wordsOf(bytes: Uint8Array): Int32Array {
-  const words = new Int32Array(bytes.length / 2);
-  moveWords(new Uint8Array(bytes), words);
+/** Writes the 11 words of the 32 big-endian bytes at `at`, from `first` on. */
+export function readResidue(from: DataView, at: number, words: Int32Array, first = 0): void {
+  words[first] = from.getUint16(at);
+  for (let k = 1; k < RESIDUE_WORDS; k += 1) words[first + k] = from.getInt32(at + 3 * k - 2) & MASK;
+}
+
+/** The words of numbers of 32 big-endian bytes each. Zeros fill each number up to `length` words. */
+export function wordsOf(residues: Uint8Array, length = RESIDUE_WORDS): Int32Array {
+  const from = viewOf(residues);
+  const count = residues.length / RESIDUE_BYTES;
+  const words = new Int32Array(count * length);
+  for (let i = 0; i < count; i += 1)
+    readResidue(from, i * RESIDUE_BYTES, words, (i + 1) * length - RESIDUE_WORDS);
   return words;
 }
 
-/** Writes the words of `bytes` to `words`, and wipes `bytes`. */
-export function moveWords(bytes: Uint8Array, words: Int32Array): void {
-  const { buffer, byteOffset, length } = bytes;
-  if (IS_LITTLE_ENDIAN) Buffer.from(buffer, byteOffset, length).swap16();
-  words.set(new Uint16Array(buffer, byteOffset, length / 2));
-  bytes.fill(0);
-}
-
-/** The limbs of a number below 2^256, the least significant first. */
-function limbsOf(value: bigint): Float64Array {
-  const view = new DataView(bigintToBytes(value, 33).buffer);
-  const limbs = new Float64Array(LIMBS);
-  for (let s = 0; s < LIMBS; s += 1) {
-    const bit = LIMB_BITS * s;
-    limbs[s] = (view.getUint32(29 - (bit >> 3)) >>> (bit & 7)) & (LIMB - 1);
-  }
-  return limbs;
-}
+/**
+ * The number that is being computed, wiped after each use. `sums` are its words divided by 2^24: what stands before the point is
+ * the carry. `residue` is the same number once it is reduced. Both have a buffer, which the garbage collector does not copy.
+ */
+const sums = new Float64Array(new ArrayBuffer(8 * RESIDUE_WORDS));
+const residue = new Int32Array(new ArrayBuffer(4 * RESIDUE_WORDS));
 
 export class LinearForm {
-  readonly #q: Float64Array;
-  /** 2^234/q, for quotients. */
+  /** The {@link balanced} words of q. */
+  readonly #q: Int32Array;
+  /** 2^264/q, for quotients. */
   readonly #scale: number;
-  /** What each word of the X_l is multiplied by: its lower five limbs, and its upper five. */
-  readonly #factors: readonly [Float64Array, Float64Array];
+  /** For each word of the X_l the residue that it is multiplied by: its {@link balanced} words, divided by 2^24. */
+  readonly #factors: number[] = [];
   /** Words of all X_l. */
   readonly #length: number;
-  /** How many of them are multiplied: not the last 256 bits of a number whose residue is 1. */
+  /** How many of them are multiplied: not the last 11 of a number whose residue is 1. */
   readonly #multiplied: number;
 
   /** The form with residues m_l modulo q, 2^255 < q < 2^256, for X_l of `words` words each. */
   constructor(q: bigint, m: readonly bigint[], words = 1) {
-    this.#q = limbsOf(q);
-    this.#scale = 2 ** 234 / Number(q);
+    this.#q = balanced(wordsOf(bigintToBytes(q, RESIDUE_BYTES)));
+    this.#scale = WORD ** RESIDUE_WORDS / Number(q);
     this.#length = m.length * words;
-    this.#multiplied = this.#length - (m.at(-1) === 1n && words >= RESIDUE_WORDS ? RESIDUE_WORDS : 0);
-    const halves = () => new Float64Array(this.#multiplied * HALF);
-    this.#factors = [halves(), halves()];
-    for (const [l, m_l] of m.entries()) {
-      const factor = limbsOf(m_l);
-      for (let word = (l + 1) * words - 1; word >= l * words; word -= 1) {
-        if (word < this.#multiplied)
-          for (const [half, limbs] of this.#factors.entries())
-            limbs.set(factor.subarray(half * HALF, (half + 1) * HALF), word * HALF);
-        for (let s = 0; s < LIMBS; s += 1) factor[s] = factor[s]! * WORD;
-        this.#reduce(factor);
+    this.#multiplied = this.#length - (m.at(-1) === 1n && words > RESIDUE_WORDS ? RESIDUE_WORDS : 0);
+    // From the last word to the first.
+    for (const m_l of m.toReversed()) {
+      residue.set(wordsOf(bigintToBytes(m_l, RESIDUE_BYTES)));
+      for (let word = 0; word < words; word += 1) {
+        balanced(residue);
+        for (let k = RESIDUE_WORDS - 1; k >= 0; k -= 1) this.#factors.push(residue[k]! / WORD);
+        // Times 2^24.
+        sums.set(residue);
+        this.#reduce();
       }
     }
+    this.#factors.reverse();
   }
 
   /**
    * The values for `count` lists of X_l, 32 big-endian bytes each. List i begins at `next`·i of `x`, and takes every
-   * `step`-th word from there. Words may be negative or longer than 16 bits, if the magnitudes in a list add up to less than
-   * 2^26.
+   * `step`-th word from there. Words may be negative or longer than 24 bits, if the magnitudes of any 60 in a row add up to at
+   * most 60·2^24.
    */
   values(x: Int32Array, count = 1, next = this.#length, step = 1): Uint8Array {
     const values = new DataView(new ArrayBuffer(count * RESIDUE_BYTES));
-    const [sum, nextSum] = [new Float64Array(LIMBS), new Float64Array(LIMBS)];
-    for (let i = 0; i < count; i += 2) {
-      // If their number is odd, the last list is summed twice.
-      const j = Math.min(i + 1, count - 1);
-      this.#sum(x, next * i, next * j, step, sum, nextSum);
-      if (this.#multiplied < this.#length) {
-        addWords(x, next * i + this.#multiplied * step, step, sum);
-        addWords(x, next * j + this.#multiplied * step, step, nextSum);
-      }
-      this.#reduce(sum);
-      this.#reduce(nextSum);
-      writeResidue(sum, values, RESIDUE_BYTES * i);
-      writeResidue(nextSum, values, RESIDUE_BYTES * j);
+    for (let i = 0; i < count; i += 1) {
+      this.#evaluate(x, next * i, step);
+      writeResidue(values, RESIDUE_BYTES * i);
     }
-    sum.fill(0);
-    nextSum.fill(0);
+    sums.fill(0);
+    residue.fill(0);
     return new Uint8Array(values.buffer);
   }
 
-  /**
-   * The sums of the products of two lists, which begin at `first` and `second`, with limbs below 2^52 in magnitude. Two at a
-   * time and five limbs at a time, because that many variables fit in the registers of a processor.
-   */
-  #sum(
-    x: Int32Array,
-    first: number,
-    second: number,
-    step: number,
-    ofFirst: Float64Array,
-    ofSecond: Float64Array,
-  ): void {
-    for (let half = 0; half < LIMBS; half += HALF) {
-      const m = this.#factors[half === 0 ? 0 : 1];
-      let s0 = 0;
-      let s1 = 0;
-      let s2 = 0;
-      let s3 = 0;
-      let s4 = 0;
-      let t0 = 0;
-      let t1 = 0;
-      let t2 = 0;
-      let t3 = 0;
-      let t4 = 0;
-      for (let at = 0, k = 0; k < m.length; at += step, k += HALF) {
-        const s = x[first + at]!;
-        const t = x[second + at]!;
-        const m0 = m[k]!;
-        const m1 = m[k + 1]!;
-        const m2 = m[k + 2]!;
-        const m3 = m[k + 3]!;
-        const m4 = m[k + 4]!;
-        s0 += s * m0;
-        s1 += s * m1;
-        s2 += s * m2;
-        s3 += s * m3;
-        s4 += s * m4;
-        t0 += t * m0;
-        t1 += t * m1;
-        t2 += t * m2;
-        t3 += t * m3;
-        t4 += t * m4;
-      }
-      ofFirst[half] = s0;
-      ofFirst[half + 1] = s1;
-      ofFirst[half + 2] = s2;
-      ofFirst[half + 3] = s3;
-      ofFirst[half + 4] = s4;
-      ofSecond[half] = t0;
-      ofSecond[half + 1] = t1;
-      ofSecond[half + 2] = t2;
-      ofSecond[half + 3] = t3;
-      ofSecond[half + 4] = t4;
+  /** Sets `residue` to the value for the list that begins at `first`. */
+  #evaluate(x: Int32Array, first: number, step: number): void {
+    const multiplied = this.#multiplied;
+    const hasRest = multiplied < this.#length;
+    for (let k = 0; k < RESIDUE_WORDS; k += 1) residue[k] = hasRest ? x[first + (multiplied + k) * step]! : 0;
+    for (let word = 0; word < multiplied; word += RUN) {
+      this.#addProducts(x, first + word * step, step, word, Math.min(word + RUN, multiplied));
+      this.#reduce();
     }
   }
 
-  /** Reduces a number modulo q. Both its quotient by q and its limbs divided by 2^26 are below 2^26 in magnitude. */
-  #reduce(limbs: Float64Array): void {
+  /**
+   * Sets `sums` to `residue` plus the products of the words `from` to `to`. Variables keep the sums in the processor's registers,
+   * and `| 0` spares it the checks for overflow.
+   */
+  #addProducts(x: Int32Array, first: number, step: number, from: number, to: number): void {
+    const m = this.#factors;
+    let s0 = residue[0]! / WORD;
+    let s1 = residue[1]! / WORD;
+    let s2 = residue[2]! / WORD;
+    let s3 = residue[3]! / WORD;
+    let s4 = residue[4]! / WORD;
+    let s5 = residue[5]! / WORD;
+    let s6 = residue[6]! / WORD;
+    let s7 = residue[7]! / WORD;
+    let s8 = residue[8]! / WORD;
+    let s9 = residue[9]! / WORD;
+    let s10 = residue[10]! / WORD;
+    for (let at = first, k = from * RESIDUE_WORDS; k < to * RESIDUE_WORDS; at += step, k += RESIDUE_WORDS) {
+      const word = x[at]!;
+      s0 += word * m[k]!;
+      s1 += word * m[(k + 1) | 0]!;
+      s2 += word * m[(k + 2) | 0]!;
+      s3 += word * m[(k + 3) | 0]!;
+      s4 += word * m[(k + 4) | 0]!;
+      s5 += word * m[(k + 5) | 0]!;
+      s6 += word * m[(k + 6) | 0]!;
+      s7 += word * m[(k + 7) | 0]!;
+      s8 += word * m[(k + 8) | 0]!;
+      s9 += word * m[(k + 9) | 0]!;
+      s10 += word * m[(k + 10) | 0]!;
+    }
+    sums[0] = s0;
+    sums[1] = s1;
+    sums[2] = s2;
+    sums[3] = s3;
+    sums[4] = s4;
+    sums[5] = s5;
+    sums[6] = s6;
+    sums[7] = s7;
+    sums[8] = s8;
+    sums[9] = s9;
+    sums[10] = s10;
+  }
+
+  /** Sets `residue` to `sums` modulo q. Each sum is below 2^29 in magnitude, and the quotient below 61·2^24. */
+  #reduce(): void {
     const q = this.#q;
     // With 2^−10 more than the quotient, what is left is below q, whatever the error of rounding. It may be negative.
-    const top = limbs[9]! + limbs[8]! / LIMB + limbs[7]! / LIMB ** 2;
-    const quotient = Math.floor(top * this.#scale + 2 ** -10);
+    const top = sums[0]! + sums[1]! / WORD + sums[2]! / WORD ** 2;
+    const quotient = Math.floor(top * this.#scale + 2 ** -10) / WORD;
     let carry = 0;
-    for (let s = 0; s < LIMBS; s += 1) {
-      const limb = limbs[s]! - quotient * q[s]! + carry;
-      carry = Math.floor(limb / LIMB);
-      limbs[s] = limb - carry * LIMB;
+    for (let k = RESIDUE_WORDS - 1; k >= 0; k -= 1) {
+      // The difference of the sum and the multiple of q could have 54 bits. So the sum loses its carry first.
+      const sum = sums[k]!;
+      const high = sum | 0;
+      const rest = sum - high - quotient * q[k]!;
+      const highOfRest = rest | 0;
+      const word = (((rest - highOfRest) * WORD) | 0) + carry;
+      residue[k] = word & MASK;
+      carry = (word >> 24) + high + highOfRest;
     }
     // −1 if it is negative, else 0
     const sign = carry;
     carry = 0;
-    for (let s = 0; s < LIMBS; s += 1) {
-      const limb = limbs[s]! + (q[s]! & sign) + carry;
-      carry = limb >>> LIMB_BITS;
-      limbs[s] = limb & (LIMB - 1);
+    for (let k = RESIDUE_WORDS - 1; k >= 0; k -= 1) {
+      const word = residue[k]! + (q[k]! & sign) + carry;
+      residue[k] = word & MASK;
+      carry = word >> 24;
     }
   }
 }
 
-/** Adds a number of 16 words, which begin at `first`. */
-function addWords(x: Int32Array, first: number, step: number, limbs: Float64Array): void {
-  for (let k = 0; k < RESIDUE_WORDS; k += 1) {
-    const s = PLACE_LIMBS[k]!;
-    limbs[s] = limbs[s]! + x[first + k * step]! * PLACE_FACTORS[k]!;
+/** Changes the words of a residue into those of the same number that lie in [−2^23, 2^23). */
+function balanced(words: Int32Array): Int32Array {
+  for (let k = RESIDUE_WORDS - 1; k > 0; k -= 1) {
+    const carry = (words[k]! + WORD / 2) >> 24;
+    words[k] = words[k]! - carry * WORD;
+    words[k - 1] = words[k - 1]! + carry;
   }
+  return words;
 }
 
-/** Writes limbs of 26 bits as 32 big-endian bytes. */
-function writeResidue(limbs: Float64Array, to: DataView, at: number): void {
-  const limb = (s: number): number => limbs[s]!;
-  to.setUint32(at + 28, limb(0) | (limb(1) << 26));
-  to.setUint32(at + 24, (limb(1) >> 6) | (limb(2) << 20));
-  to.setUint32(at + 20, (limb(2) >> 12) | (limb(3) << 14));
-  to.setUint32(at + 16, (limb(3) >> 18) | (limb(4) << 8));
-  to.setUint32(at + 12, (limb(4) >> 24) | (limb(5) << 2) | (limb(6) << 28));
-  to.setUint32(at + 8, (limb(6) >> 4) | (limb(7) << 22));
-  to.setUint32(at + 4, (limb(7) >> 10) | (limb(8) << 16));
-  to.setUint32(at, (limb(8) >> 16) | (limb(9) << 10));
+/** Writes `residue` as 32 big-endian bytes. Each word overwrites the zero that the one after it has left. */
+function writeResidue(to: DataView, at: number): void {
+  for (let k = RESIDUE_WORDS - 1; k > 0; k -= 1) to.setInt32(at + 3 * k - 2, residue[k]!);
+  to.setUint16(at, residue[0]!);
 }

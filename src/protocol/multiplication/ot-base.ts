@@ -10,7 +10,7 @@
  */
 import { concatBytes } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
-import { type Field, hash, hasher } from '../../core/transcript.js';
+import { type Field, hash } from '../../core/transcript.js';
 import {
   type Curve,
   type CurveName,
@@ -82,11 +82,10 @@ export const item = (bytes: Uint8Array, i: number, length: number): Uint8Array =
  * arithmetic: a table of two tags would be read at a place that depends on it.
  */
 function maskInputs(ctx: OtContext, curve: Curve) {
-  const message = hasher('base ot point', otFields(ctx));
   const before = text.encode('ecdsa-mpc/v1/base ot ');
   const after = text.encode(` with ${suiteOf(curve)}`);
   return (x: number, i: number, p: Uint8Array): HashInput => ({
-    message: message([BigInt(i), p]),
+    message: hash('base ot point', [...otFields(ctx), BigInt(i), p]),
     dst: concatBytes(before, Uint8Array.of(0x30 + x), after),
   });
 }
@@ -96,12 +95,11 @@ function maskInputs(ctx: OtContext, curve: Curve) {
  * Diffie–Hellman point of transfer i and choice x.
  */
 function keyWriter(ctx: OtContext, points: Uint8Array, A: Uint8Array, keys: Uint8Array) {
-  const keyOf = hasher('base ot', otFields(ctx));
   return (place: number, i: number, x: number, shared: Point): void => {
     const [p0, p1] = [item(points, 2 * i, POINT_BYTES), item(points, 2 * i + 1, POINT_BYTES)];
     const encoded = shared.toBytes();
     const fields = [BigInt(i), Uint8Array.of(x), p0, p1, item(A, i, POINT_BYTES), encoded];
-    const key = keyOf(fields, KEY_BYTES);
+    const key = hash('base ot', [...otFields(ctx), ...fields], KEY_BYTES);
     encoded.fill(0);
     keys.set(key, place * KEY_BYTES);
     key.fill(0);

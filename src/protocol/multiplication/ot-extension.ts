@@ -8,13 +8,13 @@
  * If R uses another x in column i, it learns Δ_i from whether S goes on. The check fails for such an R unless it has guessed
  * Δ_i, and after a failure the set-up is void (ot.ts). It compares a sum ĉ = Σ w_b·c_b + c_m for each column c, in GF(2^128):
  * c_b are the column's blocks of 128 bits, w_b public weights, and c_m is the last block, which serves no multiplication and
- * hides the sum. Bit k of the sums of all columns is a sum of rows, and rows are what both sides have. So it is computed
- * for each k, as the sum of the rows that the weights select.
+ * hides the sum. Bit k of the sums of all columns is a sum of rows, and rows are what both sides have. So the blocks
+ * are multiplied as polynomials whose coefficients are rows, and only their sum is reduced.
  *
  * The rows of all multiplications stand in their order, 456 for each. The least significant bit of a byte comes first.
  */
 import { equalBytes, type Random, Secret } from '../../core/bytes.js';
-import { hash, hasher, hashStream } from '../../core/transcript.js';
+import { hash, hashStream } from '../../core/transcript.js';
 import {
   BASE_TRANSFERS,
   bitOf,
@@ -33,6 +33,8 @@ import {
 export const TRANSFERS = 456;
 /** Bits of a sum in the check. A wrong column passes it with probability 2^−128. */
 const SUMS = 128;
+/** Places at which four bits in a row overlap a weight. */
+const WINDOWS = SUMS + 3;
 
 export const ROW_BYTES = BASE_TRANSFERS / 8;
 /** Length of the bits β_j of one multiplication. */
@@ -120,10 +122,10 @@ function withoutEnd(secret: Uint8Array, length: number): Uint8Array {
 
 /** A column PRG(k) = H("ot prg"; k) for each key. */
 function expandKeys(ctx: OtContext, keys: Uint8Array, length: number): Uint8Array {
-  const prg = hasher('ot prg', otFields(ctx));
+  const fields = otFields(ctx);
   const columns = new Uint8Array(BASE_TRANSFERS * length);
   for (let i = 0; i < BASE_TRANSFERS; i += 1) {
-    const column = prg([item(keys, i, KEY_BYTES)], length);
+    const column = hash('ot prg', [...fields, item(keys, i, KEY_BYTES)], length);
     columns.set(column, i * length);
     column.fill(0);
   }
@@ -131,81 +133,102 @@ function expandKeys(ctx: OtContext, keys: Uint8Array, length: number): Uint8Arra
 }
 
 /**
- * For every eight rows a byte for each sum. Bit i says whether the sum has row i of the eight. Row 128·b + p counts w_b·X^p in
- * GF(2^128), and sum k has it if that has X^k. All w_b = H("ot check"; all u_i).
+ * For each block b and each k < 131 the bits k, k − 1, k − 2 and k − 3 of its weight, the least significant first. They say which of
+ * the rows p … p + 3 of the block count for X^(p + k). All w_b = H("ot check"; all u_i).
  */
 function selectionOf(ctx: OtContext, u: Uint8Array): Uint8Array {
-  const groups = u.length / BASE_TRANSFERS - SUMS / 8;
-  const weights = hashStream('ot check', [...otFields(ctx), u], ROW_BYTES * Math.ceil((8 * groups) / SUMS));
-  const selection = new Uint8Array(SUMS * groups);
-  const counted = new Uint8Array(8 * ROW_BYTES);
-  for (let group = 0; group < groups; group += 1) {
-    const first = ROW_BYTES * Math.floor((8 * group) / SUMS);
-    const weight = weights.subarray(first, first + ROW_BYTES);
-    for (let i = 0; i < 8; i += 1) {
-      counted.set(weight, i * ROW_BYTES);
-      timesX(weight);
+  const blocks = Math.ceil((8 * u.length) / BASE_TRANSFERS / SUMS) - 1;
+  const weights = hashStream('ot check', [...otFields(ctx), u], ROW_BYTES * blocks);
+  const selection = new Uint8Array(WINDOWS * blocks);
+  for (let b = 0; b < blocks; b += 1)
+    for (let k = 0, bits = 0; k < WINDOWS; k += 1) {
+      bits = ((bits << 1) & 15) | (k < SUMS ? bitOf(weights, SUMS * b + k) : 0);
+      selection[WINDOWS * b + k] = bits;
     }
-    for (let k = 0; k < ROW_BYTES; k += 1)
-      transpose8(counted, k, ROW_BYTES, selection, SUMS * group + 8 * k, 1);
-  }
   return selection;
 }
 
-/** Multiplies by X in F_2[X]/(X^128 + X^7 + X^2 + X + 1). Bit k of the bytes, the least significant first, is that of X^k. */
-function timesX(element: Uint8Array): void {
-  let carry = element[15]! >> 7 === 1 ? 0x87 : 0;
-  for (let k = 0; k < 16; k += 1) {
-    const byte = element[k]!;
-    element[k] = (byte << 1) ^ carry;
-    carry = byte >> 7;
-  }
-}
-
-/** x̂: the sums of the bits of x. */
+/** x̂: the sums of the bits of x. Each is the parity of four bits until the end. */
 function bitSums(selection: Uint8Array, x: Uint8Array): Uint8Array {
-  const masked = new Uint8Array(SUMS);
-  for (let at = 0; at < selection.length; at += SUMS)
-    for (let k = 0; k < SUMS; k += 1) masked[k] = masked[k]! ^ (selection[at + k]! & x[at / SUMS]!);
+  const product = new Int32Array(2 * SUMS);
+  for (let row = 0; row < 8 * x.length - SUMS; row += 4) {
+    const bits = x[row >> 3]! >> (row & 4);
+    const first = WINDOWS * Math.floor(row / SUMS);
+    for (let k = 0, at = row % SUMS; k < WINDOWS; k += 1, at += 1)
+      product[at] = product[at]! ^ (selection[first + k]! & bits);
+  }
+  reduce(product, 1);
   const sums = x.slice(-SUMS / 8);
   for (let k = 0; k < SUMS; k += 1) {
-    let parity = masked[k]!;
-    for (const shift of [4, 2, 1]) parity ^= parity >> shift;
+    let parity = product[k]!;
+    for (const shift of [2, 1]) parity ^= parity >> shift;
     sums[k >> 3] = sums[k >> 3]! ^ ((parity & 1) << (k & 7));
   }
-  masked.fill(0);
+  product.fill(0);
   return sums;
 }
 
 /**
  * The sums of the rows: bit k of all t̂_i for each k. For each four rows it computes the 16 sums that are possible, and adds the
- * one that the selection names. The selection is public, so the time does not depend on a secret.
+ * one that the selection names. The selection is public, so the time does not depend on a secret. A row is four words.
  */
 function rowSums(selection: Uint8Array, rows: Uint8Array): Uint8Array {
-  const words = new Uint32Array(rows.buffer, rows.byteOffset, rows.length / 4);
-  const sums = words.slice(-SUMS * 4);
-  // The sums of the first four of eight rows, then of the other four
-  const possible = new Uint32Array(2 * 16 * 4);
-  for (let group = 0; group < selection.length / SUMS; group += 1) {
-    for (let row = 0; row < 8; row += 1) {
-      const first = row < 4 ? 0 : 64;
-      const added = 4 << (row & 3);
-      for (let at = first; at < first + added; at += 1)
-        possible[at + added] = possible[at]! ^ words[4 * (8 * group + row) + (at & 3)]!;
-    }
-    for (let k = 0; k < SUMS; k += 1) {
-      const selected = selection[SUMS * group + k]!;
-      const low = 4 * (selected & 15);
-      const high = 64 + 4 * (selected >> 4);
-      const at = 4 * k;
-      sums[at] = sums[at]! ^ possible[low]! ^ possible[high]!;
-      sums[at + 1] = sums[at + 1]! ^ possible[low + 1]! ^ possible[high + 1]!;
-      sums[at + 2] = sums[at + 2]! ^ possible[low + 2]! ^ possible[high + 2]!;
-      sums[at + 3] = sums[at + 3]! ^ possible[low + 3]! ^ possible[high + 3]!;
-    }
+  const words = new Int32Array(rows.buffer, rows.byteOffset, rows.length / 4);
+  const weighted = words.subarray(0, -4 * SUMS);
+  const product = new Int32Array(4 * 2 * SUMS);
+  product.set(words.subarray(weighted.length));
+  const possible = new Int32Array(16 * SUMS);
+  for (let b = 0; b < selection.length / WINDOWS; b += 1) {
+    const block = weighted.subarray(4 * SUMS * b, 4 * SUMS * (b + 1));
+    writePossibleSums(block, possible);
+    addSelected(possible, block.length / 4, item(selection, b, WINDOWS), product);
   }
+  reduce(product, 4);
+  const sums = product.slice(0, 4 * SUMS);
   possible.fill(0);
+  product.fill(0);
   return new Uint8Array(sums.buffer);
+}
+
+/** Writes the 16 sums of each four rows of a block. The first of them stays 0. */
+function writePossibleSums(block: Int32Array, possible: Int32Array): void {
+  for (let row = 0; row < block.length / 4; row += 1) {
+    const first = 16 * (row & ~3);
+    const added = 4 << (row & 3);
+    for (let at = first; at < first + added; at += 1)
+      possible[at + added] = possible[at]! ^ block[4 * row + (at & 3)]!;
+  }
+}
+
+/** Adds a block of `count` rows, times its weight, to `product`. */
+function addSelected(possible: Int32Array, count: number, selection: Uint8Array, product: Int32Array): void {
+  for (let k = 0; k < 2 * SUMS; k += 1) {
+    let s0 = product[4 * k]!;
+    let s1 = product[4 * k + 1]!;
+    let s2 = product[4 * k + 2]!;
+    let s3 = product[4 * k + 3]!;
+    const end = Math.min(count, k + 1);
+    for (let row = Math.max(0, k - SUMS + 1) & ~3; row < end; row += 4) {
+      const at = (row << 4) | (selection[k - row]! << 2);
+      s0 ^= possible[at]!;
+      s1 ^= possible[at | 1]!;
+      s2 ^= possible[at | 2]!;
+      s3 ^= possible[at | 3]!;
+    }
+    product[4 * k] = s0;
+    product[4 * k + 1] = s1;
+    product[4 * k + 2] = s2;
+    product[4 * k + 3] = s3;
+  }
+}
+
+/** Reduces a polynomial modulo X^128 + X^7 + X^2 + X + 1, into its first 128 coefficients. Each of them is `width` words. */
+function reduce(product: Int32Array, width: number): void {
+  for (let at = product.length - 1; at >= SUMS * width; at -= 1)
+    for (const power of [7, 2, 1, 0]) {
+      const to = at - (SUMS - power) * width;
+      product[to] = product[to]! ^ product[at]!;
+    }
 }
 
 /** The rows of the matrix with these columns. Bit i of a row comes from column i. */

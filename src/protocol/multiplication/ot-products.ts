@@ -11,15 +11,15 @@
  * guess some, there are more transfers than χ has bits. θ and μ are bound to all that was exchanged before. Otherwise S
  * could choose its pads after θ, so that the check cancels (Asharov, ePrint 2026/976, §4.5).
  *
- * The pads are words of 16 bits, which linear forms turn into scalars in the same time for all values. β_j selects by masks.
+ * The pads are words of 24 bits, which linear forms turn into scalars in the same time for all values. β_j selects by masks.
  */
 import { type Cipher, createCipheriv } from 'node:crypto';
-import { bigintToBytes, bytesToBigint, equalBytes, type Random, Secret } from '../../core/bytes.js';
+import { bigintToBytes, bytesToBigint, equalBytes, type Random, Secret, viewOf } from '../../core/bytes.js';
 import { memoized } from '../../core/memoized.js';
 import { hash, hashStream } from '../../core/transcript.js';
 import { type Curve, curveByName, SCALAR_BYTES } from '../../crypto/curve/curve.js';
-import { LinearForm, moveWords, wordsOf } from '../../crypto/math/linear-form.js';
-import { type ScalarPair, scalarsIn } from './multiplication.js';
+import { LinearForm, readResidue, wordsOf } from '../../crypto/math/linear-form.js';
+import { type ScalarPair, scalarBytes, scalarsIn } from './multiplication.js';
 import { bitOf, item, type OtContext, otFields } from './ot-base.js';
 import { CHOICE_BYTES, TRANSFERS } from './ot-extension.js';
 
@@ -27,8 +27,9 @@ import { CHOICE_BYTES, TRANSFERS } from './ot-extension.js';
 const INPUTS = 3;
 /** A scalar before it is reduced. */
 const WIDE_BYTES = 48;
-const WIDE_WORDS = WIDE_BYTES / 2;
-const SCALAR_WORDS = SCALAR_BYTES / 2;
+const WIDE_WORDS = WIDE_BYTES / 3;
+const SCALAR_WORDS = Math.ceil(SCALAR_BYTES / 3);
+const WORD_MASK = 0xffffff;
 /** The pads of a row. */
 const ROW_WORDS = INPUTS * WIDE_WORDS;
 const BLOCK_BYTES = 16;
@@ -41,6 +42,8 @@ const BLOCKS_PER_ROW = (INPUTS * WIDE_BYTES) / BLOCK_BYTES;
 const memory = {
   blocks: new Uint8Array(TRANSFERS * BLOCKS_PER_ROW * BLOCK_BYTES),
   pads: [new Int32Array(TRANSFERS * ROW_WORDS), new Int32Array(TRANSFERS * ROW_WORDS)],
+  /** A scalar of message 2. */
+  correction: new Int32Array(SCALAR_WORDS),
 } as const;
 
 /** Number of scalars in all ã_j. */
@@ -57,21 +60,22 @@ export interface Correction {
 const formsOf = memoized(({ name, q }: Curve) => {
   const stream = hashStream('gadget', [name], TRANSFERS * WIDE_BYTES);
   const g = Array.from({ length: TRANSFERS }, (_, j) => bytesToBigint(item(stream, j, WIDE_BYTES)) % q);
-  const powers = Array.from({ length: WIDE_WORDS }, (_, k) => 2n ** BigInt(16 * (WIDE_WORDS - 1 - k)) % q);
+  const powers = Array.from({ length: WIDE_WORDS }, (_, k) => 2n ** BigInt(24 * (WIDE_WORDS - 1 - k)) % q);
   return {
     /** Σ g_j·x_j. All g_j = H("gadget"; curve), 48 bytes mod q each, so that nobody can influence them. */
     gadget: new LinearForm(q, g),
     /** Makes a scalar of 48 bytes. */
     wide: new LinearForm(q, [1n], WIDE_WORDS),
-    /** Makes a scalar of 24 words, each of which has become a scalar. */
+    /** Makes a scalar of 16 words, each of which has become a scalar. */
     joined: new LinearForm(q, powers, SCALAR_WORDS),
   };
 });
 
 /** χ = Σ g_j·β_j of each multiplication, 32 bytes each. */
 export function chosenSums(curve: Curve, choice: Uint8Array): Uint8Array {
-  const bits = Int32Array.from({ length: 8 * choice.length }, (_, j) => bitOf(choice, j));
+  const bits = new Int32Array(8 * choice.length);
   using _ = wiped(bits);
+  for (let j = 0; j < bits.length; j += 1) bits[j] = bitOf(choice, j);
   return formsOf(curve).gadget.values(bits, choice.length / CHOICE_BYTES);
 }
 
@@ -90,12 +94,8 @@ export function sendProducts(
   using _ = wiped(flipped, alpha0, differences);
   writePads(permutation, rows, alpha0);
   writePads(permutation, flipped, differences);
-  using wide = Secret.own(new Uint8Array(INPUTS * WIDE_BYTES));
-  for (const [l, input] of [a_0, a_1, curve.randomScalar(random)].entries()) {
-    using one = Secret.fromBigint(input, WIDE_BYTES);
-    wide.bytes.set(one.bytes, l * WIDE_BYTES);
-  }
-  const inputs = wordsOf(wide.bytes);
+  using scalars = Secret.own(scalarBytes([a_0, a_1, curve.randomScalar(random)]));
+  const inputs = wordsOf(scalars.bytes, WIDE_WORDS);
   using _inputs = wiped(inputs);
   correct(differences, alpha0, inputs);
   const a = formsOf(curve).wide.values(differences, CORRECTIONS);
@@ -120,7 +120,7 @@ export function receiveProducts(
   const [d] = memory.pads;
   using _ = wiped(d);
   writePads(permutationOf(ctx), rows, d);
-  addChosen(d, choice, wordsOf(a), wordsOf(bigintToBytes(eta, SCALAR_BYTES)));
+  addChosen(d, choice, viewOf(a), wordsOf(bigintToBytes(eta, SCALAR_BYTES)));
   using checked = Secret.own(checkOf(ctx, curve, exchanged, a).values(d, TRANSFERS));
   return equalBytes(mu, muOf(ctx, exchanged, checked.bytes)) ? weightedSums(curve, d) : undefined;
 }
@@ -130,7 +130,9 @@ export function receiveProducts(
 /** All rows ⊕ Δ. */
 function flippedBy(delta: Uint8Array, rows: Uint8Array): Uint8Array {
   const flipped = new Uint8Array(rows.length);
-  for (let k = 0; k < rows.length; k += 1) flipped[k] = rows[k]! ^ delta[k % BLOCK_BYTES]!;
+  const [from, by, to] = [viewOf(rows), viewOf(delta), viewOf(flipped)];
+  for (let at = 0; at < rows.length; at += 4)
+    to.setInt32(at, from.getInt32(at) ^ by.getInt32(at % BLOCK_BYTES));
   return flipped;
 }
 
@@ -140,15 +142,24 @@ function correct(alpha1: Int32Array, alpha0: Int32Array, inputs: Int32Array): vo
     for (let k = 0; k < ROW_WORDS; k += 1) alpha1[row + k] = alpha0[row + k]! - alpha1[row + k]! + inputs[k]!;
 }
 
-/** Adds β_j·(ã_j − (0, 0, η)) to the pads of row j, for all j. Only the check uses the third scalar. */
-function addChosen(pads: Int32Array, choice: Uint8Array, a: Int32Array, eta: Int32Array): void {
+/**
+ * Adds β_j·(ã_j − (0, 0, η)) to the pads of row j, for all j. Only the check uses the third scalar. No word gets larger than 2^24,
+ * as the gadget needs it.
+ */
+function addChosen(pads: Int32Array, choice: Uint8Array, a: DataView, eta: Int32Array): void {
+  const { correction } = memory;
   for (let n = 0; n < CORRECTIONS; n += 1) {
     const chosen = -bitOf(choice, Math.floor(n / INPUTS));
     const third = -Number(n % INPUTS === 2);
-    const from = n * SCALAR_WORDS;
     const to = (n + 1) * WIDE_WORDS - SCALAR_WORDS;
-    for (let k = 0; k < SCALAR_WORDS; k += 1)
-      pads[to + k] = pads[to + k]! + (chosen & (a[from + k]! - (third & eta[k]!)));
+    readResidue(a, n * SCALAR_BYTES, correction);
+    let carry = 0;
+    for (let k = SCALAR_WORDS - 1; k >= 0; k -= 1) {
+      const word = pads[to + k]! + (chosen & (correction[k]! - (third & eta[k]!))) + carry;
+      pads[to + k] = word & WORD_MASK;
+      carry = word >> 24;
+    }
+    pads[to - 1] = pads[to - 1]! + carry;
   }
 }
 
@@ -187,40 +198,40 @@ function writePads(permutation: Cipher, rows: Uint8Array, pads: Int32Array): voi
   const { blocks } = memory;
   using once = Secret.own(permutation.update(rows));
   using _ = wiped(blocks);
-  number(blocks);
-  addRows(blocks, once.bytes);
+  writeNumbered(viewOf(once.bytes), viewOf(blocks));
   using twice = Secret.own(permutation.update(blocks));
-  addRows(twice.bytes, once.bytes);
-  moveWords(twice.bytes, pads);
+  writeWords(viewOf(once.bytes), viewOf(twice.bytes), pads);
 }
 
-/** Writes the number of each block into it. */
-function number(blocks: Uint8Array): void {
-  for (let n = 0, at = 0; at < blocks.length; n += 1, at += BLOCK_BYTES) {
-    blocks[at] = n;
-    blocks[at + 1] = n >> 8;
-  }
-}
-
-const in32Bits = ({ buffer, byteOffset, length }: Uint8Array): Int32Array =>
-  new Int32Array(buffer, byteOffset, length / 4);
-
-/** Adds each row to its nine blocks. */
-function addRows(blocks: Uint8Array, rows: Uint8Array): void {
-  const to = in32Bits(blocks);
-  const from = in32Bits(rows);
-  for (let row = 0, at = 0; row < from.length; row += 4) {
-    const r0 = from[row]!;
-    const r1 = from[row + 1]!;
-    const r2 = from[row + 2]!;
-    const r3 = from[row + 3]!;
-    for (let b = 0; b < BLOCKS_PER_ROW; b += 1, at += 4) {
-      to[at] = to[at]! ^ r0;
-      to[at + 1] = to[at + 1]! ^ r1;
-      to[at + 2] = to[at + 2]! ^ r2;
-      to[at + 3] = to[at + 3]! ^ r3;
+/** Writes nine blocks for each row: the row ⊕ the number of the block. */
+function writeNumbered(rows: DataView, blocks: DataView): void {
+  for (let row = 0, n = 0; row < TRANSFERS * BLOCK_BYTES; row += BLOCK_BYTES) {
+    const r0 = rows.getInt32(row, true);
+    const r1 = rows.getInt32(row + 4, true);
+    const r2 = rows.getInt32(row + 8, true);
+    const r3 = rows.getInt32(row + 12, true);
+    for (let b = 0; b < BLOCKS_PER_ROW; b += 1, n += 1) {
+      const at = n * BLOCK_BYTES;
+      blocks.setInt32(at, r0 ^ n, true);
+      blocks.setInt32(at + 4, r1, true);
+      blocks.setInt32(at + 8, r2, true);
+      blocks.setInt32(at + 12, r3, true);
     }
   }
+}
+
+/** Writes the words of every block ⊕ its row. Twelve bytes give four words. */
+function writeWords(rows: DataView, blocks: DataView, words: Int32Array): void {
+  for (let row = 0, at = 0, k = 0; k < words.length; row += BLOCK_BYTES)
+    for (const end = k + ROW_WORDS; k < end; k += 4, at += 12) {
+      const first = blocks.getInt32(at) ^ rows.getInt32(row + (at & 15));
+      const second = blocks.getInt32(at + 4) ^ rows.getInt32(row + ((at + 4) & 15));
+      const third = blocks.getInt32(at + 8) ^ rows.getInt32(row + ((at + 8) & 15));
+      words[k] = first >>> 8;
+      words[k + 1] = ((first << 16) | (second >>> 16)) & WORD_MASK;
+      words[k + 2] = ((second << 8) | (third >>> 24)) & WORD_MASK;
+      words[k + 3] = third & WORD_MASK;
+    }
 }
 
 /** Wipes `secrets` when it is disposed. */

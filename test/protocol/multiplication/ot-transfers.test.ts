@@ -19,6 +19,7 @@ import {
 } from '#src/protocol/multiplication/ot-products.js';
 import {
   bit,
+  naiveExtend,
   naiveFinish,
   naiveOpen,
   naiveRespond,
@@ -240,6 +241,14 @@ test('rows are t_j and t_j ⊕ x_j·Δ, also for several multiplications at once
       const u = flipped(extension.u, columnBits * column + j);
       assert.equal(extendChosen(ctx, senderKept(pair), { ...extension, u }), undefined, `row ${j}`);
     }
+  }
+});
+
+test('the first message of a batch is that of the naive implementation, whether or not its last block is whole', () => {
+  for (const count of [2, 9, 16]) {
+    const x = randomBytes(57 * count + 16);
+    const { extension } = extend(ctx, receiverKept(pair), count, () => x.slice());
+    assert.deepEqual(extension, naiveExtend(ctx, pair.both, x).message1);
   }
 });
 
