@@ -80,7 +80,7 @@ export function reserveItems(items: readonly SigningItem[]): ReservedItems {
   };
   try {
     for (const [b, item] of items.entries())
-      reserved.push({ ...item, secret: item.presignature.reserve(), h: numbers[b]! });
+      reserved.push({ secret: item.presignature.reserve(), h: numbers[b]!, ...item });
   } catch (error) {
     dispose();
     throw error;
@@ -233,18 +233,18 @@ function assemble(
     items.map((_, b) => curve.mod(partials.reduce((sum, of) => sum + of[b]![part], 0n)));
   const [w, u] = [sumsOf('w'), sumsOf('u')];
   if ([...w, ...u].includes(0n)) run.fail('the partial signatures add up to 0');
-  const s = curve.quotients(w, u);
-  const inverses = curve.quotients(u, w);
-  // Compare the whole point, not only its x as ECDSA does: the recovery id depends on its y.
-  const ofG = curve.multiplyBasePublic(items.map(({ h }, b) => h * inverses[b]!));
-  const ofX = curve.multiplyAllPublic(
+  const quotients = curve.quotients([...w, ...u], [...u, ...w]);
+  const [s, inverses] = [quotients.slice(0, items.length), quotients.slice(items.length)];
+  // (r/s)·X_e = R' − (h/s)·G. This checks the whole point, not only its x as ECDSA does: the recovery id depends on its y.
+  const areValid = curve.areMultiplesPublic(
     items.map(({ publicKey }) => publicKey),
     nonces.map(({ r }, b) => r * inverses[b]!),
+    nonces.map(({ R }) => R),
+    items.map(({ h }, b) => -h * inverses[b]!),
+    run.random,
   );
-  return nonces.map(({ R }, b) => {
-    if (!ofG[b]!.add(ofX[b]!).equals(R)) run.fail('the assembled signature does not verify');
-    return Signature.of(curve, R, s[b]!);
-  });
+  if (!areValid) run.fail('the assembled signature does not verify');
+  return nonces.map(({ R }, b) => Signature.of(curve, R, s[b]!));
 }
 
 const undecided = (receivers: readonly PartyName[], failure: MpcError): MpcError =>

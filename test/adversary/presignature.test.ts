@@ -200,6 +200,10 @@ const ALTERED: ReadonlyMap<string, readonly [(own: Partial, alices: Partial) => 
   ['u_i', [({ w, u }: Partial) => ({ w, u: curve.mod(u + 1n) }), INVALID]],
   ['w_i and u_i doubled', [({ w, u }: Partial) => ({ w: curve.mod(2n * w), u: curve.mod(2n * u) }), INVALID]],
   [
+    'w_i that turns s into −s, which ECDSA itself accepts',
+    [({ w, u }: Partial, alices: Partial) => ({ w: curve.mod(-w - 2n * alices.w), u }), INVALID],
+  ],
+  [
     'w_i and u_i that cancel those of the other',
     [
       (_: Partial, { w, u }: Partial) => ({ w: curve.mod(-w), u: curve.mod(-u) }),

@@ -185,17 +185,29 @@ export class Curve {
     ds: readonly bigint[],
     random: Random,
   ): boolean {
+    const { xsOfMultiples } = this.parameters;
+    if (xsOfMultiples === undefined) return areSums(this.multiplyAll(Ps, ks), Qs, this.multiplyBaseAll(ds));
     const s = this.randomScalar(random);
-    const [S] = this.multiplyBaseAll([s]) as [Point];
-    const shifted = Ps.map((P) => P.add(S));
-    const xs = this.parameters.xsOfMultiples(Point.valuesOf(shifted, this), this.#reduced(ks));
-    const ofG = this.multiplyBaseAll(ks.map((k, i) => k * s + ds[i]!));
+    const [S, ...ofG] = this.multiplyBaseAll([s, ...ks.map((k, i) => k * s + ds[i]!)]);
+    const distinct = [...new Set(Ps)];
+    const shifted = Point.valuesOf(this.normalized(distinct.map((P) => P.add(S!))), this);
+    const xs = xsOfMultiples(
+      Ps.map((P) => shifted[distinct.indexOf(P)]!),
+      this.#reduced(ks),
+    );
     const others = Point.valuesOf(
       Qs.map((Q, i) => Q.add(ofG[i]!)),
       this,
     );
     const { Fp } = this.parameters.group;
     return others.every((other, i) => !other.is0() && Fp.eql(other.X, Fp.mul(xs[i]!, other.Z)));
+  }
+
+  /** As {@link areMultiples} for public k_i and d_i, in time that may depend on them. */
+  areMultiplesPublic(...[Ps, ks, Qs, ds, random]: Parameters<Curve['areMultiples']>): boolean {
+    return this.parameters.xsOfMultiples === undefined
+      ? areSums(this.multiplyAllPublic(Ps, ks), Qs, this.multiplyBasePublic(ds))
+      : this.areMultiples(Ps, ks, Qs, ds, random);
   }
 
   /** k_i·P_i for public k_i, in time that depends on them. */
@@ -225,9 +237,13 @@ export class Curve {
 
   /** The sum of `points`; the identity when there are none. */
   sum(points: Iterable<Point>): Point {
-    let sum = this.identity;
-    for (const point of points) sum = sum.add(point);
-    return sum;
+    const [first, ...others] = Point.valuesOf([...points], this);
+    return first === undefined
+      ? this.identity
+      : new Point(
+          this,
+          others.reduce((sum, each) => sum.add(each), first),
+        );
   }
 
   /** k mod q, in [0, q). */
@@ -274,6 +290,9 @@ export class Curve {
     return affine.map((value) => new Point(this, value));
   }
 }
+
+const areSums = (sums: readonly Point[], As: readonly Point[], Bs: readonly Point[]): boolean =>
+  sums.every((sum, i) => sum.equals(As[i]!.add(Bs[i]!)));
 
 const CURVES: Readonly<Record<CurveName, Curve>> = {
   'P-256': new Curve(P256),

@@ -22,9 +22,11 @@ const { Fp } = p256.Point;
 const ONE = Uint8Array.of(1);
 const { a, b, n: q, p } = p256.Point.CURVE();
 
-/** The result of `act`. Its object lives until it is garbage-collected, so the last secret scalar is replaced. */
+/** Making it takes as long as a multiple of G. */
+const ecdh = createECDH('prime256v1');
+
+/** The result of `act`. The object of OpenSSL lives on, so the last secret scalar is replaced. */
 function withEcdh<T>(act: (ecdh: ECDH) => T): T {
-  const ecdh = createECDH('prime256v1');
   try {
     return act(ecdh);
   } finally {
@@ -74,7 +76,7 @@ function multiplyAll(points: readonly NoblePoint[], scalars: readonly bigint[]):
 
 const xsOfMultiples = (points: readonly NoblePoint[], scalars: readonly bigint[]): bigint[] =>
   withEcdh((ecdh) =>
-    normalizeZ(p256.Point, [...points]).map((P, i) => {
+    points.map((P, i) => {
       setScalar(ecdh, scalars[i]!);
       return xOfMultiple(ecdh, P.toBytes(false));
     }),

@@ -50,8 +50,10 @@ export interface CurveParameters {
   multiplyBasePublic(scalars: readonly bigint[]): NoblePoint[];
   /** k_i·P_i for secret k_i. */
   multiplyAll(points: readonly NoblePoint[], scalars: readonly bigint[]): NoblePoint[];
-  /** The x-coordinates of k_i·P_i for secret k_i and points P_i that are not the identity. k_i is not 0. */
-  xsOfMultiples(points: readonly NoblePoint[], scalars: readonly bigint[]): bigint[];
+  /**
+   * The x-coordinates of k_i·P_i for secret k_i ≠ 0 and points P_i with Z = 1. Missing where they take as long as the whole points.
+   */
+  xsOfMultiples?(points: readonly NoblePoint[], scalars: readonly bigint[]): bigint[];
   /** k_i·P_i for public k_i; the time may depend on them. */
   multiplyAllPublic(points: readonly NoblePoint[], scalars: readonly bigint[]): NoblePoint[];
   /** All k_i·G, all k_i·P_i and all k_i·Q_i for secret k_i that are used in one session only. */

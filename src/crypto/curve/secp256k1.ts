@@ -14,7 +14,6 @@
  * - Formulas: those of Renes, Costello and Batina (ePrint 2015/1060, algorithms 7 and 9). They hold for all points,
  *   including the identity and equal or opposite points.
  */
-import { normalizeZ } from '@noble/curves/abstract/curve.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { bytesToBigint, type Random, randomBytes } from '../../core/bytes.js';
 import { mod } from '../math/modular.js';
@@ -257,8 +256,6 @@ export const SECP256K1: CurveParameters = {
   multiplyBaseAll,
   multiplyBasePublic: (scalars) => scalars.map((k) => baseMultiple(split(k), addPublicEntry)),
   multiplyAll,
-  xsOfMultiples: (points, scalars) =>
-    normalizeZ(secp256k1.Point, multiplyAll(points, scalars)).map(({ x }) => x),
   multiplyAllPublic: (points, scalars) =>
     points.map((P, i) => multiple(P, split(scalars[i]!), addPublicEntry)),
   multiplyPairs: (Ps, Qs, scalars) => [

@@ -246,27 +246,31 @@ for (const name of ['P-256', 'secp256k1'] as const) {
 }
 
 for (const curve of (['P-256', 'secp256k1'] as const).map(curveByName))
-  test(`${curve.name}: multiples are told from all other points, also from the opposite ones`, () => {
-    const secrets = () => Array.from({ length: 3 }, () => curve.randomScalar(randomBytes));
-    const [ks, ds] = [secrets(), secrets()];
-    const Ps = curve.multiplyBaseAll(secrets());
-    // k·P = Q + d·G
-    const Qs = curve.multiplyAll(Ps, ks).map((multiple, i) => multiple.subtract(curve.multiplyBase(ds[i]!)));
-    const fit = (changed: readonly Point[], offsets = ds) =>
-      curve.areMultiples(Ps, ks, changed, offsets, randomBytes);
-    assert.ok(fit(Qs));
-    const [Q, ...others] = Qs as [Point, ...Point[]];
-    // The point Q' with Q' + d·G = −k·P
-    const opposite = Q.add(curve.multiplyBase(2n * ds[0]!)).negate();
-    for (const wrong of [Q.add(curve.G), Q.negate(), opposite, curve.identity])
-      assert.equal(fit([wrong, ...others]), false);
-    assert.equal(fit(Qs, [ds[0]!, ds[1]!, ds[2]! + 1n]), false);
-    // Both sides of the comparison become the identity only for somebody who knows S = s·G.
-    const known: Random = (length) => new Uint8Array(length).fill(1);
-    const s = curve.randomScalar(known);
-    const cancelling = curve.multiplyBase(-(ds[0]! + ks[0]! * s));
-    assert.equal(curve.areMultiples(Ps, ks, [cancelling, ...others], ds, known), false);
-  });
+  for (const way of ['areMultiples', 'areMultiplesPublic'] as const)
+    test(`${curve.name}: ${way} tells multiples from all other points, also from the opposite ones`, () => {
+      const secrets = () => Array.from({ length: 3 }, () => curve.randomScalar(randomBytes));
+      const [ks, ds] = [secrets(), secrets()];
+      const [P, another] = curve.multiplyBaseAll(secrets()) as [Point, Point];
+      const Ps = [P, another, P];
+      // k·P = Q + d·G
+      const Qs = curve
+        .multiplyAll(Ps, ks)
+        .map((multiple, i) => multiple.subtract(curve.multiplyBase(ds[i]!)));
+      const fit = (changed: readonly Point[], offsets = ds) =>
+        curve[way](Ps, ks, changed, offsets, randomBytes);
+      assert.ok(fit(Qs));
+      const [Q, ...others] = Qs as [Point, ...Point[]];
+      // The point Q' with Q' + d·G = −k·P
+      const opposite = Q.add(curve.multiplyBase(2n * ds[0]!)).negate();
+      for (const wrong of [Q.add(curve.G), Q.negate(), opposite, curve.identity])
+        assert.equal(fit([wrong, ...others]), false);
+      assert.equal(fit(Qs, [ds[0]!, ds[1]!, ds[2]! + 1n]), false);
+      // Both sides of the comparison become the identity only for somebody who knows S = s·G.
+      const known: Random = (length) => new Uint8Array(length).fill(1);
+      const s = curve.randomScalar(known);
+      const cancelling = curve.multiplyBase(-(ds[0]! + ks[0]! * s));
+      assert.equal(curve[way](Ps, ks, [cancelling, ...others], ds, known), false);
+    });
 
 test('no object keeps a scalar after multiplying points of P-256, not even after a failure', (context) => {
   const curve = curveByName('P-256');
