@@ -75,7 +75,7 @@ export function encodeFrame(frame: Frame): Uint8Array[] {
 
 /**
  * Cuts a byte stream into frames. It holds at most one unfinished frame and the last chunk, in one buffer of at most twice
- * their size. A peer that sends tiny pieces does not cost more.
+ * the size that they ever had. A peer that sends tiny pieces does not cost more.
  */
 export class FrameDecoder {
   #buffer = Buffer.alloc(0);
@@ -105,7 +105,8 @@ export class FrameDecoder {
 
   #makeRoom(length: number): void {
     const held = this.#buffer.subarray(this.#start, this.#end);
-    this.#buffer = Buffer.allocUnsafeSlow(2 * (held.length + length));
+    const size = 2 * (held.length + length);
+    if (size > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(size);
     this.#buffer.set(held);
     this.#start = 0;
     this.#end = held.length;

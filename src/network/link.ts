@@ -20,6 +20,9 @@ import { decodeRefusal, encodeRefusal, type Refusal, refusalByPeer, refusalOfPee
 /** How many earlier incarnations of the peer are remembered, so that a replaced process cannot come back. */
 const RETIRED = 16;
 
+/** An acknowledgement waits so long for a message that it can leave with. Most messages are answered sooner. */
+const ACK_MILLIS = 20;
+
 export interface LinkEvents {
   message(body: Uint8Array): void;
   lost(error: MpcError): void;
@@ -59,6 +62,7 @@ export class Link {
   #roundTripMillis: number | undefined;
   /** What the next flush sends besides messages. */
   #due = { ack: false, ping: false, pong: undefined as number | undefined };
+  #ackTimer: NodeJS.Timeout | undefined;
   #flushing = false;
   #settling: (() => void)[] = [];
 
@@ -246,6 +250,7 @@ export class Link {
         break;
       case 'ping':
         this.#due.pong = frame.number;
+        this.#flushSoon();
         break;
       case 'pong':
         if (frame.number === this.#ping.number) this.#roundTripMillis = performance.now() - this.#ping.sentAt;
@@ -259,7 +264,6 @@ export class Link {
       case 'hello': // The decoder lets none through after the first frame.
         break;
     }
-    this.#flushSoon();
   }
 
   /** The peer has acknowledged `count` more messages, or some that it cannot have received. */
@@ -276,6 +280,10 @@ export class Link {
       return;
     }
     this.#due.ack = true;
+    this.#ackTimer ??= setTimeout(() => {
+      this.#ackTimer = undefined;
+      this.#flush();
+    }, ACK_MILLIS).unref();
     this.#received = number;
     this.#events.message(body);
   }

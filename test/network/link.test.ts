@@ -509,6 +509,31 @@ test('no more is handed to a full socket than it takes', async () => {
   socket.destroy();
 });
 
+test('an acknowledgement leaves with the answer, and by itself if none comes', async (context) => {
+  context.mock.timers.enable({ apis: ['setTimeout'] });
+  const events = { message: () => {}, lost: () => {}, changed: () => {} };
+  const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
+  const link = new Link('bob', DEFAULT_LIMITS, quiet, events);
+  const connection = new Connection(new StuckSocket());
+  const used = context.mock.method(connection, 'use');
+  const written: string[] = [];
+  context.mock.method(connection, 'write', ({ kind }: Frame) => void written.push(kind));
+  const writtenBy = async (act: () => unknown): Promise<readonly string[]> => {
+    act();
+    await new Promise(setImmediate);
+    return written.splice(0);
+  };
+  const receive = (number: number) =>
+    used.mock.calls[0]!.arguments[0].frame({ kind: 'message', number, body: Uint8Array.of(1) });
+  await writtenBy(() => link.attach(connection, { expires: daysFromNow(1), fingerprint: 'ab'.repeat(32) }));
+  assert.deepEqual(await writtenBy(() => receive(1)), []);
+  assert.deepEqual(await writtenBy(() => link.send(Uint8Array.of(2))), ['ack', 'message']);
+  for (const number of [2, 3]) {
+    assert.deepEqual(await writtenBy(() => receive(number)), []);
+    assert.deepEqual(await writtenBy(() => context.mock.timers.tick(20)), ['ack']);
+  }
+});
+
 test('a handler that throws does not disturb the others or the link', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice');
