@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 import { formatDuration } from '../config/duration.js';
 import { anyOf } from '../core/abort-signal.js';
+import { compiled } from '../core/codec.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
@@ -187,12 +188,18 @@ async function request<N extends OperationName>(
   const operation = operationOf(name);
   const { timeout, connectTimeout, ...fields } = asked as Readonly<Record<string, unknown>>;
   const limits = parse(limitsSchema, { timeout, connectTimeout });
-  const order = parse(operation.order, fields);
+  const order = parse(compiled(operation.order), fields);
   using privateKey = operation.privateKey?.(order);
   const { initiator } = daemon;
+  const { store, policyApprovals, fingerprintOf, clock, random } = context;
   const without = (failed: ReadonlySet<PartyName>) =>
     operation.requestOf(order, {
-      ...context,
+      cluster: context.cluster,
+      store,
+      policyApprovals,
+      fingerprintOf,
+      clock,
+      random,
       client,
       isUp: (peer) => context.isUp(peer) && !failed.has(peer),
       failuresOf: (peer) => initiator.failuresOf(peer),
@@ -204,7 +211,8 @@ async function request<N extends OperationName>(
   if (target !== undefined) context.backups.check(target);
   using limited = within(limits, caller, command);
   const outcome = await daemon.ask(content, {
-    ...limited.caller,
+    emit: limited.caller.emit,
+    signal: limited.caller.signal,
     without,
     backupTarget: target && (() => target),
     privateKey,
@@ -218,8 +226,8 @@ function within(
   caller: Caller,
   { context: { self, clock, isUp }, daemon }: CommandContext,
 ): Disposable & { readonly caller: Caller } {
-  const late = new AbortController();
-  const either = anyOf(caller.signal, late.signal);
+  if (timeout === undefined && connectTimeout === undefined) return { caller, [Symbol.dispose]() {} };
+  const ending = anyOf(caller.signal);
   /** The last request: if a party of its quorum fails, another one follows. */
   let asked = '';
   const own = () => daemon.initiator.list().find(({ request }) => request.id === asked);
@@ -228,7 +236,7 @@ function within(
       ? undefined
       : clock.after(millis, () => {
           const reason = error(formatDuration(millis));
-          if (reason !== undefined) late.abort(reason);
+          if (reason !== undefined) ending.abort(reason);
         });
   const timers = [
     giveUp(connectTimeout, (time) => {
@@ -252,7 +260,7 @@ function within(
   return {
     caller: {
       ...caller,
-      signal: either.signal,
+      signal: ending.signal,
       emit(event) {
         if (event.event === 'request') asked = event.id;
         caller.emit(event);
@@ -260,7 +268,7 @@ function within(
     },
     [Symbol.dispose]() {
       for (const timer of timers) timer?.[Symbol.dispose]();
-      either[Symbol.dispose]();
+      ending[Symbol.dispose]();
     },
   };
 }

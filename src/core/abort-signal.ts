@@ -20,6 +20,8 @@ export function whenAborted(signal: AbortSignal | undefined, act: (reason: MpcEr
 
 export interface CombinedSignal extends Disposable {
   readonly signal: AbortSignal;
+  /** Aborts it, and none of its sources. */
+  readonly abort: (reason: MpcError) => void;
 }
 
 /**
@@ -28,9 +30,11 @@ export interface CombinedSignal extends Disposable {
  */
 export function anyOf(...sources: readonly (AbortSignal | undefined)[]): CombinedSignal {
   const controller = new AbortController();
-  const stops = sources.map((source) => whenAborted(source, (reason) => controller.abort(reason)));
+  const abort = (reason: MpcError): void => controller.abort(reason);
+  const stops = sources.map((source) => whenAborted(source, abort));
   return {
     signal: controller.signal,
+    abort,
     [Symbol.dispose]: () => {
       for (const stop of stops) stop();
     },

@@ -8,6 +8,7 @@ import * as cborg from 'cborg';
 import { z } from 'zod';
 import { bigintToBytes, bitLength, bytesToBigint, signedToBytes } from './bytes.js';
 import { MpcError } from './errors.js';
+import { memoized } from './memoized.js';
 
 /** Data that can be encoded. Numbers are integers below 2^53 in magnitude; larger ones are encoded as byte strings. */
 export type Plain =
@@ -120,6 +121,11 @@ export const listField = <T extends z.ZodType>(
   length: number,
 ): z.ZodType<readonly z.output<T>[], readonly z.input<T>[]> => z.array(item).length(length);
 
+/** `schema`, compiled by zod at the first call. That takes milliseconds, and pays for what is parsed for every signature. */
+export const compiled = memoized((schema: z.ZodType) => z.compile(schema)) as <S extends z.ZodType>(
+  schema: S,
+) => S;
+
 /** The value that `bytes` encode, checked by `schema`. Throws {@link UndecodableError}. */
 export function decodeAs<S extends z.ZodType>(schema: S, bytes: Uint8Array, maxBytes: number): z.output<S> {
   const result = parse(schema, decode(bytes, maxBytes));
@@ -134,13 +140,44 @@ export function decodeAs<S extends z.ZodType>(schema: S, bytes: Uint8Array, maxB
  */
 function parse<S extends z.ZodType>(schema: S, value: Plain) {
   try {
-    return z.safeDecode(schema, value as z.input<S>);
+    return schema.safeParse(value);
   } catch (error) {
     if (error instanceof MpcError) throw error;
     throw new UndecodableError('message: has a wrong type');
   }
 }
 
+/**
+ * What zod would add to a copy of its context, for every field. Node.js 20 makes a new hidden class for each such copy, which doubles
+ * the time of encoding.
+ */
+const ENCODING: z.core.ParseContextInternal<z.core.$ZodIssue> = {
+  direction: 'backward',
+  async: false,
+  skipChecks: false,
+};
+
+/** Whether `schema` is known to check values only, and to convert none. Then encoding is the same as parsing, which is faster. */
+const onlyChecks = memoized((schema: z.core.$ZodType): boolean => {
+  const { def } = (schema as z.core.$ZodTypes)._zod;
+  const all = (parts: readonly (z.core.$ZodType | undefined)[]) =>
+    parts.every((part) => part === undefined || onlyChecks(part));
+  switch (def.type) {
+    case 'object':
+      return all([...Object.values(def.shape), def.catchall]);
+    case 'record':
+      return all([def.keyType, def.valueType]);
+    case 'union':
+      return all(def.options);
+    case 'array':
+      return onlyChecks(def.element);
+    case 'nullable':
+      return onlyChecks(def.innerType);
+    default:
+      return ['boolean', 'custom', 'enum', 'literal', 'never', 'number', 'string'].includes(def.type);
+  }
+});
+
 /** The encoding of `value` by `schema`. Throws when `value` does not fit. */
 export const encodeAs = <S extends z.ZodType>(schema: S, value: z.output<S>): Uint8Array =>
-  encode(z.encode(schema, value) as Plain);
+  encode((onlyChecks(schema) ? schema.parse(value) : z.encode(schema, value, ENCODING)) as Plain);

@@ -9,11 +9,11 @@ export function memoized<O extends object, K extends readonly (string | number)[
 ): (of: O, ...key: K) => T {
   const results = new WeakMap<O, Map<string, T>>();
   return (of, ...key) => {
-    const made = results.get(of) ?? new Map<string, T>();
-    results.set(of, made);
     const name = key.join('\n');
-    const result = made.get(name) ?? make(of, ...key);
-    made.set(name, result);
+    const known = results.get(of)?.get(name);
+    if (known !== undefined) return known;
+    const result = make(of, ...key);
+    results.set(of, (results.get(of) ?? new Map<string, T>()).set(name, result));
     return result;
   };
 }

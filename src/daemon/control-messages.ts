@@ -4,13 +4,13 @@
  */
 import { z } from 'zod';
 import { toHex } from '../core/bytes.js';
-import { bytesField, decodeAs, encodeAs, UndecodableError } from '../core/codec.js';
+import { bytesField, compiled, decodeAs, encodeAs, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { keyIdField, partiesField } from '../party/operations/fields.js';
-import { type Request, requestSchema } from '../party/operations/table.js';
+import { operationOf, type Request, requestSchema } from '../party/operations/table.js';
 import { MAX_PRESIGNATURES } from '../protocol/presign.js';
 import { toldOf } from '../protocol/session/blame.js';
 import { certificateSchema } from '../protocol/share-proof.js';
@@ -144,13 +144,13 @@ export type ControlMessage = {
 }[Subject];
 
 export const encodeControl = <S extends Subject>(subject: S, body: ControlBody<S>): Uint8Array =>
-  encodeAs<z.ZodType>(CONTROL_SCHEMAS[subject], body);
+  encodeAs<z.ZodType>(compiled(CONTROL_SCHEMAS[subject]), body);
 
 /** The control message in `bytes`. Throws {@link UndecodableError}. */
 export function decodeControl(subject: string, bytes: Uint8Array): ControlMessage {
   if (!Object.hasOwn(CONTROL_SCHEMAS, subject))
     throw new UndecodableError('a control message of an unknown subject');
-  const body = decodeAs<z.ZodType>(CONTROL_SCHEMAS[subject as Subject], bytes, MAX_CONTROL_BYTES);
+  const body = decodeAs<z.ZodType>(compiled(CONTROL_SCHEMAS[subject as Subject]), bytes, MAX_CONTROL_BYTES);
   return { subject, body } as ControlMessage;
 }
 
@@ -161,7 +161,8 @@ export function decodeControl(subject: string, bytes: Uint8Array): ControlMessag
 export const requestId = (from: PartyName, encoded: Uint8Array): string =>
   toHex(hash('request', [from, encoded]));
 
-export const encodeRequest = (content: Request): Uint8Array => encodeAs(requestSchema, content);
+export const encodeRequest = (content: Request): Uint8Array =>
+  encodeAs(compiled(operationOf(content.operation).request), content);
 
 /** What a peer is told of a failure here. */
 export function failureToTell(cause: unknown): Pick<ControlBody<'failed'>, 'code' | 'reason'> {

@@ -3,8 +3,7 @@
  * the approval policy decides. When all have approved, the operation begins; it is tried again where nothing has been signed
  * yet.
  */
-import { anyOf, whenAborted } from '../core/abort-signal.js';
-import { fromHex } from '../core/bytes.js';
+import { whenAborted } from '../core/abort-signal.js';
 import { Condition, Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
@@ -49,10 +48,9 @@ const MAX_RUNNING = 4;
 
 /**
  * A session costs as much as several signatures. So it waits for requests that were made just now and are about to be approved,
- * and looks for them so many times at most.
+ * but no longer than this.
  */
-const GATHERING_MILLIS = 10;
-const MAX_GATHERINGS = 5;
+const GATHERING_MILLIS = 50;
 
 /** Most attempts of a request that may fail because a peer was lost. */
 const MAX_LOSSES = 3;
@@ -119,17 +117,13 @@ class OwnRequest extends OpenRequest {
     readonly madeAt: number,
     self: PartyName,
   ) {
-    super();
+    super(request.id);
     this.mode = request.operation.exclusive ? 'exclusive' : 'prepared';
     this.peers = request.participants.parties.filter((name) => name !== self);
   }
 
-  get id(): Uint8Array {
-    return fromHex(this.request.id)!;
-  }
-
   get isApproved(): boolean {
-    return this.waitingFor.length === 0;
+    return this.request.participants.parties.every((name) => this.approved.has(name));
   }
 
   override end(reason: MpcError): void {
@@ -273,6 +267,7 @@ export class Initiator {
       own.end(rejected(self, decided.reason));
     }
     own.condition.changed();
+    this.#condition.changed();
     this.#tell(own, { event: 'decision', party: self, id, ...decided });
   }
 
@@ -356,6 +351,7 @@ export class Initiator {
     if (approved) own.approved.add(from);
     else own.end(rejected(from, said));
     own.condition.changed();
+    this.#condition.changed();
     const decision = approved ? 'approved' : 'rejected';
     this.#tell(own, { event: 'decision', party: this.#context.self, id, peer: from, decision, reason: said });
   }
@@ -395,7 +391,7 @@ export class Initiator {
     this.#open.set(peer, open);
     /** Clients that have their share of the room. */
     const served = new Set<string>();
-    for (const { request, peers, asked } of this.#own.values()) {
+    for (const { id, request, peers, asked } of this.#own.values()) {
       const { client } = request.facts;
       if (!peers.includes(peer) || asked.has(peer) || (client !== undefined && served.has(client))) continue;
       const others = [...open.values()];
@@ -411,7 +407,7 @@ export class Initiator {
       const { post, policyApprovals } = this.#context;
       post(peer, 'request', { content: request.content });
       const approvals = policyApprovals.given(request.id).map(({ approval }) => approval);
-      if (approvals.length > 0) post(peer, 'approvals', { id: fromHex(request.id)!, approvals });
+      if (approvals.length > 0) post(peer, 'approvals', { id, approvals });
     }
   }
 
@@ -496,13 +492,15 @@ export class Initiator {
 
   /** Runs a session for what waits in the queue, as soon as there is room. There may be nothing left by then. */
   async #serve(queue: Queue, { operation, content, facts }: ValidRequest, mode: Mode): Promise<void> {
-    const { locks, pool, signal, clock } = this.#context;
+    const { locks, pool, signal } = this.#context;
     const kind = operation.presignatures?.(content);
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
-    for (let looks = 0; looks < MAX_GATHERINGS && this.#isGathering; looks += 1)
-      await pause(clock, GATHERING_MILLIS, signal);
-    // If the pool is being refilled, it waits for that.
-    const turn = kind === undefined || ready() > 0 ? undefined : await pool.turnOf(kind).enter(signal);
+    if (this.#isGathering) await this.#gather();
+    const isDry = kind !== undefined && ready() === 0;
+    if (isDry) pool.setRunDry(kind, true);
+    // If the pool is being refilled, it waits for that. Otherwise it keeps the turn, and makes its own presignatures.
+    const turn = isDry ? await pool.turnOf(kind).enter(signal) : undefined;
+    if (ready() > 0) turn?.[Symbol.dispose]();
     const serve = async (presigned: () => void): Promise<void> => {
       using _turn = turn;
       using _lock = await locks.of(facts.key).share(signal);
@@ -522,6 +520,19 @@ export class Initiator {
     });
   }
 
+  /** Waits until the requests that were made just now are approved, or {@link GATHERING_MILLIS} are over. */
+  async #gather(): Promise<void> {
+    const { clock, signal } = this.#context;
+    let isLate = false;
+    using _timer = clock.after(GATHERING_MILLIS, () => {
+      isLate = true;
+      this.#condition.changed();
+    });
+    await this.#condition.until(() => isLate || !this.#isGathering, signal);
+    // The request that was approved last is on its way into its queue.
+    await pause(clock, 0, signal);
+  }
+
   /** Whether a request was made just now that is not approved yet. */
   get #isGathering(): boolean {
     return [...this.#own.values()].some((own) => !own.isApproved && this.#isNew(own));
@@ -533,7 +544,7 @@ export class Initiator {
   }
 
   #isNew({ madeAt }: OwnRequest): boolean {
-    return this.#context.clock.millis() - madeAt < GATHERING_MILLIS * MAX_GATHERINGS;
+    return this.#context.clock.millis() - madeAt < GATHERING_MILLIS;
   }
 
   /** Runs the request while nothing else runs on its key. Undefined when it has to be approved again. */
@@ -557,7 +568,7 @@ export class Initiator {
   async #lockExclusively(own: OwnRequest, lock: KeyLock): Promise<Disposable> {
     const { id } = own.request;
     own.turn += 1;
-    return await this.#during([own], 'reserving', async (signal) => {
+    return await this.#during([own], 'reserving', async ({ signal }) => {
       const expired = (): void => own.batch?.abort(keptWaiting([...own.awaited]));
       await lock.reserve(id, this.#context.self, signal, expired);
       for (const peer of own.peers) {
@@ -593,12 +604,12 @@ export class Initiator {
       return { id: own.id, attempt: own.number };
     });
     for (const peer of peers) post(peer, 'begin', { requests: attempts, exclusive, presignatures: named });
-    return this.#during(batch, 'running', (signal, running) =>
+    return this.#during(batch, 'running', (running) =>
       runOperation(this.#context, requests, {
         number: attempts[0]!.attempt,
         exclusive,
         presignatures,
-        signal,
+        signal: running.signal,
         tellCallers: (event) => {
           for (const own of batch) own.caller.emit(event);
         },
@@ -614,13 +625,12 @@ export class Initiator {
   async #during<T>(
     batch: readonly OwnRequest[],
     state: OwnRequest['state'],
-    act: (signal: AbortSignal, running: Batch) => Promise<T>,
+    act: (running: Batch) => Promise<T>,
   ): Promise<T> {
-    using running = new Batch(batch);
+    using running = new Batch(batch, this.#context.signal);
     for (const own of batch) own.state = state;
-    using ending = anyOf(this.#context.signal, running.signal);
     try {
-      return await act(ending.signal, running);
+      return await act(running);
     } finally {
       for (const own of batch) own.state = 'waiting';
     }

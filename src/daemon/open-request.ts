@@ -1,10 +1,16 @@
 /** What the initiator and the participants of an open request both keep of it, and the batches in which requests run. */
+import { anyOf, type CombinedSignal } from '../core/abort-signal.js';
+import { fromHex } from '../core/bytes.js';
 import { Condition } from '../core/condition.js';
 import { MpcError } from '../core/errors.js';
 
 export class OpenRequest {
+  /** As control messages have it. */
+  readonly id: Uint8Array;
   /** Aborted with what ends the request. */
   readonly over = new AbortController();
+  /** Whether it is. Loops over all requests ask this: Node.js 20 is slow at reading many different signals. */
+  isOver = false;
   readonly condition = new Condition();
   /** Number of the last attempt, how many requests it was for, and these while it runs. */
   number = 0;
@@ -15,8 +21,13 @@ export class OpenRequest {
   /** Its time is over: the running attempt may end, and no other begins. */
   isExpired = false;
 
+  constructor(id: string) {
+    this.id = fromHex(id)!;
+  }
+
   /** Ends the request, and what runs of it. */
   end(reason: MpcError): void {
+    this.isOver = true;
     this.over.abort(reason);
     this.batch?.left(reason);
   }
@@ -25,9 +36,11 @@ export class OpenRequest {
 /** Requests that run together, until it is disposed. */
 export class Batch implements Disposable {
   readonly #requests: readonly OpenRequest[];
-  readonly #ending = new AbortController();
+  readonly #ending: CombinedSignal;
 
-  constructor(requests: readonly OpenRequest[]) {
+  /** It is aborted with `signal`, too. */
+  constructor(requests: readonly OpenRequest[], signal: AbortSignal) {
+    this.#ending = anyOf(signal);
     this.#requests = requests;
     for (const request of requests) {
       request.batch = this;
@@ -50,11 +63,12 @@ export class Batch implements Disposable {
 
   /** One of the requests has ended. The others run again without it, or go on if shares may have left. */
   left(reason: MpcError): void {
-    if (this.#requests.every(({ over }) => over.signal.aborted)) this.abort(reason);
+    if (this.#requests.every(({ isOver }) => isOver)) this.abort(reason);
     else if (!this.#requests.some(({ isReleased }) => isReleased)) this.abort(anotherEnded());
   }
 
   [Symbol.dispose](): void {
+    this.#ending[Symbol.dispose]();
     for (const request of this.#requests) request.batch = undefined;
   }
 }

@@ -2,7 +2,6 @@
  * The requests of other parties. This party's own rule decides whether it takes part; the initiator begins what all have
  * approved. Nothing begins that was not approved here, by the id of its whole content.
  */
-import { anyOf } from '../core/abort-signal.js';
 import { equalBytes, fromHex, toHex } from '../core/bytes.js';
 import { Condition, Semaphore } from '../core/condition.js';
 import { asMpcError, type ErrorCode, invariant, MpcError, type PartyName } from '../core/errors.js';
@@ -67,11 +66,7 @@ class PeerRequest extends OpenRequest {
     /** Takes approvals of people until it is disposed. */
     readonly approvals: Disposable,
   ) {
-    super();
-  }
-
-  get id(): Uint8Array {
-    return fromHex(this.request.id)!;
+    super(request.id);
   }
 
   get isApproved(): boolean {
@@ -144,7 +139,7 @@ export class Participant implements Disposable {
     if (asked.made <= begun.forgotten)
       return refuse('it was made too long ago: see that your clock is right, and ask again');
     const theirs = [...this.#requests.values()].filter(
-      ({ request, over }) => request.from === from && !over.signal.aborted,
+      ({ request, isOver }) => request.from === from && !isOver,
     );
     const sizes = theirs.map(({ request }) => request.bytes);
     if (!hasRoom(sizes, asked.bytes)) return refuse('too many requests are open here');
@@ -365,17 +360,16 @@ export class Participant implements Disposable {
     checkTogether(valid, exclusive);
     for (const open of batch) await open.condition.until(() => !open.isRunning, open.over.signal);
     for (const [i, open] of batch.entries()) this.#checkFree(open, requests[i]!.attempt);
-    const running = new Batch(batch);
-    using stop = anyOf(signal, running.signal);
+    const running = new Batch(batch, signal);
     const [{ id, facts }] = valid as [ValidRequest];
     const lock = locks.of(facts.key);
     try {
-      using _lock = exclusive ? await lock.exclusive(id, stop.signal) : lock.join();
+      using _lock = exclusive ? await lock.exclusive(id, running.signal) : lock.join();
       await runOperation(this.#context, valid, {
         number: requests[0]!.attempt,
         exclusive,
         presignatures: this.#presignatures(valid, presignatures),
-        signal: stop.signal,
+        signal: running.signal,
         released: () => running.released(),
       });
       for (const open of batch) this.#close(open);

@@ -21,10 +21,7 @@ const BATCH = 32;
 /** For how many presignatures work is done ahead: Paillier takes long. */
 const AHEAD = 8;
 
-/**
- * Refilling takes the processors from signing. So a pool waits until nothing runs; and, unless three quarters are used up, until
- * nobody has asked for a signature for so long.
- */
+/** A kind is quiet when nobody has asked for a signature for so long. */
 const QUIET_MILLIS = 250;
 
 /** Batches that a peer may have made at a time: the next one waits while this party finishes the last. */
@@ -87,7 +84,7 @@ export class PoolRefiller implements Disposable {
 
   /** Refills the lowest level that can be refilled now. Called whenever there may be something to do. */
   look(): void {
-    const { settings, pool, isUp, self, running } = this.#context;
+    const { settings, pool, isUp, self } = this.#context;
     if (this.#over.signal.aborted) return;
     // First, since refilling may wait for peers: what a refresh has erased must not stay in memory.
     this.#dropUseless();
@@ -100,18 +97,27 @@ export class PoolRefiller implements Disposable {
         !this.#pausing.has(kindName(kind)) &&
         kind.quorum.every((name) => name === self || isUp(name)),
     );
-    const isBusy = running.list().length > 0 || this.#listeners.isBusy();
     const [lowest] = wanting
-      .filter(
-        (kind) =>
-          !isBusy && (pool.quietFor(kind) >= QUIET_MILLIS || 4 * pool.level(kind) < settings.presignatures),
-      )
+      .filter((kind) => this.#isDue(kind))
       .toSorted((a, b) => pool.level(a) - pool.level(b));
     const known = new Set(pool.kinds.map(kindName));
     for (const name of this.#failures.keys()) if (!known.has(name)) this.#failures.delete(name);
     if (lowest !== undefined) void this.#refill(lowest);
     else if (wanting.length > 0) this.#lookLater();
     else void this.#workAhead();
+  }
+
+  /**
+   * Refilling takes the processors from signing. So a pool waits until nothing runs, and until it is quiet or three quarters are
+   * used up. But if requests have had to wait for presignatures, making them is what holds the service back: a whole batch is made
+   * at once, while these requests are signed.
+   */
+  #isDue(kind: PresignatureKind): boolean {
+    const { pool, settings, running } = this.#context;
+    const level = pool.level(kind);
+    if (pool.hasRunDry(kind) && level + BATCH <= settings.presignatures) return true;
+    if (!running.isIdle || this.#listeners.isBusy()) return false;
+    return pool.quietFor(kind) >= QUIET_MILLIS || 4 * level < settings.presignatures;
   }
 
   #lookLater(): void {
@@ -185,6 +191,7 @@ export class PoolRefiller implements Disposable {
     const { keyId: key, quorum } = kind;
     const batch = { id: toHex(id), quorum, stop: new AbortController() };
     this.#own = batch;
+    pool.setRunDry(kind, false);
     const peers = quorum.filter((name) => name !== self);
     try {
       using _turn = await pool.turnOf(kind).enter(this.#over.signal);
@@ -244,7 +251,7 @@ export class PoolRefiller implements Disposable {
       const { progress } = entry;
       const context = {
         keys,
-        session: { ...session, progress },
+        session: { progress, ...session },
         name: `presign ${id}`,
         shared: true,
         emit: () => {},
@@ -283,7 +290,7 @@ export class PoolRefiller implements Disposable {
 
   /** If nothing else runs. */
   async #workAhead(): Promise<void> {
-    if (this.#isPreparing || this.#context.running.list().length > 0) return;
+    if (this.#isPreparing || !this.#context.running.isIdle) return;
     this.#isPreparing = true;
     try {
       // What fails here also makes refilling fail, which is reported.

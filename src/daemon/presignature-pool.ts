@@ -31,6 +31,8 @@ interface Ready {
   presignatures: Presignature[];
   /** When one was last asked for, by {@link Clock.millis}. */
   wantedAt: number;
+  /** Whether a session has found none since the last refill began. */
+  hasRunDry: boolean;
 }
 
 export class PresignaturePool implements Disposable {
@@ -47,9 +49,10 @@ export class PresignaturePool implements Disposable {
 
   /** Presignatures of this kind are of use from now on. */
   want(kind: PresignatureKind): void {
-    const ready = this.#ready.get(kindName(kind)) ?? { kind, presignatures: [], wantedAt: 0 };
-    this.#ready.delete(kindName(kind));
-    this.#ready.set(kindName(kind), ready);
+    const name = kindName(kind);
+    const ready = this.#ready.get(name) ?? { kind, presignatures: [], wantedAt: 0, hasRunDry: false };
+    this.#ready.delete(name);
+    this.#ready.set(name, ready);
     ready.wantedAt = this.#clock.millis();
   }
 
@@ -59,6 +62,16 @@ export class PresignaturePool implements Disposable {
     const turn = this.#turns.get(name) ?? new Semaphore(1);
     this.#turns.set(name, turn);
     return turn;
+  }
+
+  /** Whether a session has found none of the kind since its last refill began. */
+  hasRunDry(kind: PresignatureKind): boolean {
+    return this.#ready.get(kindName(kind))?.hasRunDry === true;
+  }
+
+  setRunDry(kind: PresignatureKind, hasRunDry: boolean): void {
+    const ready = this.#ready.get(kindName(kind));
+    if (ready !== undefined) ready.hasRunDry = hasRunDry;
   }
 
   /** For how many milliseconds nobody has asked for one of the kind. */
@@ -112,9 +125,12 @@ export class PresignaturePool implements Disposable {
   take(kind: PresignatureKind, count: number): readonly Presignature[] {
     const ready = this.#ready.get(kindName(kind));
     const all = ready?.presignatures ?? [];
-    for (const { binding } of all) {
-      const taken = all.filter((each) => equalBytes(each.binding.shid, binding.shid)).slice(0, count);
-      if (taken.length < count) continue;
+    const bySharing = new Map<string, Presignature[]>();
+    for (const presignature of all) {
+      const shid = printId(presignature.binding.shid);
+      const taken = bySharing.get(shid) ?? [];
+      bySharing.set(shid, taken);
+      if (taken.push(presignature) < count) continue;
       ready!.presignatures = all.filter((each) => !taken.includes(each));
       return taken;
     }

@@ -85,22 +85,18 @@ export async function runOperation(
     const outcome = await operation.run(
       {
         keys,
-        session: { ...session, progress },
+        session: { progress, ...session },
         // No two attempts have a name in common: a request begins each attempt at most once.
         name: `${id} ${number}`,
         shared: !exclusive,
         messages: requests.flatMap(({ messages }) => messages),
         presignatures: presignatures.length > 0 ? presignatures : undefined,
         presigned,
-        beforeShares: async ({ digests, presignatures: names, ...common }) => {
+        beforeShares: async (shares) => {
           // An approval may have been taken back at this moment.
           signal.throwIfAborted();
           policyApprovals.confirm(approved, true);
-          const [ownDigests, ownNames] = [partsOf(requests, digests), partsOf(requests, names)];
-          for (const [i, request] of requests.entries()) {
-            const own = { ...common, digests: ownDigests[i]!, presignatures: ownNames[i]! };
-            record({ event: 'signing', id: request.id, ...recordOf(own) });
-          }
+          for (const event of signingRecords(requests, shares)) record(event);
           released();
           await context.synced();
         },
@@ -138,14 +134,21 @@ const disposableAll = (all: readonly Disposable[]): Disposable => ({
   },
 });
 
-const recordOf = ({ keyId, epoch, quorum, receivers, digests, presignatures }: ShareFacts) => ({
-  key: printId(keyId),
-  epoch,
-  quorum: [...quorum],
-  receivers: [...receivers],
-  digests: digests.map(toHex),
-  presignatures: presignatures.map(toHex),
-});
+function signingRecords(requests: readonly ValidRequest[], shares: ShareFacts): AuditEvent[] {
+  const key = printId(shares.keyId);
+  const digests = partsOf(requests, shares.digests);
+  const presignatures = partsOf(requests, shares.presignatures);
+  return requests.map(({ id }, i) => ({
+    event: 'signing',
+    id,
+    key,
+    epoch: shares.epoch,
+    quorum: [...shares.quorum],
+    receivers: [...shares.receivers],
+    digests: digests[i]!.map(toHex),
+    presignatures: presignatures[i]!.map(toHex),
+  }));
+}
 
 const doneRecord = (id: string, { sharing, signatures }: Outcome): AuditEvent => ({
   event: 'done',

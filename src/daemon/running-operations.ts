@@ -15,7 +15,7 @@ export interface RunningOperation {
 }
 
 export class RunningOperations {
-  readonly #running = new Map<object, RunningOperation>();
+  readonly #running = new Set<RunningOperation>();
 
   readonly #condition = new Condition();
   readonly #clock: Clock;
@@ -29,26 +29,28 @@ export class RunningOperations {
 
   /** Resolves when none is running. Rejects with the signal's reason. */
   ended(signal: AbortSignal): Promise<void> {
-    return this.#condition.until(() => this.#running.size === 0, signal);
+    return this.#condition.until(() => this.isIdle, signal);
+  }
+
+  get isIdle(): boolean {
+    return this.#running.size === 0;
   }
 
   list(): readonly RunningOperation[] {
-    return [...this.#running.values()];
+    return Array.from(this.#running, (entry) => ({ ...entry }));
   }
 
   /** Lists an operation until the result is disposed. Its `progress` takes reports. */
-  enter(
-    facts: Pick<RunningOperation, 'id' | 'operation' | 'key'>,
-  ): Disposable & { readonly progress: Progress } {
-    const { operation } = facts;
-    const entry = {};
+  enter({
+    id,
+    operation,
+    key,
+  }: Pick<RunningOperation, 'id' | 'operation' | 'key'>): Disposable & { readonly progress: Progress } {
+    const entry = { id, operation, key, since: this.#clock.now(), stage: 'beginning', done: 0, total: 1 };
     const began = this.#clock.millis();
-    this.#running.set(entry, { ...facts, since: this.#clock.now(), stage: 'beginning', done: 0, total: 1 });
+    this.#running.add(entry);
     return {
-      progress: (stage, done, total) => {
-        const before = this.#running.get(entry);
-        if (before !== undefined) this.#running.set(entry, { ...before, stage, done, total });
-      },
+      progress: (stage, done, total) => void Object.assign(entry, { stage, done, total }),
       [Symbol.dispose]: () => {
         this.#running.delete(entry);
         this.#condition.changed();

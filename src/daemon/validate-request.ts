@@ -39,7 +39,7 @@ export interface ValidRequest extends AnyRequest {
 
 export function describeRequest(from: PartyName, content: Request): AnyRequest {
   const operation = operationOf(content.operation);
-  const facts = { ...operation.facts(content), client: content.client ?? undefined };
+  const facts = { client: content.client ?? undefined, ...operation.facts(content) };
   const encoded = encodeRequest(content);
   const id = requestId(from, encoded);
   return { id, from, made: timeOf(content.nonce), content, operation, facts, bytes: encoded.length };
@@ -55,7 +55,8 @@ export async function validateRequest(party: KeyHolder, request: AnyRequest): Pr
   const { parties } = participants;
   for (const name of [request.from, party.store.party])
     if (!parties.includes(name)) throw refused(`${name} takes no part in it: ${parties.join(', ')} do`);
-  return { ...request, participants, messages: (await operation.read?.(content, party)) ?? [] };
+  const messages = (await operation.read?.(content, party)) ?? [];
+  return { participants, messages, ...request };
 }
 
 /** How many signatures a request needs. */
@@ -78,8 +79,18 @@ export function approvalRequest({ id, from, operation, facts, messages }: ValidR
 /** What the audit log records when somebody asks for something. */
 export function requestedRecord({ id, from, made, operation, facts }: AnyRequest): AuditEvent {
   const { client, key, quorum, receivers, items } = facts;
-  const event = { event: 'requested', id, from, operation: operation.name, made } as const;
-  return { ...event, client, key, quorum, receivers, items };
+  return {
+    event: 'requested',
+    id,
+    from,
+    operation: operation.name,
+    made,
+    client,
+    key,
+    quorum,
+    receivers,
+    items,
+  };
 }
 
 /** What the audit log records when a request ends without a result here. */

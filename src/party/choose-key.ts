@@ -19,9 +19,10 @@ export function chooseKey(store: Keystore, wanted: string | undefined): StoredKe
   const found = text === undefined ? store.list() : store.find(text);
   const [only, another] = found;
   const isLongEnough = text === undefined || text.length >= MIN_DIGITS || only?.terms.name === text;
-  const damaged = store.faults.length;
-  const isOne = only !== undefined && another === undefined && (text !== undefined || damaged === 0);
+  const isOne =
+    only !== undefined && another === undefined && (text !== undefined || store.faults.length === 0);
   if (isOne && isLongEnough) return store.key(only.keyId)!;
+  const damaged = store.faults.length;
   const folder = displayPath(store.folder);
   const keys = store.list();
   if (keys.length + damaged === 0)

@@ -106,6 +106,9 @@ const ANNOUNCE_EVERY_MILLIS = 2_000;
 const CLOSE_AFTER_SUCCESS_MILLIS = 3_000;
 const CLOSE_AFTER_FAILURE_MILLIS = 500;
 
+let multiplication: Promise<typeof import('./multiplication.js')> | undefined;
+const loadMultiplication = () => (multiplication ??= import('./multiplication.js'));
+
 /**
  * Brings the party up, runs `body`, and takes the party down. Throws {@link MpcError}. The protocols are loaded while it
  * waits for its peers, so that peers can connect early.
@@ -146,7 +149,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
       prepareSetups: (count) => primes.prepare(count * primesPerSetup(cluster)),
       async connect(peers) {
         const connected = connect(transport, peers, options, abortedByPeer.signal);
-        const [millis] = await Promise.all([connected, import('./multiplication.js')]);
+        const [millis] = await Promise.all([connected, loadMultiplication()]);
         return millis;
       },
       during,
@@ -188,7 +191,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
     act: (session: Omit<SessionContext, 'progress'>) => Promise<R>,
     limits: OperationLimits = {},
   ): Promise<R> {
-    const { multiplicationOf } = await import('./multiplication.js');
+    const { multiplicationOf } = await loadMultiplication();
     using time = deadline(options, limits);
     return await act({
       cluster,
@@ -293,18 +296,18 @@ function unreachable(
 
 /** Aborted by the user, by the operation's own signal, or when its time is over. */
 function deadline(options: PartyOptions, limits: OperationLimits): CombinedSignal {
-  const timer = new AbortController();
+  const ending = anyOf(options.signal, limits.signal);
   const { timeoutMillis = options.timeoutMillis } = limits;
   const [what, how] = limits.timeoutMillis === undefined ? ['command', ' with --timeout'] : ['operation', ''];
   const timeout = setTimeout(() => {
     const error = new MpcError('TIMEOUT', `the ${what} took longer than ${formatDuration(timeoutMillis)}`, {
       hint: `look at the named parties, or allow more time${how}`,
     });
-    timer.abort(error);
+    ending.abort(error);
   }, timeoutMillis);
-  const ending = anyOf(options.signal, limits.signal, timer.signal);
   return {
     signal: ending.signal,
+    abort: ending.abort,
     [Symbol.dispose]: () => {
       clearTimeout(timeout);
       ending[Symbol.dispose]();

@@ -67,8 +67,8 @@ export async function openSession<T>(
   if (setup !== undefined) descriptor.setup = printId(setup.sid);
   Object.assign(descriptor, terms);
   const voided = setup?.multiplication.voided;
-  using ending = anyOf(context.signal, voided);
-  const { signal } = ending;
+  using ending = voided && anyOf(context.signal, voided);
+  const { signal } = ending ?? context;
   const options = { operation: id, parties, descriptor, sharings, rounds, signal, random, compute, progress };
   try {
     return await context.withSession(options, body);

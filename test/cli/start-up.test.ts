@@ -28,6 +28,7 @@ test('help loads nothing but the command line', async () => {
     'core/untrusted',
     'network/log',
     'network/throttle',
+    'network/write-together',
   ]);
 });
 

@@ -26,3 +26,10 @@ test('disposing a combined signal removes its listeners from the sources', () =>
   source.abort(first);
   assert.equal(either.signal.aborted, false);
 });
+
+test('a combined signal can be aborted by itself, which leaves its sources alone', () => {
+  const source = new AbortController();
+  using ending = anyOf(source.signal);
+  ending.abort(first);
+  assert.deepEqual([ending.signal.reason, source.signal.aborted], [first, false]);
+});

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { fromHex, toHex } from '#src/core/bytes.js';
 import {
   bytesField,
+  compiled,
   decode,
   decodeAs,
   encode,
@@ -353,4 +354,23 @@ test('data of a wrong type is undecodable, also where zod itself throws', () => 
   const schema = z.strictObject({ list: listField(naturalField(8), 2).readonly() });
   for (const list of [new Uint8Array(2), new Uint8Array(3), { length: { toString: 1 } }, { length: 2 }, 'ab'])
     assert.throws(() => decodeAs(schema, encode({ list }), 100), UndecodableError);
+});
+
+test('encoding converts a field wherever it stands, and checks also where nothing is converted', () => {
+  const doubled = z.codec(z.int(), z.int(), { decode: (n) => n / 2, encode: (n) => 2 * n });
+  const places: readonly (readonly [(field: z.ZodType) => z.ZodType, (value: Plain) => Plain])[] = [
+    [(field) => field.nullable(), (value) => value],
+    [(field) => field.optional(), (value) => value],
+    [(field) => z.union([z.boolean(), field]), (value) => value],
+    [(field) => z.array(field), (value) => [value]],
+    [(field) => z.strictObject({ a: field }), (a) => ({ a })],
+    [(field) => z.object({}).catchall(field), (a) => ({ a })],
+    [(field) => z.record(z.string(), field), (a) => ({ a })],
+  ];
+  for (const [schemaOf, dataOf] of places)
+    for (const made of [schemaOf, (field: z.ZodType) => compiled(schemaOf(field))]) {
+      assert.deepEqual(encodeAs(made(doubled), dataOf(4)), encode(dataOf(8)));
+      assert.deepEqual(encodeAs(made(z.int()), dataOf(4)), encode(dataOf(4)));
+      for (const field of [doubled, z.int()]) assert.throws(() => encodeAs(made(field), dataOf('four')));
+    }
 });

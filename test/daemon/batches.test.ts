@@ -207,6 +207,33 @@ test('the pool is not refilled while a request is about to be signed', async (co
   await hasPresignatures(alice, { keyId: sharing.keyId, quorum: ['alice', 'bob'] }, 4);
 });
 
+test('a pool that has run dry is refilled while requests are signed', async (context) => {
+  const { daemons, sharing, alice } = await start(64);
+  const { run } = sign;
+  const kind = { keyId: sharing.keyId, quorum: ['alice', 'bob'] };
+  // The first batch is begun when this has ended, and the next request waits for it.
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+  assert.equal(alice.context.pool.level(kind), 0);
+  context.mock.method(sign, 'run', async (...given: Parameters<typeof run>) => {
+    await until(() => alice.context.pool.level(kind) > 32, 'the second batch');
+    return await run.apply(sign, given);
+  });
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+});
+
+test('a request that is not approved keeps no other from being signed', async (context) => {
+  const { daemons, sharing, alice } = await start();
+  const { initiator } = alice.daemon;
+  // It stays new for ever, and its approval gets lost.
+  context.mock.method(alice.context.clock, 'millis', () => 0);
+  context.mock.method(initiator, 'answer', () => {}, { times: 1 });
+  const user = new AbortController();
+  const waiting = ask(daemons, 'alice', sharing, { signal: user.signal });
+  assertSigned(sharing, await ask(daemons, 'alice', sharing, { signal: AbortSignal.timeout(20_000) }));
+  user.abort(new MpcError('INTERRUPTED', 'the user has gone'));
+  assert.equal((await failure(waiting)).code, 'INTERRUPTED');
+});
+
 test('a request that a signer does not take part in any more fails alone', async (context) => {
   const { daemons, sharing, alice, bob } = await start();
   const sizes = sizesOf(alice);

@@ -2,6 +2,7 @@
 import { concatBytes } from '../../core/bytes.js';
 
 const NEWLINE = 0x0a;
+const decoder = new TextDecoder('utf-8', { fatal: true });
 
 export class Lines {
   readonly #maxBytes: number;
@@ -42,7 +43,7 @@ export class Lines {
     this.#parts = [];
     this.#length = 0;
     try {
-      return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+      return decoder.decode(bytes);
     } catch (cause) {
       throw new RangeError('is not UTF-8', { cause });
     }

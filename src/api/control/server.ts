@@ -10,8 +10,10 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { whenAborted } from '../../core/abort-signal.js';
+import { Semaphore } from '../../core/condition.js';
 import { describeError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { asciiJson } from '../../core/untrusted.js';
+import { writeTogether } from '../../network/write-together.js';
 import { Lines } from './lines.js';
 import { listenAlone, MAX_REQUEST_BYTES } from './socket.js';
 
@@ -41,6 +43,9 @@ export const DEFAULT_LIMITS: ControlLimits = {
   probeMillis: 1_000,
   lingerMillis: 5_000,
 };
+
+/** So many requests begin in one turn of the event loop. Then peers work on the first of a burst while the rest is read here. */
+const REQUESTS_PER_TURN = 8;
 
 /** The client of a request. */
 export interface ControlConnection {
@@ -79,6 +84,7 @@ interface Context {
   readonly limits: ControlLimits;
   /** How many clients are served: those whose requests may wait for people, and all others. */
   readonly served: { waiting: number; connections: number };
+  readonly turn: Semaphore;
 }
 
 export class ControlServer {
@@ -111,6 +117,7 @@ export class ControlServer {
       mayWait,
       limits: { ...DEFAULT_LIMITS, ...limits },
       served: { waiting: 0, connections: 0 },
+      turn: new Semaphore(REQUESTS_PER_TURN),
     });
     await listenAlone(control.#server, path);
     control.#server.on('error', (error) => notice('a client could not be accepted', error));
@@ -172,6 +179,8 @@ class Caller {
       const request = await this.#read();
       this.#enter(this.#context.mayWait(request?.value) ? 'waiting' : 'connections');
       this.#watch();
+      const place = await this.#context.turn.enter(signal);
+      setImmediate(() => place[Symbol.dispose]());
       if (request !== undefined)
         this.#emit(await this.#context.handle(request.value, { emit: (event) => this.#emit(event), signal }));
       this.#finish({ event: 'end' });
@@ -264,7 +273,10 @@ class Caller {
     if (this.#socket.writableLength > this.#context.limits.unreadBytes) {
       this.#context.notice('dropped a client that does not read');
       this.drop();
-    } else this.#socket.write(`${asciiJson(event)}\n`);
+      return;
+    }
+    writeTogether(this.#socket);
+    this.#socket.write(`${asciiJson(event)}\n`);
   }
 
   #finish(last: object): void {

@@ -1,5 +1,7 @@
 /** `ecdsa-mpc serve`: one party as a daemon. */
+import { setFlagsFromString } from 'node:v8';
 import { Command } from 'commander';
+import { writeTogether } from '../../network/write-together.js';
 import type { EventSink } from '../../party/events.js';
 import { filesOf } from '../daemon.js';
 import { addExamples } from '../help.js';
@@ -16,6 +18,12 @@ const EXAMPLES = `  $ ecdsa-mpc serve --self alice
   $ ecdsa-mpc sign --self alice --message "first of March"      asks that daemon, and through it the others
   $ ecdsa-mpc requests --self bob                               what waits for bob's approval
   $ ecdsa-mpc approve ID --self bob                              the whole id, as it stands there`;
+
+/**
+ * The heap may grow to three times its size between two full garbage collections. V8 would choose a factor of 1.1 to 4, by how fast
+ * objects are made. It overlooks the megabytes of messages, and then collects three times a second under load.
+ */
+const HEAP_GROWTH = '--heap-growing-percent=200';
 
 export function serveCommand(context: CommandContext): Command {
   const command = new Command('serve')
@@ -38,10 +46,12 @@ async function serve(options: SharedOptions, context: CommandContext): Promise<v
     const read = await filesOf(options, self);
     const { settings } = read();
     const whileRead: EventSink = (event) => {
+      writeTogether(process.stdout);
       if (isRead(process.stdout)) emit(event);
     };
     await withStore(options, { self, isDaemon: true, ...context }, async (store, cluster) => {
       const { serve: run } = await import('../../api/serve.js');
+      setFlagsFromString(HEAP_GROWTH);
       await run({
         ...partyOptions({ self, cluster, emit: whileRead }, options, context),
         store,

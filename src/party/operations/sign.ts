@@ -196,9 +196,9 @@ async function readItem(
   const reading = await readContent(kind, message, { key, path, tokens, hosts });
   if (reading.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))
     throw refusal('the digest is 0 modulo the order of the curve', 'anybody can sign it without the key');
-  if (derived === undefined) return { ...item, ...reading };
+  if (derived === undefined) return { kind, path, message, ...reading };
   const signedBy = { name: 'signed by', value: `derived key ${path.join('/')}, ${toHex(derived.toBytes())}` };
-  return { ...item, ...reading, fields: [signedBy, ...reading.fields] };
+  return { kind, path, message, ...reading, fields: [signedBy, ...reading.fields] };
 }
 
 /** The digests, hex, that would be signed for an item of an order. Throws what makes the key refuse it. */
@@ -306,7 +306,7 @@ export async function signWith(
       keyId,
       sharings: [sharing],
       rounds: signRounds(session.curve, items.length),
-      terms: { ...signingTerms(asked), ...reserved.descriptor },
+      terms: Object.assign(signingTerms(asked), reserved.descriptor),
     };
     const signatures: readonly Signature[] | undefined = await openSession(session, plan, (run) =>
       signSession(run, { reserved, receivers, beforeShares: () => beforeShares?.(facts) }),

@@ -10,7 +10,7 @@
  */
 import { z } from 'zod';
 import { concatBytes } from '../../core/bytes.js';
-import { bytesField, decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
+import { bytesField, compiled, decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { invariant } from '../../core/errors.js';
 import { DIGEST_BYTES } from './run.js';
 
@@ -149,26 +149,27 @@ export type SentFrame = HelloFrame | HelloEchoFrame | RoundFrame | AbortFrame | 
 export type OperationFrame = SentFrame | ForeignHelloFrame;
 export type Frame = OperationFrame | ControlFrame;
 
-function withLength(head: Uint8Array): Uint8Array {
-  invariant(head.length <= HEADER_MAX_BYTES, `a header of ${head.length} bytes`);
-  const length = new Uint8Array(LENGTH_BYTES);
-  new DataView(length.buffer).setUint32(0, head.length);
-  return concatBytes(length, head);
-}
-
 /** Encodes `frame`. Throws `BUG` when the header or a control message's body is too long, or a field is invalid. */
 export function encodeFrame(frame: SentFrame | ControlFrame): Uint8Array {
-  if (frame.kind === 'control') return encodeControl(frame);
-  if (frame.kind !== 'round') return withLength(encodeAs(header, frame));
+  if (frame.kind === 'control') {
+    const { kind, subject, body } = frame;
+    invariant(body.length <= MAX_CONTROL, `a control message of ${body.length} bytes`);
+    return withHeader({ kind, subject, length: body.length }, [body]);
+  }
+  if (frame.kind !== 'round') return withHeader(frame, []);
   const { broadcast, direct } = frame;
-  const lengths = { broadcast: broadcast?.length ?? null, direct: direct?.length ?? null };
-  const head = withLength(encodeAs(roundHeader, { ...frame, ...lengths }));
-  return concatBytes(head, ...[broadcast, direct].filter((part) => part !== null));
+  const parts = [broadcast, direct].filter((part) => part !== null);
+  return withHeader(
+    { ...frame, broadcast: broadcast?.length ?? null, direct: direct?.length ?? null },
+    parts,
+  );
 }
 
-function encodeControl({ kind, subject, body }: ControlFrame): Uint8Array {
-  invariant(body.length <= MAX_CONTROL, `a control message of ${body.length} bytes`);
-  return concatBytes(withLength(encodeAs(controlHeader, { kind, subject, length: body.length })), body);
+function withHeader(fields: z.output<typeof header>, parts: readonly Uint8Array[]): Uint8Array {
+  const head = encodeAs(compiled(header), fields);
+  const { length } = head;
+  invariant(length <= HEADER_MAX_BYTES, `a header of ${length} bytes`);
+  return concatBytes(Uint8Array.of(length >> 24, length >> 16, length >> 8, length), head, ...parts);
 }
 
 /** Decodes the header of a frame; the parts of a message stay encoded. Throws {@link UndecodableError}. */
@@ -178,7 +179,7 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   if (headEnd > bytes.length) throw new UndecodableError('shorter than its header');
   const head = bytes.subarray(LENGTH_BYTES, headEnd);
   try {
-    return withParts(decodeAs(header, head, HEADER_MAX_BYTES), bytes.subarray(headEnd));
+    return withParts(decodeAs(compiled(header), head, HEADER_MAX_BYTES), bytes.subarray(headEnd));
   } catch (error) {
     const foreign = asForeignHello(head);
     if (foreign) return foreign;

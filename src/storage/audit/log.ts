@@ -110,11 +110,11 @@ export class AuditLog implements Disposable {
     this.sync();
   }
 
-  #keep = (record: AuditRecord): void => {
+  #keep(record: AuditRecord): void {
     if (CARRIED.has(record.event)) return;
     this.#newest.push(record);
     if (this.#newest.length > NEWEST) this.#newest.shift();
-  };
+  }
 
   /** The last {@link NEWEST} records, the oldest first, without those that repeat an earlier file. */
   get newest(): readonly AuditRecord[] {
@@ -154,9 +154,10 @@ export class AuditLog implements Disposable {
     invariant(fault === undefined, `audit log: the record ${fault}`);
     invariant(event.event !== 'opened' || event.party === this.party, 'audit log: of another party');
     if (this.#file.length - this.#carriedBytes >= this.fullBytes) this.#continue();
-    const { bytes, records, head } = this.#linesOf([event]);
-    this.#file.append(bytes);
-    records.forEach(this.#keep);
+    const { record, line, head } = recordLine(event, this.#head, new Date());
+    this.#file.append(line);
+    this.#file.append(NEWLINE);
+    this.#keep(record);
     this.#requests.take(event);
     this.#head = head;
   }
@@ -188,14 +189,12 @@ export class AuditLog implements Disposable {
 
   #linesOf(events: readonly AuditEvent[]) {
     let head = this.#head;
-    const records: AuditRecord[] = [];
     const parts = events.flatMap((event) => {
       const made = recordLine(event, head, new Date());
       head = made.head;
-      records.push(made.record);
       return [made.line, NEWLINE];
     });
-    return { bytes: concatBytes(...parts), records, head };
+    return { bytes: concatBytes(...parts), head };
   }
 
   [Symbol.dispose](): void {

@@ -9,6 +9,7 @@
  */
 import { z } from 'zod';
 import { fromHex, toHex } from '../../core/bytes.js';
+import { compiled } from '../../core/codec.js';
 import { invariant, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
@@ -245,17 +246,13 @@ export function recordLine(
   const printed =
     'reason' in event && event.reason !== undefined ? { ...event, reason: recordable(event.reason) } : event;
   const n = head.n + 1;
-  const parsed = recordSchema.safeParse({
-    ...printed,
-    n,
-    time: time.toISOString(),
-    previous: head.hash,
-    hash: NO_HASH,
-  });
+  // An event that is carried into the next file may still have its old place.
+  const place = { n, time: time.toISOString(), previous: head.hash, hash: NO_HASH };
+  const parsed = compiled(recordSchema).safeParse(Object.assign({}, printed, place));
   invariant(parsed.success, `not an event of the audit log: ${problemOf(parsed.error)}`);
   const text = JSON.stringify(parsed.data);
   const own = hashOf(text, head.hash);
-  const line = new TextEncoder().encode(text.slice(0, -ending(own).length) + ending(own));
+  const line = Buffer.from(text.slice(0, -ending(own).length) + ending(own));
   return { record: { ...parsed.data, hash: own }, line, head: { n, hash: own } };
 }
 
@@ -289,7 +286,7 @@ function parse(line: Uint8Array) {
   try {
     const text = decoder.decode(line);
     const json: unknown = JSON.parse(text);
-    return { text, json, parsed: recordSchema.safeParse(json) };
+    return { text, json, parsed: compiled(recordSchema).safeParse(json) };
   } catch {
     // zod itself throws at a length that cannot be compared, such as {"length":{"toString":1}} for a list.
     return undefined;

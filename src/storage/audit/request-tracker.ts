@@ -32,9 +32,9 @@ export function factsOf(event: AuditEvent): Facts {
   // The signature in it is that of a person.
   if (event.event === 'approval') return {};
   const told = event as Partial<Record<Fact, unknown>>;
-  return Object.fromEntries(
-    NAMES.filter((name) => told[name] !== undefined).map((name) => [name, String(told[name])]),
-  );
+  const facts: Facts = {};
+  for (const name of NAMES) if (told[name] !== undefined) facts[name] = String(told[name]);
+  return facts;
 }
 
 /** The first fact that differs, in words. Facts that only one side tells do not differ. */
@@ -61,8 +61,10 @@ export interface UnfinishedRequest {
 }
 
 interface Open extends UnfinishedRequest {
+  isApproved: boolean;
+  hasBegun: boolean;
   readonly facts: Facts;
-  readonly approvals: readonly AuditEventOf<'approval'>[];
+  readonly approvals: AuditEventOf<'approval'>[];
 }
 
 /** The operation that makes signatures: the only one with rules of its own. */
@@ -183,14 +185,16 @@ export class RequestTracker {
     if (event.event === 'requested' || event.event === 'carried') this.#open(event);
     else if (event.event === 'approval') {
       if (event.decision === 'rejected' && open !== undefined) this.#neverAgain(open.request);
-      this.#change(id, { approvals: [...(open?.approvals ?? []), event] });
+      open?.approvals.push(event);
     } else if (event.event === 'signing') {
-      if (open !== undefined) this.#neverAgain(open.request);
       for (const name of presignaturesOf(event)) this.#presignatures.add(name);
-      this.#change(id, { hasBegun: true, facts: factsOf(event) });
-    } else if (event.event === 'decided' && event.decision === 'approved')
-      this.#change(id, { isApproved: true });
-    else {
+      if (open === undefined) return;
+      this.#neverAgain(open.request);
+      open.hasBegun = true;
+      Object.assign(open.facts, factsOf(event));
+    } else if (event.event === 'decided' && event.decision === 'approved') {
+      if (open !== undefined) open.isApproved = true;
+    } else {
       if (['done', 'signed'].includes(event.event) && open?.hasBegun) this.#signatures += 1;
       if (event.event === 'undecided') this.#undecided += 1;
       this.#unfinished.delete(id);
@@ -209,11 +213,5 @@ export class RequestTracker {
       request.event === 'carried' ? request : { approved: false, signing: false };
     const facts = factsOf(request);
     this.#unfinished.set(request.id, { request, facts, isApproved, hasBegun, approvals: [] });
-  }
-
-  #change(id: string, { facts, ...more }: Partial<Open>): void {
-    const open = this.#unfinished.get(id);
-    if (open !== undefined)
-      this.#unfinished.set(id, { ...open, ...more, facts: { ...open.facts, ...facts } });
   }
 }

@@ -5,7 +5,6 @@
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
-import { concatBytes } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
 import { displayPath, fileError, putInPlace, READ_HINT, SECRET, syncFolder, withFile } from './files.js';
 import { checkClosed } from './private.js';
@@ -209,7 +208,7 @@ export class AppendedFile implements Disposable {
     const handle = this.#checkUsable();
     this.#failed = true;
     withFile(this.path, HINT, () => {
-      const bytes = concatBytes(...this.#waiting);
+      const bytes = Buffer.concat(this.#waiting);
       this.#checkUntouched(handle, this.#length - bytes.length);
       if (bytes.length > 0) fs.writeFileSync(handle, bytes);
       this.#waiting = [];

@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import { equalBytes, toHex } from '../../core/bytes.js';
-import { bytesField, decode, decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
+import { bytesField, compiled, decode, decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import type { PartyName } from '../../core/errors.js';
 import {
   leaves,
@@ -229,7 +229,7 @@ export const encodeManifest = (manifest: Manifest): Uint8Array =>
 const fieldsOf = (bytes: Uint8Array, version: number): z.output<typeof manifestSchema> =>
   version === 1
     ? withoutHistory(decodeAs(manifestSchema1, bytes, CONTENT_MAX_BYTES))
-    : decodeAs(manifestSchema, bytes, CONTENT_MAX_BYTES);
+    : decodeAs(compiled(manifestSchema), bytes, CONTENT_MAX_BYTES);
 
 /** What is listed of the key `keyId`, in a tenth of the time that {@link decodeManifest} takes to check all of it. */
 export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Array): ListedManifest {

@@ -7,7 +7,15 @@
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { z } from 'zod';
 import { randomBytes, Secret } from '../../core/bytes.js';
-import { bytesField, decode, decodeAs, encode, encodeAs, UndecodableError } from '../../core/codec.js';
+import {
+  bytesField,
+  compiled,
+  decode,
+  decodeAs,
+  encode,
+  encodeAs,
+  UndecodableError,
+} from '../../core/codec.js';
 import { invariant, type PartyName } from '../../core/errors.js';
 
 /**
@@ -79,7 +87,7 @@ export interface Opened {
 export function open(key: Secret, place: Place, bytes: Uint8Array): Opened | undefined {
   let fields: z.output<typeof sealedSchema>;
   try {
-    fields = decodeAs(sealedSchema, bytes, SEALED_MAX_BYTES);
+    fields = decodeAs(compiled(sealedSchema), bytes, SEALED_MAX_BYTES);
   } catch (error) {
     if (error instanceof UndecodableError) return undefined;
     throw error;

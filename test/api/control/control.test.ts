@@ -11,9 +11,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { createServer, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { type ClientOptions, isDaemonUp, runCommand } from '#src/api/control/client.js';
@@ -455,3 +456,22 @@ test('an error of the listener for events ends the command', () =>
       return assert.rejects(askFor(path, 'x', { emit }), { code: 'FILE', message: 'no room' });
     },
   ));
+
+test('a burst of requests begins a few at a time, and all are answered', async () => {
+  let inThisTurn = 0;
+  const handle: ControlHandler = async () => {
+    if (inThisTurn === 0)
+      setImmediate(() => {
+        inThisTurn = 0;
+      });
+    inThisTurn += 1;
+    return { event: 'result', inThisTurn };
+  };
+  await withServer(handle, async (path) => {
+    const sockets = Array.from({ length: 60 }, () => connect({ path }));
+    // When this is answered, the server has accepted all.
+    await text(connect({ path }).end('{}\n'));
+    const answers = await Promise.all(sockets.map((socket) => text(socket.end('{}\n'))));
+    for (const answer of answers) assert.ok(Number(/"inThisTurn":(\d+)/.exec(answer)?.[1]) <= 16, answer);
+  });
+});

@@ -1,0 +1,53 @@
+// Compiled schemas read what peers send. They must accept exactly what the schemas themselves accept.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import * as fc from 'fast-check';
+import type { z } from 'zod';
+import { compiled, decode, type Plain } from '#src/core/codec.js';
+import { CONTROL_SCHEMAS } from '#src/daemon/control-messages.js';
+import { header, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
+import { MESSAGES } from '../support/control-messages.js';
+import { cases, plainData, spoiledData } from '../support/fuzz.js';
+
+/** What `schema` makes of `data`; `undefined` if it refuses it in any way. */
+function parsed(schema: z.ZodType, data: Plain): unknown {
+  try {
+    return schema.safeParse(data).data;
+  } catch {
+    return undefined;
+  }
+}
+
+function assertSame(schema: z.ZodType, honest: Plain): void {
+  assert.notEqual(compiled(schema), schema, 'zod cannot compile it');
+  assert.notEqual(parsed(compiled(schema), honest), undefined);
+  fc.assert(
+    fc.property(spoiledData(fc.constant(honest), plainData), (data) =>
+      assert.deepEqual(parsed(compiled(schema), data), parsed(schema, data)),
+    ),
+    cases(),
+  );
+}
+
+test('control messages', () => {
+  for (const [subject, bytes] of MESSAGES) assertSame(CONTROL_SCHEMAS[subject], decode(bytes, bytes.length));
+});
+
+test('headers of frames', () => {
+  const [operation, bytes] = ['sign', new Uint8Array(32)];
+  const headers: readonly Plain[] = [
+    {
+      kind: 'hello',
+      operation,
+      version: PROTOCOL_VERSION,
+      descriptor: { curve: 'P-256', count: 1 },
+      sharings: [{ epoch: 0, shid: bytes }],
+      nonce: bytes,
+    },
+    { kind: 'hello echo', operation, digest: bytes },
+    { kind: 'round', operation, sid: bytes, step: 'sign', round: 'ready', broadcast: null, direct: 9 },
+    { kind: 'waiting', operation, place: 'the hello', peers: ['bob'] },
+    { kind: 'control', subject: 'end', length: 9 },
+  ];
+  for (const honest of headers) assertSame(header, honest);
+});
