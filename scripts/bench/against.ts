@@ -12,9 +12,9 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { makeCluster } from './ceremony.js';
 import type { Answer, Question, Step } from './costs.js';
-import { millis, printTable } from './measure.js';
+import { middle, millis, printTable } from './measure.js';
 import { type Panel, svgOf } from './plot.js';
-import { AT_A_TIME, LOAD_HEADING, LOADS, POLICIES, rowOf, Service } from './service.js';
+import { AT_A_TIME, measureServices, POLICIES } from './service.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -40,9 +40,6 @@ function buildOf(commit: string): string {
   execFileSync(compiler, ['-b', 'test', 'scripts/bench'], { cwd: folder, stdio: 'inherit' });
   return folder;
 }
-
-const middle = (samples: readonly number[]): number =>
-  [...samples].sort((a, b) => a - b)[Math.floor(samples.length / 2)] ?? 0;
 
 const HEADING = ['', 'before', 'now', 'ratio', 'single ratios'];
 
@@ -220,31 +217,19 @@ async function compareStarts(roots: Both<string>): Promise<void> {
 }
 
 /** The daemons of both versions under the same loads; the one that does not sign is idle. Draws docs/performance-service.svg. */
-async function compareServices(roots: Both<string>): Promise<void> {
+async function compareServices([before, now]: Both<string>): Promise<void> {
   const panels: Panel[] = [];
   for (const policy of POLICIES) {
-    const services: Service[] = [];
-    const rows: (readonly string[])[] = [];
-    try {
-      for (const root of roots) services.push(await Service.start(policy, root));
-      for (const [pool, load] of Object.entries(LOADS)) {
-        const lines = ['before', 'now'].map((name) => ({ name, points: [] as [number, number][] }));
-        for (const [turn, count] of AT_A_TIME.entries()) {
-          const loads = await inTurns(turn, async (which) => {
-            for (const service of services) await service.refilled();
-            return await load(services[which]!, count);
-          });
-          for (const [i, { name, points }] of lines.entries()) {
-            points.push([count, loads[i]!.perSecond]);
-            rows.push(rowOf(`${pool}, ${count} at a time: ${name}`, loads[i]!));
-          }
-        }
-        panels.push({ title: `${policy.join(' of ')}, ${pool}`, y: 'signatures per second', lines });
-      }
-    } finally {
-      for (const service of services) await service.stop();
+    const measured = await measureServices(policy, { before, now });
+    for (const pool of ['pool ready', 'sustained']) {
+      const lines = ['before', 'now'].map((name) => ({
+        name,
+        points: measured
+          .filter((each) => each.name === pool && each.version === name)
+          .map(({ atATime, perSecond }) => [atATime, perSecond] as const),
+      }));
+      panels.push({ title: `${policy.join(' of ')}, ${pool}`, y: 'signatures per second', lines });
     }
-    printTable(`Signatures of daemons, ${policy.join(' of ')}`, [LOAD_HEADING, ...rows]);
   }
   const description = 'Signatures per second of two versions, by the number of requests at a time';
   const chart = { description, x: 'requests at a time', marks: AT_A_TIME, panels };

@@ -48,16 +48,17 @@ function useKey(store: Keystore, name: string): void {
 async function measure(count: number): Promise<readonly string[]> {
   const folder = await makeFolder(count);
   try {
-    const before = process.cpuUsage();
+    const [began, before] = [performance.now(), process.cpuUsage()];
     using store = await openKeystore(folder, { create: false });
     const { user, system } = process.cpuUsage(before);
+    const time = performance.now() - began;
     let next = 0;
     const first = cpuMillis(() => useKey(store, nameOf(next++)), TIMES);
     const again = cpuMillis(() => useKey(store, nameOf(0)), TIMES);
     const added = cpuMillis(() => addKey(store, `new-${next++}`), TIMES);
     const page = cpuMillis(() => describeKeys(store, store.list(), toHex(store.list()[50]!.keyId)), TIMES);
     const states = cpuMillis(() => store.list().map(stateOfKey), TIMES);
-    return [`${count}`, ...[(user + system) / 1000, first, again, added, page, states].map(millis)];
+    return [`${count}`, ...[time, (user + system) / 1000, first, again, added, page, states].map(millis)];
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -67,7 +68,16 @@ export async function benchKeys(): Promise<void> {
   const rows: (readonly string[])[] = [];
   for (const count of COUNTS) rows.push(await measure(count));
   printTable('CPU for a state folder of many keys', [
-    ['keys', 'open', 'first use of a key', 'next use', 'store a new key', 'list a hundred', 'state of all'],
+    [
+      'keys',
+      'time to open',
+      'open',
+      'first use of a key',
+      'next use',
+      'store a new key',
+      'list a hundred',
+      'state of all',
+    ],
     ...rows,
   ]);
 }

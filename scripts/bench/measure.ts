@@ -9,7 +9,7 @@ export function cpuMillis(run: () => unknown, times: number): number {
     const { user, system } = process.cpuUsage(before);
     return (user + system) / 1000;
   });
-  return samples.sort((a, b) => a - b)[Math.floor(times / 2)] ?? 0;
+  return middle(samples);
 }
 
 /** `value` with three significant digits. */
@@ -26,3 +26,7 @@ export function printTable(heading: string, rows: readonly (readonly string[])[]
     console.log(`  ${cells.join('   ')}`);
   }
 }
+
+/** The median; of an even number of samples the larger of the two in the middle. */
+export const middle = (samples: readonly number[]): number =>
+  samples.toSorted((a, b) => a - b)[Math.floor(samples.length / 2)] ?? Number.NaN;

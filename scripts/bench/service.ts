@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { randomBytes } from '#src/core/bytes.js';
 import { type Running, start } from '#test/support/command.js';
 import { makeCluster } from './ceremony.js';
-import { millis, printTable } from './measure.js';
+import { middle, millis, printTable } from './measure.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -28,17 +28,18 @@ export const AT_A_TIME = [1, 8, 64] as const;
 /** Presignatures that are kept ready: the most that every version can. */
 const READY = 64;
 
-/** The first signatures are not measured: Node.js compiles much of the program while it runs. */
+/** The first signatures are not measured. Node.js goes on compiling the program for some thousands more. */
 const FIRST = 300;
 
 /** How often a ready pool is used up: that takes a moment only. */
-const READY_TIMES = 3;
+const READY_TIMES = 7;
 
 /** Version 0.1.0 may pause for minutes before it refills its pool. */
 const REFILL_MILLIS = 20_000;
 
 /** How long the daemons sign without a ready pool. */
 const SUSTAINED_MILLIS = 10_000;
+const MINUTE_MILLIS = 60_000;
 
 /** After a refusal a client waits a moment. */
 const REFUSED_MILLIS = 50;
@@ -106,6 +107,8 @@ export class Service {
     const service = new Service(cwd, daemons);
     try {
       await Promise.all(daemons.map(({ prints }) => prints(/"event":"serving"/)));
+      // What they print from now on is read, and not kept: an hour has hundreds of megabytes.
+      for (const { child } of daemons) child.stdout?.removeAllListeners('data').resume();
       await service.#ask({ do: 'keygen' });
       await service.sign().catch(() => {
         service.#hasItems = false;
@@ -137,12 +140,20 @@ export class Service {
   /** Waits until all presignatures that are kept ready have been made, but no longer than {@link REFILL_MILLIS}. */
   async refilled(): Promise<void> {
     const end = performance.now() + REFILL_MILLIS;
-    while (performance.now() < end) {
-      const status = await this.#ask({ do: 'status' });
-      const levels = status.presignatures as readonly { readonly ready: number; readonly wanted: number }[];
-      if (levels.length > 0 && levels.every(({ ready, wanted }) => ready >= wanted)) return;
-      await pause(200);
-    }
+    while (performance.now() < end && (await this.#ready()) < READY) await pause(200);
+  }
+
+  async #ready(): Promise<number> {
+    const { presignatures } = await this.#ask({ do: 'status' });
+    return (presignatures as readonly { readonly ready: number }[])[0]?.ready ?? 0;
+  }
+
+  /** CPU of all daemons for one presignature, milliseconds, while they refill the pool after a burst. */
+  async cpuOfPresignature(): Promise<number> {
+    await this.loadReady(READY);
+    const [cpu, ready] = [this.cpu, await this.#ready()];
+    await this.refilled();
+    return (this.cpu - cpu) / ((await this.#ready()) - ready);
   }
 
   /** CPU of all daemons so far, milliseconds. */
@@ -184,38 +195,112 @@ export class Service {
     const [began, cpu] = [performance.now(), this.cpu];
     await Promise.all(Array.from({ length: atATime }, client));
     const seconds = (performance.now() - began) / 1000;
-    const median = times.toSorted((a, b) => a - b)[Math.floor(times.length / 2)] ?? Number.NaN;
+    const median = middle(times);
     return { perSecond: times.length / seconds, median, cpu: (this.cpu - cpu) / times.length, refused };
   }
 
-  /** Uses up a ready pool, several times. Returns the middle result. */
-  async loadReady(atATime: number): Promise<Load> {
-    const loads: Load[] = [];
-    while (loads.length < READY_TIMES) {
-      await this.refilled();
-      let left = READY;
-      loads.push(await this.load(atATime, () => left-- > 0));
-    }
-    loads.sort((a, b) => a.perSecond - b.perSecond);
-    return loads[Math.floor(READY_TIMES / 2)]!;
+  /** Uses up a ready pool. */
+  loadReady(atATime: number): Promise<Load> {
+    let left = READY;
+    return this.load(atATime, () => left-- > 0);
   }
 
-  loadSustained(atATime: number): Promise<Load> {
-    const end = performance.now() + SUSTAINED_MILLIS;
+  loadSustained(atATime: number, millis = SUSTAINED_MILLIS): Promise<Load> {
+    const end = performance.now() + millis;
     return this.load(atATime, () => performance.now() < end);
   }
 }
 
-/** The loads of the table. */
-export const LOADS: Readonly<Record<string, (service: Service, atATime: number) => Promise<Load>>> = {
-  'pool ready': (service, atATime) => service.loadReady(atATime),
-  sustained: (service, atATime) => service.loadSustained(atATime),
-};
+/** So many samples of each service. The services take turns, and all are idle before each sample. */
+async function inTurns<T>(
+  services: readonly Service[],
+  times: number,
+  sample: (service: Service) => Promise<T>,
+): Promise<T[][]> {
+  const samples = services.map((): T[] => []);
+  for (let turn = 0; turn < times; turn += 1)
+    for (const [i, service] of services.entries()) {
+      for (const each of services) await each.refilled();
+      samples[i]!.push(await sample(service));
+    }
+  return samples;
+}
 
-export const LOAD_HEADING = ['', 'per second', 'median', 'CPU of each', 'refused'];
+/** A row of the table. */
+interface Case {
+  readonly name: string;
+  readonly atATime: number;
+  readonly times: number;
+  readonly load: (service: Service) => Promise<Load>;
+}
 
-export const rowOf = (name: string, { perSecond, median, cpu, refused }: Load): readonly string[] => [
+const ready = (name: string, atATime: number): Case => ({
   name,
+  atATime,
+  times: READY_TIMES,
+  load: (service) => service.loadReady(atATime),
+});
+
+const sustained = (name: string, atATime: number, millis?: number): Case => ({
+  name,
+  atATime,
+  times: 1,
+  load: (service) => service.loadSustained(atATime, millis),
+});
+
+/** In this order: the first two find daemons that have just started, the others daemons that have worked for a minute. */
+const CASES = [
+  ready('just started', 64),
+  sustained('first minute', 32, MINUTE_MILLIS),
+  ...AT_A_TIME.map((count) => ready('pool ready', count)),
+  ...AT_A_TIME.map((count) => sustained('sustained', count)),
+];
+
+/** The middle of each figure, and all refusals. */
+const summaryOf = (loads: readonly Load[]): Load => ({
+  perSecond: middle(loads.map(({ perSecond }) => perSecond)),
+  median: middle(loads.map(({ median }) => median)),
+  cpu: middle(loads.map(({ cpu }) => cpu)),
+  refused: loads.reduce((sum, { refused }) => sum + refused, 0),
+});
+
+/** What a version has done in a case. */
+export interface Measured extends Load, Pick<Case, 'name' | 'atATime'> {
+  readonly version: string;
+}
+
+/** Measures all cases, and prints their table. `roots` are the folders of the versions, by their names. */
+export async function measureServices(
+  policy: PolicyOf,
+  roots: Readonly<Record<string, string>>,
+): Promise<readonly Measured[]> {
+  const versions = Object.keys(roots);
+  const services: Service[] = [];
+  try {
+    for (const root of Object.values(roots)) services.push(await Service.start(policy, root));
+    const measured: Measured[] = [];
+    for (const { name, atATime, times, load } of CASES)
+      for (const [i, loads] of (await inTurns(services, times, load)).entries())
+        measured.push({ name, atATime, version: versions[i]!, ...summaryOf(loads) });
+    const presigning = await inTurns(services, READY_TIMES, (service) => service.cpuOfPresignature());
+    printTable(`Signatures of daemons, ${policy.join(' of ')}`, [
+      ['', 'per second', 'median', 'CPU of each', 'refused'],
+      ...measured.map(rowOf),
+      ...presigning.map((cpus, i) => [
+        `a presignature: ${versions[i]}`,
+        '',
+        '',
+        millis(middle(cpus.filter(Number.isFinite))),
+      ]),
+    ]);
+    return measured;
+  } finally {
+    for (const service of services) await service.stop();
+  }
+}
+
+const rowOf = ({ name, atATime, version, perSecond, median, cpu, refused }: Measured): readonly string[] => [
+  `${name}, ${atATime} at a time: ${version}`,
   perSecond.toPrecision(3),
   millis(median),
   millis(cpu),
@@ -223,18 +308,7 @@ export const rowOf = (name: string, { perSecond, median, cpu, refused }: Load): 
 ];
 
 export async function benchService(): Promise<void> {
-  for (const policy of POLICIES) {
-    const service = await Service.start(policy);
-    try {
-      const rows: (readonly string[])[] = [];
-      for (const [pool, load] of Object.entries(LOADS))
-        for (const count of AT_A_TIME)
-          rows.push(rowOf(`${pool}, ${count} at a time`, await load(service, count)));
-      printTable(`Signatures of daemons, ${policy.join(' of ')}`, [LOAD_HEADING, ...rows]);
-    } finally {
-      await service.stop();
-    }
-  }
+  for (const policy of POLICIES) await measureServices(policy, { now: ROOT });
 }
 
 /** Signs for `MINUTES`, an hour by default, and prints what memory and files the daemons hold. */
@@ -242,12 +316,13 @@ export async function benchLeaks(): Promise<void> {
   const minutes = Number(process.env.MINUTES ?? 60);
   const service = await Service.start(POLICIES[0]);
   try {
-    console.log('\nminute   signatures per second   memory of each daemon, MB   open files');
+    console.log('\nminute   signatures per second   refused   memory of each daemon, MB   open files');
     for (let minute = 1; minute <= minutes; minute += 1) {
-      const end = performance.now() + 60_000;
-      const { perSecond } = await service.load(32, () => performance.now() < end);
+      const { perSecond, refused } = await service.loadSustained(32, MINUTE_MILLIS);
       const { memory, files } = service.sizes;
-      console.log(`${minute}   ${perSecond.toPrecision(3)}   ${memory.join(' ')}   ${files.join(' ')}`);
+      console.log(
+        `${minute}   ${perSecond.toPrecision(3)}   ${refused}   ${memory.join(' ')}   ${files.join(' ')}`,
+      );
     }
   } finally {
     await service.stop();
