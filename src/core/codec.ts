@@ -10,7 +10,10 @@ import { bigintToBytes, bitLength, bytesToBigint, signedToBytes } from './bytes.
 import { MpcError } from './errors.js';
 import { memoized } from './memoized.js';
 
-/** Data that can be encoded. Numbers are integers below 2^53 in magnitude; larger ones are encoded as byte strings. */
+/**
+ * Data that can be encoded. Numbers are integers below 2^53 in magnitude; larger ones are encoded as byte strings. No key
+ * consists of digits only.
+ */
 export type Plain =
   | null
   | boolean
@@ -22,6 +25,12 @@ export type Plain =
 
 /** How deep arrays and maps may be nested. */
 const MAX_DEPTH = 8;
+
+/**
+ * Most values in a message, with all its lists, maps and keys. A value of one byte can take hundreds of bytes of memory, so a limit
+ * on bytes is not enough. No honest message has more than 6,000.
+ */
+const MAX_VALUES = 16_384;
 
 /**
  * The input is not a canonical encoding, or does not fit its schema. The caller knows who sent it and whom to blame.
@@ -41,34 +50,56 @@ export function encode(value: Plain): Uint8Array {
   return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }
 
-/** Throws {@link UndecodableError} unless `value` is plain data within the depth limit. */
-function checkPlain(value: unknown, depth: number): asserts value is Plain {
-  if (value === null || typeof value === 'boolean' || typeof value === 'string') return;
-  if (typeof value === 'number' && Number.isSafeInteger(value) && !Object.is(value, -0)) return;
-  if (value instanceof Uint8Array) return;
-  if (typeof value !== 'object') throw new UndecodableError('contains a value that is not plain data');
-  if (depth >= MAX_DEPTH) throw new UndecodableError('nested too deeply');
-  for (const item of Array.isArray(value) ? value : Object.values(value)) checkPlain(item, depth + 1);
+const DECODING: cborg.DecodeOptions = {
+  strict: true,
+  allowIndefinite: false,
+  allowUndefined: false,
+  allowBigInt: false,
+};
+
+/** Reads values, and throws {@link UndecodableError} at the first that is not plain data within the limits: before it takes memory. */
+class PlainTokenizer extends cborg.Tokenizer {
+  #valuesLeft: number;
+  /** The lists and maps around the next value, and how many values each of them still lacks. */
+  readonly #open: { readonly isMap: boolean; lacks: number }[] = [];
+
+  constructor(bytes: Uint8Array, maxValues: number) {
+    // The slices of a Buffer would be no copies.
+    super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), DECODING);
+    this.#valuesLeft = maxValues;
+  }
+
+  override next(): cborg.Token {
+    if (this.#valuesLeft-- === 0) throw new UndecodableError('has too many values');
+    const token = super.next();
+    const { type, value } = token;
+    if (type === cborg.Type.float) throw new UndecodableError('has a floating-point number');
+
+    while (this.#open.at(-1)?.lacks === 0) this.#open.pop();
+    const around = this.#open.at(-1);
+    const isKey = around?.isMap && around.lacks % 2 === 0;
+    // V8 takes such a key for the index of an array, and makes room for all lower ones: 12 kB for {"999": 0}.
+    if (isKey && typeof value === 'string' && /^\d+$/.test(value))
+      throw new UndecodableError('has a key of digits only');
+    if (around !== undefined) around.lacks -= 1;
+
+    const isMap = type === cborg.Type.map;
+    if (isMap || type === cborg.Type.array) this.#open.push({ isMap, lacks: isMap ? 2 * value : value });
+    if (this.#open.length > MAX_DEPTH) throw new UndecodableError('nested too deeply');
+    return token;
+  }
 }
 
 /**
- * The plain data that `bytes` encode.
- * Throws {@link UndecodableError} when they are longer than `maxBytes` or not a canonical encoding.
+ * The plain data that `bytes` encode. Throws {@link UndecodableError} when they are longer than `maxBytes`, have more than
+ * `maxValues` values, or are not a canonical encoding. Only a party's own sealed files need more values than the default.
  */
-export function decode(bytes: Uint8Array, maxBytes: number): Plain {
+export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALUES): Plain {
   if (bytes.length > maxBytes)
     throw new UndecodableError(`${bytes.length} bytes, at most ${maxBytes} allowed`);
   try {
-    const value: unknown = cborg.decode(bytes, {
-      strict: true,
-      allowIndefinite: false,
-      allowUndefined: false,
-      allowInfinity: false,
-      allowNaN: false,
-      allowBigInt: false,
-      rejectDuplicateMapKeys: true,
-    });
-    checkPlain(value, 0);
+    const tokenizer = new PlainTokenizer(bytes, maxValues);
+    const value: Plain = cborg.decode(bytes, { tokenizer, rejectDuplicateMapKeys: true });
     if (Buffer.compare(cborg.encode(value), bytes) !== 0)
       throw new UndecodableError('not the canonical encoding');
     return value;
@@ -126,9 +157,14 @@ export const compiled = memoized((schema: z.ZodType) => z.compile(schema)) as <S
   schema: S,
 ) => S;
 
-/** The value that `bytes` encode, checked by `schema`. Throws {@link UndecodableError}. */
-export function decodeAs<S extends z.ZodType>(schema: S, bytes: Uint8Array, maxBytes: number): z.output<S> {
-  const result = parse(schema, decode(bytes, maxBytes));
+/** The value that `bytes` encode, checked by `schema`. Throws {@link UndecodableError}, also where {@link decode} does. */
+export function decodeAs<S extends z.ZodType>(
+  schema: S,
+  bytes: Uint8Array,
+  maxBytes: number,
+  maxValues?: number,
+): z.output<S> {
+  const result = parse(schema, decode(bytes, maxBytes, maxValues));
   if (result.success) return result.data;
   const issue = result.error.issues[0];
   throw new UndecodableError(`${issue?.path.join('.') || 'message'}: ${issue?.message ?? 'does not fit'}`);
@@ -157,7 +193,7 @@ const ENCODING: z.core.ParseContextInternal<z.core.$ZodIssue> = {
   skipChecks: false,
 };
 
-/** Whether `schema` is known to check values only, and to convert none. Then encoding is the same as parsing, which is faster. */
+/** Whether `schema` is known to have no codec or transform. Then encoding is the same as parsing, which is faster. */
 const onlyChecks = memoized((schema: z.core.$ZodType): boolean => {
   const { def } = (schema as z.core.$ZodTypes)._zod;
   const all = (parts: readonly (z.core.$ZodType | undefined)[]) =>

@@ -1,13 +1,14 @@
 // What clients of a daemon may cost it, and what they learn of each other and of its errors.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Client, keyNamed, newClient } from '#src/api/clients/clients.js';
+import { type Client, Clients, keyNamed, newClient } from '#src/api/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/api/clients/requests.js';
 import type { ClientSession } from '#src/api/clients/session.js';
 import { answerKms, describeKmsError } from '#src/api/http/kms.js';
 import type { OperationResult } from '#src/api/schemas.js';
 import { MpcError } from '#src/core/errors.js';
 import type { EventSink } from '#src/party/events.js';
+import { printId } from '#src/protocol/key-share.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { TestClock } from '../support/clock.js';
 import { testKey } from '../support/stored-keys.js';
@@ -101,6 +102,16 @@ test('a key without a name has no alias', async () => {
   const session = { key: (name: string) => keyNamed(client, store, name) } as unknown as ClientSession;
   const asked = answerKms(session, 'TrentService.ListResourceTags', { KeyId: 'alias/null' });
   await assert.rejects(asked, { type: 'NotFoundException' });
+});
+
+test('the file of clients may have more values than a message', () => {
+  using store = Keystore.inMemory('alice');
+  using share = testKey().share(0);
+  store.addSharing(share, 'keygen');
+  const clients = new Clients(store);
+  const keys = new Array(1_000).fill(printId(share.sharing.keyId));
+  for (let i = 0; i < 17; i += 1) clients.add({ name: `shop-${i}`, keys, may: ['sign'] });
+  assert.equal(new Clients(store).describe().length, 17);
 });
 
 test('a client is not told how this program has failed', () => {

@@ -30,7 +30,10 @@ const plains: fc.Arbitrary<Plain> = fc.letrec<{ plain: Plain }>((tie) => ({
     fc.uint8Array({ maxLength: 300 }),
     fc.array(tie('plain'), { maxLength: 5 }),
     fc.dictionary(
-      fc.oneof(fc.string(), fc.constantFrom('__proto__', 'constructor', 'length')),
+      fc.oneof(
+        fc.string().filter((key) => !/^\d+$/.test(key)),
+        fc.constantFrom('__proto__', 'constructor', 'length'),
+      ),
       tie('plain'),
       {
         maxKeys: 5,
@@ -104,7 +107,7 @@ test('encodings and decoded byte strings share no memory with anything else', ()
     const bytes = encode([new Uint8Array(length), 'x'.repeat(30)]);
     assert.equal(bytes.buffer.byteLength, bytes.length);
     assert.equal(Object.getPrototypeOf(bytes), Uint8Array.prototype);
-    const [part] = decode(bytes, 20_000) as readonly [Uint8Array, string];
+    const [part] = decode(Buffer.from(bytes.buffer), 20_000) as readonly [Uint8Array, string];
     bytes.fill(1);
     assert.deepEqual(part, new Uint8Array(length));
     assert.equal(part.buffer.byteLength, length);
@@ -123,6 +126,8 @@ const REFUSED: Readonly<Record<string, string>> = {
   'a length in two bytes that fits one': '58 01 00',
   'an integer above 2^53': '1b 0020000000000000',
   'an integer of 64 bits': '1b ffffffffffffffff',
+  '−2^53': '3b 001fffffffffffff',
+  'a double 2^53': 'fb 4340000000000000',
   'a negative integer below −2^53': '3b 0020000000000000',
   'an array of indefinite length': '9f 01 ff',
   'a map of indefinite length': 'bf 6161 01 ff',
@@ -181,6 +186,33 @@ test('size and depth are limited', () => {
   assert.ok(decode(maps(8), 100));
   assert.throws(() => decode(maps(9), 100), UndecodableError);
   assert.throws(() => decode(arrays(1_000_000), 2_000_000), UndecodableError); // deeper than the stack
+});
+
+test('the number of values is limited', () => {
+  const list = (length: number) => encode(new Array(length).fill(0));
+  assert.ok(decode(list(16_383), 20_000));
+  assert.throws(() => decode(list(16_384), 20_000), /too many values/);
+  assert.ok(decodeAs(z.array(z.int()), list(16_384), 20_000, Infinity));
+});
+
+test('a key of digits only is refused wherever it stands, and such a value is not', () => {
+  for (const value of [{ 999: 0 }, { a: [[], { b: [1] }], 999: 0 }, [[0], { a: { 0: 0 } }]] as Plain[])
+    assert.throws(() => decode(encode(value), 100), /key of digits/);
+  const value = { a: '999', b: ['1', '2', {}], '9a': '3', 'digest 1': '4' };
+  assert.deepEqual(decode(encode(value), 100), value);
+});
+
+test('a message that would fill the memory is refused before it is read to its end', (context) => {
+  const next = context.mock.method(cborg.Tokenizer.prototype, 'next');
+  for (const [item, most] of [
+    ['a1 63393939 00', 3],
+    ['81', 9],
+    ['40', 16_384],
+  ] as const) {
+    next.mock.resetCalls();
+    assert.throws(() => decode(hex(`99 ffff ${item.repeat(0xffff)}`), 1_000_000), UndecodableError);
+    assert.equal(next.mock.callCount(), most);
+  }
 });
 
 test('a key named __proto__ is a key like any other', () => {

@@ -8,6 +8,7 @@ import {
   decodeControl,
   encodeControl,
   encodeRequest,
+  MAX_BACKED_UP,
   MAX_REQUEST_BYTES,
   requestId,
 } from '#src/daemon/control-messages.js';
@@ -18,6 +19,12 @@ import { MESSAGES, REQUESTS } from '../support/control-messages.js';
 const { sign: content, keygen: keygenRequest } = REQUESTS;
 const [item] = content.items as [Item];
 const idOf = (from: string, request: Request): string => requestId(from, encodeRequest(request));
+
+test('the message with the most values can be decoded', () => {
+  const shares = new Array(MAX_BACKED_UP).fill({ key: randomBytes(16), shid: randomBytes(32) });
+  const body = { anew: true, shares };
+  assert.deepEqual(decodeControl('backed-up', encodeControl('backed-up', body)).body, body);
+});
 
 test('every message decodes to what was encoded, under its own subject only', () => {
   for (const [subject, bytes] of MESSAGES) {

@@ -79,7 +79,8 @@ export class Clients {
   constructor(store: Keystore) {
     this.#store = store;
     using content = store.readClients();
-    this.#clients = content === undefined ? [] : decodeAs(clientsSchema, content.bytes, MAX_BYTES).clients;
+    this.#clients =
+      content === undefined ? [] : decodeAs(clientsSchema, content.bytes, MAX_BYTES, Infinity).clients;
   }
 
   /** All clients, without their secrets. */

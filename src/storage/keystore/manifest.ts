@@ -228,8 +228,8 @@ export const encodeManifest = (manifest: Manifest): Uint8Array =>
 /** The fields of a manifest in a file of that version. Throws {@link UndecodableError}. */
 const fieldsOf = (bytes: Uint8Array, version: number): z.output<typeof manifestSchema> =>
   version === 1
-    ? withoutHistory(decodeAs(manifestSchema1, bytes, CONTENT_MAX_BYTES))
-    : decodeAs(compiled(manifestSchema), bytes, CONTENT_MAX_BYTES);
+    ? withoutHistory(decodeAs(manifestSchema1, bytes, CONTENT_MAX_BYTES, Infinity))
+    : decodeAs(compiled(manifestSchema), bytes, CONTENT_MAX_BYTES, Infinity);
 
 /** What is listed of the key `keyId`, in a tenth of the time that {@link decodeManifest} takes to check all of it. */
 export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Array): ListedManifest {
