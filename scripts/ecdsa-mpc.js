@@ -1,5 +1,11 @@
 #!/usr/bin/env node
 // The command `ecdsa-mpc`. This file is committed while the program it starts is built: it says how to build it.
+if (process.versions.node === '22.7.0') {
+  console.error('ecdsa-mpc: Node.js 22.7.0 encodes some texts wrongly, which would change their hashes');
+  console.error('hint: install a later version of Node.js');
+  process.exit(2);
+}
+
 try {
   await import('../dist/cli/main.js');
 } catch (error) {

@@ -218,6 +218,18 @@ test('--version prints the version', async () => {
   assert.match(stdout, /^\d+\.\d+\.\d+\n$/);
 });
 
+test('the launcher refuses the version of Node.js whose UTF-8 is broken', async () => {
+  const pretend = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'22.7.0'})";
+  const { status, stdout, stderr } = await start(process.execPath, [
+    '--import',
+    pretend,
+    LAUNCHER,
+    '--version',
+  ]).ended;
+  assert.deepEqual([status, stdout], [2, '']);
+  assert.match(stderr, /Node.js 22.7.0 .*\nhint: install a later version/);
+});
+
 test('before the build, the launcher says how to build', async () => {
   const scripts = join(folder, 'scripts');
   mkdirSync(scripts);
