@@ -409,6 +409,13 @@ describe('the end of a daemon', () => {
     await daemons.atRest();
   });
 
+  test('two signals at once lose nothing of its output', async () => {
+    const { child, ended } = daemons.at('alice');
+    for (const signal of ['SIGSTOP', 'SIGINT', 'SIGTERM', 'SIGCONT'] as const) child.kill(signal);
+    assert.match((await ended).stdout, /"event":"stopping"/);
+    await daemons.startAll();
+  });
+
   test('after all of it the key signs, and the audit logs agree', async () => {
     const signing = sign('charlie', 'the end');
     await daemons.approve(['alice', 'bob', 'dave']);

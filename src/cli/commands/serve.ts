@@ -45,6 +45,7 @@ async function serve(options: SharedOptions, context: CommandContext): Promise<v
     // Before the user is asked for a passphrase.
     const read = await filesOf(options, self);
     const { settings } = read();
+    process.once('exit', () => process.stdout.uncork());
     const whileRead: EventSink = (event) => {
       writeTogether(process.stdout);
       if (isRead(process.stdout)) emit(event);
