@@ -497,7 +497,7 @@ export class Initiator {
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
     if (this.#isGathering) await this.#gather();
     const isDry = kind !== undefined && ready() === 0;
-    if (isDry) pool.setRunDry(kind, true);
+    if (isDry && mode === 'prepared') pool.setRunDry(kind, true);
     // If the pool is being refilled, it waits for that. Otherwise it keeps the turn, and makes its own presignatures.
     const turn = isDry ? await pool.turnOf(kind).enter(signal) : undefined;
     if (ready() > 0) turn?.[Symbol.dispose]();

@@ -110,7 +110,7 @@ export class PoolRefiller implements Disposable {
   /**
    * Refilling takes the processors from signing. So a pool waits until nothing runs, and until it is quiet or three quarters are
    * used up. But if requests have had to wait for presignatures, making them is what holds the service back: a whole batch is made
-   * at once, while these requests are signed.
+   * at once, while these requests are signed. Where the pool has no room for that, sessions make their own.
    */
   #isDue(kind: PresignatureKind): boolean {
     const { pool, settings, running } = this.#context;

@@ -50,13 +50,13 @@ export function describeRequest(from: PartyName, content: Request): AnyRequest {
  * and this party take part.
  */
 export async function validateRequest(party: KeyHolder, request: AnyRequest): Promise<ValidRequest> {
-  const { operation, content } = request;
+  const { id, from, made, content, operation, facts, bytes } = request;
   const participants = operation.participants(content, party);
   const { parties } = participants;
-  for (const name of [request.from, party.store.party])
+  for (const name of [from, party.store.party])
     if (!parties.includes(name)) throw refused(`${name} takes no part in it: ${parties.join(', ')} do`);
   const messages = (await operation.read?.(content, party)) ?? [];
-  return { participants, messages, ...request };
+  return { id, from, made, content, operation, facts, bytes, participants, messages };
 }
 
 /** How many signatures a request needs. */

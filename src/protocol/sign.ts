@@ -79,8 +79,15 @@ export function reserveItems(items: readonly SigningItem[]): ReservedItems {
     for (const { secret } of reserved) secret.dispose();
   };
   try {
-    for (const [b, item] of items.entries())
-      reserved.push({ secret: item.presignature.reserve(), h: numbers[b]!, ...item });
+    for (const [b, { presignature, digest, publicKey, offset }] of items.entries())
+      reserved.push({
+        presignature,
+        digest,
+        publicKey,
+        offset,
+        secret: presignature.reserve(),
+        h: numbers[b]!,
+      });
   } catch (error) {
     dispose();
     throw error;

@@ -211,14 +211,20 @@ test('a pool that has run dry is refilled while requests are signed', async (con
   const { daemons, sharing, alice } = await start(64);
   const { run } = sign;
   const kind = { keyId: sharing.keyId, quorum: ['alice', 'bob'] };
-  // The first batch is begun when this has ended, and the next request waits for it.
-  assertSigned(sharing, await ask(daemons, 'alice', sharing));
-  assert.equal(alice.context.pool.level(kind), 0);
+  const { pool } = alice.context;
   context.mock.method(sign, 'run', async (...given: Parameters<typeof run>) => {
-    await until(() => alice.context.pool.level(kind) > 32, 'the second batch');
+    await until(() => pool.level(kind) > 32, 'the second batch');
     return await run.apply(sign, given);
   });
-  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+  await settled();
+  // The first batch is held back until a request waits for it.
+  pool.want(kind);
+  const turn = await pool.turnOf(kind).enter(new AbortController().signal);
+  alice.daemon.linkUp('bob');
+  const signed = ask(daemons, 'alice', sharing);
+  await until(() => pool.hasRunDry(kind), 'a request that finds no presignature');
+  turn[Symbol.dispose]();
+  assertSigned(sharing, await signed);
 });
 
 test('a request that is not approved keeps no other from being signed', async (context) => {

@@ -63,7 +63,7 @@ export class LinearForm {
       for (let word = 0; word < words; word += 1) {
         balanced(residue);
         for (let k = RESIDUE_WORDS - 1; k >= 0; k -= 1) this.#factors.push(residue[k]! / WORD);
-        // Times 2^24.
+        // This multiplies by 2^24, because `sums` stand for words divided by it.
         sums.set(residue);
         this.#reduce();
       }
@@ -73,7 +73,7 @@ export class LinearForm {
 
   /**
    * The values for `count` lists of X_l, 32 big-endian bytes each. List i begins at `next`·i of `x`, and takes every
-   * `step`-th word from there. Words may be negative or longer than 24 bits, if the magnitudes of any 60 in a row add up to at
+   * `step`-th word from there. Words may be negative or longer than 24 bits, if the magnitudes of up to 60 in a row add up to at
    * most 60·2^24.
    */
   values(x: Int32Array, count = 1, next = this.#length, step = 1): Uint8Array {
