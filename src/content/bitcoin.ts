@@ -6,6 +6,7 @@ import type { Transaction } from '@scure/btc-signer';
 import { concatBytes, equalBytes, toHex } from '../core/bytes.js';
 import type { Path } from '../crypto/curve/derivation.js';
 import { decimal } from './amount.js';
+import { checkSize } from './bitcoin-size.js';
 import {
   countOf,
   type Digest,
@@ -71,37 +72,8 @@ const keyText = (path: Path): string => (path.length === 0 ? 'this key' : `deriv
 const MAX_INPUTS = 64;
 const MAX_OUTPUTS = 1000;
 
-/** The most entries of a PSBT: the library needs up to half a millisecond for each. */
-const MAX_ENTRIES = 2500;
-
-/** How many entries the maps of a PSBT have: keys and values, each after its length; a map ends with a key of length 0. */
-function entriesIn(message: Uint8Array): number {
-  const buffer = Buffer.from(message);
-  let at = 'psbt!'.length;
-  /** Goes over a length (1 byte, or 2, 4 or 8 after one from 253) and as many bytes; returns it. */
-  const skip = (): number => {
-    const first = buffer[at] ?? 0;
-    const width = first < 253 ? 0 : Math.min(2 ** (first - 252), 6);
-    const isCut = at + width >= buffer.length;
-    const length = width === 0 || isCut ? first : buffer.readUIntLE(at + 1, width);
-    at += 1 + width + length;
-    return length;
-  };
-  let count = 0;
-  while (at < buffer.length)
-    if (skip() > 0) {
-      skip();
-      count += 1;
-    }
-  return count;
-}
-
 function parse(message: Uint8Array, { Transaction }: Library): Transaction {
-  if (entriesIn(message) > MAX_ENTRIES)
-    throw refusal(
-      `the PSBT has more than ${MAX_ENTRIES} entries`,
-      'leave out what is not needed for signing',
-    );
+  checkSize(message);
   let transaction: Transaction;
   try {
     // This checks that each previous transaction is the one whose output is spent.

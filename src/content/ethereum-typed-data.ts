@@ -61,6 +61,8 @@ const DOMAIN: readonly Member[] = [
 const MAX_BYTES = 128 * 1024;
 const MAX_TYPES = 100;
 const MAX_VALUES = 1000;
+/** Of a type, and of the whole name of a value, such as `message.orders[0].price`: a list repeats both for each entry. */
+const MAX_NAME = 256;
 
 const tooLarge = (most: string): MpcError =>
   refusal(`the typed data has more than ${most}`, 'sign less at a time');
@@ -174,6 +176,11 @@ class Reader {
 
   /** The hash of a value of any type, in 32 bytes. `name` is how an approver finds it. */
   encode(type: string, value: Json | undefined, name: string): Uint8Array {
+    if (name.length > MAX_NAME || type.length > MAX_NAME)
+      throw refusal(
+        `the name or type of ${excerpt(name)} has more than ${MAX_NAME} characters`,
+        'use shorter names',
+      );
     const [, item, length] = /^(.+)\[(\d*)\]$/.exec(type) ?? [];
     if (item !== undefined) {
       if (!Array.isArray(value) || (length !== '' && value.length !== Number(length)))

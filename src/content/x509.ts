@@ -24,11 +24,16 @@ export const loadAsn1 = async (): Promise<Asn1> => ({
   ...(await import('@peculiar/asn1-x509')),
 });
 
+/** Enough for thousands of names. The library can take 350 bytes of memory for each byte. */
+const MAX_BYTES = 128 * 1024;
+
 /**
  * `der` as a value of `type`. Throws `CONTENT` unless it is the one encoding of it: what the library has overlooked is
  * missing when it writes the value again.
  */
 export function exactly<T>({ AsnConvert }: Asn1, der: Uint8Array, type: new () => T, what: string): T {
+  if (der.length > MAX_BYTES)
+    throw refusal(`${what} has more than ${MAX_BYTES} bytes`, 'use fewer names and extensions');
   try {
     const value = AsnConvert.parse(der, type);
     if (equalBytes(new Uint8Array(AsnConvert.serialize(value)), der)) return value;

@@ -261,3 +261,25 @@ test('an input that stands twice is refused', async () => {
   }
   await refused('bitcoin', Buffer.from(message, 'hex'), context, /spends an output twice/);
 });
+
+test('a coin of a large payout is spent, and a PSBT of countless parts is not read', async () => {
+  const spending = (change: (previous: Transaction) => void): Uint8Array => {
+    const previous = paying(coin);
+    change(previous);
+    const [input] = psbtOf([coin], [payment]).data.inputs;
+    return new Psbt()
+      .addInput({ ...input, hash: previous.getHash(), index: 1, nonWitnessUtxo: previous.toBuffer() })
+      .addOutput(payment)
+      .toBuffer();
+  };
+  const payout = (count: number, script: Uint8Array) =>
+    spending(({ outs }) => outs.push(...Array(count).fill({ script, value: 1n })));
+  await readContent('bitcoin', payout(10_000, paying(coin).outs[1]!.script), context);
+
+  const empty = new Uint8Array();
+  const witnessed = spending((previous) => previous.setWitness(0, Array(70_000).fill(empty)));
+  for (const message of [payout(40_000, empty), witnessed])
+    await refused('bitcoin', message, context, /more than 40000 inputs, outputs and witness items/);
+  const emptyMaps = Buffer.concat([payout(0, empty), new Uint8Array(262_144)]);
+  await refused('bitcoin', emptyMaps, context, /more than 262144 bytes beside its transactions/);
+});

@@ -338,3 +338,8 @@ test('a request is for the key that signs it', { skip }, async () => {
   for (const kind of ['certificate', 'jwt', 'text'] as const)
     await refused(kind, bytes(content), request.context, /DER|token|UTF-8|control/);
 });
+
+test('what is too long for a certificate is not read', async () => {
+  for (const kind of ['certificate', 'certificate-request'] as const)
+    await refused(kind, new Uint8Array(131_073), { key: keyOn('P-256') }, /more than 131072 bytes/);
+});

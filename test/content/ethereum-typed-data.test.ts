@@ -244,3 +244,18 @@ test('more values than anybody reads are refused', async () => {
   await readContent('ethereum-typed-data', list(999), context);
   await refused('ethereum-typed-data', list(1000), context, /more than 1000 values/);
 });
+
+test('names and types are short: a list repeats them for each entry', async () => {
+  const list = (name: string, type = 'uint8[]') =>
+    utf8(
+      JSON.stringify({
+        types: { List: [{ name, type }] },
+        primaryType: 'List',
+        domain: { name: 'test' },
+        message: { [name]: [] },
+      }),
+    );
+  await readContent('ethereum-typed-data', list('a'.repeat(248)), context);
+  for (const message of [list('a'.repeat(249)), list('a', `uint8${'[]'.repeat(126)}`)])
+    await refused('ethereum-typed-data', message, context, /more than 256 characters/);
+});
