@@ -2,21 +2,26 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { plainAddress } from '../content/addresses.js';
 import { coinOf } from '../content/ethereum-assets.js';
+import { memoized } from '../core/memoized.js';
 import type { ApprovalPolicy, Passkey, Rule } from './approval-policy.js';
 import { type Fault, show } from './json-file.js';
 
+type Named = ReadonlyMap<string, readonly string[]>;
+
+const itemsFor = (text: string, named: Named): readonly string[] =>
+  text.startsWith('@') ? (named.get(text.slice(1)) ?? []) : [text];
+
 /** The texts of a condition, with the items of a list or the members of a group in place of its `@name`. */
-export const itemsOf = (
-  texts: readonly string[],
-  named: ReadonlyMap<string, readonly string[]>,
-): readonly string[] =>
-  texts.flatMap((text) => (text.startsWith('@') ? (named.get(text.slice(1)) ?? []) : [text]));
+export const itemsOf = (texts: readonly string[], named: Named): readonly string[] =>
+  texts.flatMap((text) => itemsFor(text, named));
 
 /** The people whose approvals count for a rule, each once. */
-export const approversOf = (
-  { of }: Pick<Rule, 'of'>,
-  { people, groups }: ApprovalPolicy,
-): readonly string[] => (of === undefined ? [...people.keys()] : [...new Set(itemsOf(of, groups))]);
+export const approversOf = ({ of }: Pick<Rule, 'of'>, policy: ApprovalPolicy): readonly string[] =>
+  of === undefined ? [...policy.people.keys()] : membersOf(policy, ...of);
+
+const membersOf = memoized(({ groups }: ApprovalPolicy, ...of: string[]) => [
+  ...new Set(itemsOf(of, groups)),
+]);
 
 /**
  * At how many consoles people must approve. One that lies can show its people something else than what they approve, and its
@@ -27,6 +32,7 @@ export const consolesOf = ({ approvals, consoles }: Pick<Rule, 'approvals' | 'co
 
 /** What is wrong with a policy whose fields are as the schema wants them. */
 export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
+  yield* sizeFaults(policy);
   yield* consoleFaults(policy);
   yield* passkeyFaults(policy);
   yield* nameFaults(policy);
@@ -41,6 +47,27 @@ export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
     yield* referenceFaults(rule, field, policy);
   }
   yield* testFaults(policy);
+}
+
+/**
+ * Most texts and people in all rules, with those of their `@names`. It is enough for a list of 3,000 addresses in every rule. Without
+ * a limit, a peer could propose a short file that stands for a hundred million.
+ */
+const MAX_NAMED = 300_000;
+
+function* sizeFaults({ rules, lists, groups }: ApprovalPolicy): Generator<Fault> {
+  const count = (texts: readonly string[] = [], named = lists): number =>
+    texts.reduce((sum, text) => sum + itemsFor(text, named).length, 0);
+  let all = 0;
+  for (const rule of rules) {
+    all += count(rule.of, groups);
+    for (const name of LISTED) all += count(rule[name]);
+  }
+  if (all > MAX_NAMED)
+    yield {
+      what: `rules name more than ${MAX_NAMED} texts and people, with those of their lists and groups`,
+      hint: 'name long lists in fewer places',
+    };
 }
 
 function* consoleFaults({ rpId, consoles }: ApprovalPolicy): Generator<Fault> {

@@ -32,6 +32,8 @@ export class PolicyFile {
   /** Hash of the last file that is in the audit log. */
   #recorded: string | undefined;
   #policy: ApprovalPolicy | undefined;
+  /** The last file that was proposed. One request needs it several times, and its tests can take a second. */
+  #proposed: ApprovalPolicy | undefined;
 
   /** Reads the file in the state folder, if there is one. Throws what {@link read} throws. */
   constructor(
@@ -78,8 +80,8 @@ export class PolicyFile {
     if (this.#policy === undefined)
       throw new MpcError('CONFIG', `${self} has no approval policy that could be changed`, { hint: INSTALL });
     if (text === this.#policy.text) return this.#policy;
-    const policy = readApprovalPolicy(text, 'the new approval policy');
-    if (policy.previous === this.#policy.hash) return policy;
+    if (text !== this.#proposed?.text) this.#proposed = readApprovalPolicy(text, 'the new approval policy');
+    if (this.#proposed.previous === this.#policy.hash) return this.#proposed;
     throw refused(
       `the new approval policy does not follow ${this.#policy.hash}, which is in force at ${self}`,
     );

@@ -103,8 +103,9 @@ export function judge(
     const count = perDay === undefined ? undefined : { rule: name, amount: amountOf(request), perDay };
     return { decision: 'approved', rule: name, count, verdicts, people: [] };
   }
-  const people = [...new Set(judged.flatMap((each) => each.people))];
-  return { decision: people.length > 0 ? 'waiting' : 'rejected', verdicts, people };
+  const people = new Set<string>();
+  for (const each of judged) for (const person of each.people) people.add(person);
+  return { decision: people.size > 0 ? 'waiting' : 'rejected', verdicts, people: [...people] };
 }
 
 type RuleJudgement = Omit<RuleVerdict, 'rule'> & { readonly people: readonly string[] };
@@ -298,7 +299,9 @@ function* sumRefusals({ name, amount, fee, perDay }: Rule, { request, spent }: C
 /** By time zone: to make one takes longer than to judge a request. */
 const clocks = new Map<string, Intl.DateTimeFormat>();
 
-function clockOf(timeZone: string): Intl.DateTimeFormat {
+function clockOf(zone: string): Intl.DateTimeFormat {
+  // Otherwise a peer could propose one zone in millions of spellings.
+  const timeZone = zone.toLowerCase();
   const clock =
     clocks.get(timeZone) ??
     new Intl.DateTimeFormat('en-GB', {
@@ -333,9 +336,9 @@ export function judgeApprovals(
   const { approvals } = rule;
   const consoles = consolesOf(rule);
   const all = approversOf(rule, policy);
-  const able = all.filter(
-    (person) => !suspended?.has(person) && !policy.people.get(person)?.asks.includes(request.from),
-  );
+  const isAble = (person: string): boolean =>
+    !suspended?.has(person) && !policy.people.get(person)?.asks.includes(request.from);
+  const able = all.filter(isAble);
   const counted = given.filter(({ person }) => able.includes(person));
   const people = new Set(counted.map(({ person }) => person));
   const places = new Set(counted.map((each) => each.console));
@@ -348,7 +351,7 @@ export function judgeApprovals(
   const who = rule.of === undefined ? '' : ` of ${rule.of.join(', ')}`;
   const others = able.filter((person) => !people.has(person));
   const excluded = all
-    .filter((person) => !able.includes(person))
+    .filter((person) => !isAble(person))
     .map((person) =>
       suspended?.has(person)
         ? `${person} is suspended`
@@ -430,7 +433,7 @@ function judgeTest(policy: ApprovalPolicy, { request, approvals, at, spent }: Po
     messages: kind === undefined ? [] : [{ kind, facts }],
   };
   const given = Object.entries(approvals).flatMap(([person, places]) =>
-    places.map((place) => ({ person, console: place })),
+    [...new Set(places)].map((place) => ({ person, console: place })),
   );
   return judge(policy, asked, given, {
     now: at === undefined ? undefined : new Date(at),

@@ -452,3 +452,25 @@ test('a rule for the terms of keys allows no deletion', () => {
   assert.deepEqual(judged(policy, removal), ['rejected', 'it is for terms']);
   assert.deepEqual(judged(rules({ operation: 'delete', approvals: 0 }), removal), ['approved']);
 });
+
+test('a short file cannot stand for millions of texts or people', () => {
+  const naming = (fields: object) =>
+    policyWith((file) => {
+      Object.assign(file, { lists: { l: Array(1000).fill('a') }, groups: { g: Array(1000).fill('ann') } });
+      file.rules = [{ name: 'many', operation: 'sign', approvals: 1, ...fields }];
+    });
+  for (const [field, name] of Object.entries({ user: '@l', of: '@g' })) {
+    naming({ [field]: Array(300).fill(name) });
+    assert.throws(() => naming({ [field]: Array(301).fill(name) }), /more than 300000 texts and people/);
+  }
+});
+
+test('the spellings of a time zone share one clock', (context) => {
+  const spellings = ['Asia/Tokyo', 'asia/tokyo', 'ASIA/Tokyo'];
+  const policy = rules(
+    ...spellings.map((zone) => ({ approvals: 0, hours: { from: '21:00', to: '22:00', zone } })),
+  );
+  const made = context.mock.method(Intl, 'DateTimeFormat');
+  assert.deepEqual(judged(policy), ['approved']);
+  assert.equal(made.mock.callCount(), 1);
+});
