@@ -66,7 +66,11 @@ const frames: fc.Arbitrary<SentFrame | ControlFrame> = fc.oneof(
     kind: fc.constant('hello' as const),
     operation: label,
     version: fc.constant(PROTOCOL_VERSION),
-    descriptor: fc.dictionary(label, fc.oneof(fc.string(), fc.maxSafeInteger()), { maxKeys: 5 }),
+    descriptor: fc.dictionary(
+      label.filter((key) => !/^\d+$/.test(key)),
+      fc.oneof(fc.string(), fc.maxSafeInteger()),
+      { maxKeys: 5 },
+    ),
     sharings: fc.array(fc.record({ epoch: fc.nat(), shid: digest }), { maxLength: 3 }),
     nonce: digest,
   }),

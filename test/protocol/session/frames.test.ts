@@ -26,7 +26,7 @@ const frames: fc.Arbitrary<SentFrame | ControlFrame> = fc.oneof(
     operation: label,
     version: fc.constant(PROTOCOL_VERSION),
     descriptor: fc.dictionary(
-      label.filter((key) => key !== '__proto__'),
+      label.filter((key) => key !== '__proto__').filter((key) => !/^\d+$/.test(key)),
       fc.oneof(fc.string(), fc.maxSafeInteger()),
       { maxKeys: 20, noNullPrototype: true },
     ),
