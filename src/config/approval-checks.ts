@@ -8,17 +8,18 @@ import { type Fault, show } from './json-file.js';
 
 type Named = ReadonlyMap<string, readonly string[]>;
 
-const itemsFor = (text: string, named: Named): readonly string[] =>
+const expand = (text: string, named: Named): readonly string[] =>
   text.startsWith('@') ? (named.get(text.slice(1)) ?? []) : [text];
 
 /** The texts of a condition, with the items of a list or the members of a group in place of its `@name`. */
 export const itemsOf = (texts: readonly string[], named: Named): readonly string[] =>
-  texts.flatMap((text) => itemsFor(text, named));
+  texts.flatMap((text) => expand(text, named));
 
 /** The people whose approvals count for a rule, each once. */
 export const approversOf = ({ of }: Pick<Rule, 'of'>, policy: ApprovalPolicy): readonly string[] =>
   of === undefined ? [...policy.people.keys()] : membersOf(policy, ...of);
 
+/** Computed once, because every test of a file asks for the people of every rule. */
 const membersOf = memoized(({ groups }: ApprovalPolicy, ...of: string[]) => [
   ...new Set(itemsOf(of, groups)),
 ]);
@@ -32,6 +33,7 @@ export const consolesOf = ({ approvals, consoles }: Pick<Rule, 'approvals' | 'co
 
 /** What is wrong with a policy whose fields are as the schema wants them. */
 export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
+  // First, because other checks expand the lists.
   yield* sizeFaults(policy);
   yield* consoleFaults(policy);
   yield* passkeyFaults(policy);
@@ -57,7 +59,7 @@ const MAX_NAMED = 300_000;
 
 function* sizeFaults({ rules, lists, groups }: ApprovalPolicy): Generator<Fault> {
   const count = (texts: readonly string[] = [], named = lists): number =>
-    texts.reduce((sum, text) => sum + itemsFor(text, named).length, 0);
+    texts.reduce((sum, text) => sum + expand(text, named).length, 0);
   let all = 0;
   for (const rule of rules) {
     all += count(rule.of, groups);

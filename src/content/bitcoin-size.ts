@@ -8,7 +8,7 @@ import { refusal } from './kind.js';
 const MAX_ENTRIES = 2500;
 /** The most inputs, outputs and witness items of all transactions. A megabyte of usual ones has 34,000. */
 const MAX_PARTS = 40_000;
-/** The most bytes of all but the transactions. */
+/** The most bytes outside of the transactions. */
 const MAX_OTHER_BYTES = 256 * 1024;
 
 /** Throws `CONTENT` if reading `psbt` would take too much time or memory. */
@@ -40,9 +40,10 @@ function partsOf(transaction: Uint8Array): number {
   const cursor = new Cursor(transaction);
   const hasWitnesses = transaction[4] === 0 && transaction[5] === 1;
   cursor.skip(hasWitnesses ? 6 : 4);
-  const inputs = cursor.list(36, 4);
-  let parts = inputs + cursor.list(8, 0);
-  if (hasWitnesses) for (let i = 0; i < inputs; i += 1) parts += cursor.list(0, 0);
+  // An input is outpoint, script and sequence number. An output is amount and script.
+  const inputs = cursor.skipList(36, 4);
+  let parts = inputs + cursor.skipList(8, 0);
+  if (hasWitnesses) for (let i = 0; i < inputs; i += 1) parts += cursor.skipList(0, 0);
   return parts;
 }
 
@@ -60,7 +61,7 @@ class Cursor {
     this.#at += length;
   }
 
-  /** Bytes after their length. */
+  /** Reads a length, and returns that many bytes. */
   bytes(): Uint8Array {
     const length = this.#size();
     const start = this.#at;
@@ -68,8 +69,8 @@ class Cursor {
     return this.data.subarray(start, this.#at);
   }
 
-  /** Skips a list, and returns how many items are there. Each is {@link bytes}, with so many others `before` and `after`. */
-  list(before: number, after: number): number {
+  /** Returns the number of items. Each has `before` bytes, then a byte string with its length, then `after` bytes. */
+  skipList(before: number, after: number): number {
     let count = 0;
     for (const length = this.#size(); count < length && !this.isAtEnd; count += 1) {
       this.skip(before);

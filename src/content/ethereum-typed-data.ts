@@ -61,7 +61,7 @@ const DOMAIN: readonly Member[] = [
 const MAX_BYTES = 128 * 1024;
 const MAX_TYPES = 100;
 const MAX_VALUES = 1000;
-/** Of a type, and of the whole name of a value, such as `message.orders[0].price`: a list repeats both for each entry. */
+/** Most characters in a type, or in a name such as `message.orders[0].price`. A list repeats both for each entry. */
 const MAX_NAME = 256;
 
 const tooLarge = (most: string): MpcError =>

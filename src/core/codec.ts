@@ -57,14 +57,14 @@ const DECODING: cborg.DecodeOptions = {
   allowBigInt: false,
 };
 
-/** Reads values, and throws {@link UndecodableError} at the first that is not plain data within the limits: before it takes memory. */
+/** Checks each value as it is read, before objects are built from it. Throws {@link UndecodableError}. */
 class PlainTokenizer extends cborg.Tokenizer {
   #valuesLeft: number;
   /** The lists and maps around the next value, and how many values each of them still lacks. */
   readonly #open: { readonly isMap: boolean; lacks: number }[] = [];
 
   constructor(bytes: Uint8Array, maxValues: number) {
-    // The slices of a Buffer would be no copies.
+    // Decoded byte strings must be copies, and `slice` of a Buffer does not copy.
     super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), DECODING);
     this.#valuesLeft = maxValues;
   }

@@ -45,6 +45,7 @@ async function serve(options: SharedOptions, context: CommandContext): Promise<v
     // Before the user is asked for a passphrase.
     const read = await filesOf(options, self);
     const { settings } = read();
+    // A forced exit would lose what `writeTogether` holds back.
     process.once('exit', () => process.stdout.uncork());
     const whileRead: EventSink = (event) => {
       writeTogether(process.stdout);

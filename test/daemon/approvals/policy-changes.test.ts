@@ -61,6 +61,18 @@ const inForce = (daemons: Daemons, text: string) =>
     'the new file in force at all parties',
   );
 
+test('a proposed file is read once, and is compared with the file in force each time', async () => {
+  const { daemons } = await shared.make();
+  await daemons.startAll({ policy: FIRST });
+  const alice = daemons.at('alice');
+  const { file } = alice.context.policyApprovals;
+  const [text, other] = [nextAt(alice), nextAt(alice, { rules: [CHANGES] })];
+  assert.equal(file.next(text), file.next(text));
+  assert.equal(file.next(other).text, other);
+  file.install(text);
+  assert.throws(() => file.next(other), /does not follow/);
+});
+
 test('people change the approval policy of all parties, as the one in force allows', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });

@@ -46,6 +46,12 @@ test('a manifest is read as it was written', () => {
   assert.deepEqual(read.sharings[0]!.sharing.policy, sharing.policy);
 });
 
+test('a manifest may have more values than a message', () => {
+  const many = Array.from({ length: 17_000 }, () => shareFile(keyId, randomBytes(32)));
+  const bytes = encodeManifest({ ...manifest, condemned: many });
+  assert.deepEqual(decodeManifest(bytes, FILE_VERSION, keyId, 'alice').condemned, many);
+});
+
 test('of another key, or of a key that this party has no share of, it is refused', () => {
   const bytes = encodeManifest(manifest);
   refused(bytes, 'alice', randomBytes(16));
