@@ -3,6 +3,7 @@
  * the approval policy decides. When all have approved, the operation begins; it is tried again where nothing has been signed
  * yet.
  */
+import { setImmediate } from 'node:timers/promises';
 import { whenAborted } from '../core/abort-signal.js';
 import { Condition, Semaphore } from '../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
@@ -393,7 +394,7 @@ export class Initiator {
     const served = new Set<string>();
     for (const { id, request, peers, asked } of this.#own.values()) {
       const { client } = request.facts;
-      if (!peers.includes(peer) || asked.has(peer) || (client !== undefined && served.has(client))) continue;
+      if (asked.has(peer) || !peers.includes(peer) || (client !== undefined && served.has(client))) continue;
       const others = [...open.values()];
       const sizes = others.map(({ bytes }) => bytes);
       if (!hasRoom(sizes, request.bytes)) return;
@@ -604,8 +605,10 @@ export class Initiator {
       return { id: own.id, attempt: own.number };
     });
     for (const peer of peers) post(peer, 'begin', { requests: attempts, exclusive, presignatures: named });
-    return this.#during(batch, 'running', (running) =>
-      runOperation(this.#context, requests, {
+    return this.#during(batch, 'running', async (running) => {
+      // This lets `begin` leave first. Then all participants prepare the session at the same time, not one after the other.
+      await setImmediate();
+      return await runOperation(this.#context, requests, {
         number: attempts[0]!.attempt,
         exclusive,
         presignatures,
@@ -617,8 +620,8 @@ export class Initiator {
         released: () => running.released(),
         backupTarget: caller.backupTarget,
         privateKey: caller.privateKey,
-      }),
-    );
+      });
+    });
   }
 
   /** Runs `act`, which ends with the requests, and with the loss or failure of a participant. */

@@ -381,11 +381,14 @@ export class Link {
     for (const resolve of settling) resolve();
   }
 
-  /** Flushes after the present task, so that all it sends leaves in one write. */
+  /**
+   * Flushes after the microtasks that wait now, so that all they send leaves in one write. It does not wait for the ones that follow
+   * from them: these may compute the next round, which the peer can do at the same time.
+   */
   #flushSoon(): void {
     if (this.#flushing || this.#connection === undefined) return;
     this.#flushing = true;
-    process.nextTick(() => {
+    queueMicrotask(() => {
       this.#flushing = false;
       this.#flush();
     });

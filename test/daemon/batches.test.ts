@@ -280,6 +280,25 @@ test('a request whose user gives up before shares leave is not signed, and the o
   await assertAgreement(daemons);
 });
 
+test('`begin` leaves before the session is prepared, and a user may give up in between', async (context) => {
+  const { daemons, sharing, alice } = await start();
+  const { post, running } = alice.context;
+  const begun = new Promise<void>((resolve) => {
+    context.mock.method(alice.context, 'post', (...message: Parameters<typeof post>) => {
+      post(...message);
+      if (message[1] === 'begin') resolve();
+    });
+  });
+  const [gone, other] = (await askTogether(alice, sharing, 2)) as [Asked, Asked];
+  await begun;
+  assert.ok(running.isIdle);
+  gone.user.abort(new MpcError('INTERRUPTED', 'the user has gone'));
+  assert.equal((await failure(gone.signed)).message, 'the user has gone');
+  assertSigned(sharing, await other.signed);
+  assert.ok(recordsOf(daemons, 'bob', 'signing').every((line) => !line.includes(gone.id)));
+  await assertAgreement(daemons);
+});
+
 test('a user who gives up once shares have left takes no signature from the others', async (context) => {
   const { daemons, sharing, alice } = await start();
   const { run } = sign;

@@ -489,10 +489,26 @@ test('a peer that asks for answers and acknowledges none costs little memory', T
   await closeAll(alice);
 });
 
-test('no more is handed to a full socket than it takes', async () => {
+/** A link to bob that nobody listens to. */
+function quietLink(): Link {
   const events = { message: () => {}, lost: () => {}, changed: () => {} };
   const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
-  const link = new Link('bob', DEFAULT_LIMITS, quiet, events);
+  return new Link('bob', DEFAULT_LIMITS, quiet, events);
+}
+
+test('messages leave together, before their sender goes on with its work', async (context) => {
+  const link = quietLink();
+  const connection = new Connection(new StuckSocket());
+  link.attach(connection, { expires: daysFromNow(1), fingerprint: 'ab'.repeat(32) });
+  await new Promise(setImmediate);
+  const writes = context.mock.method(connection, 'together');
+  const frames = context.mock.method(connection, 'write');
+  await Promise.all([1, 2, 3].map((byte) => link.send(Uint8Array.of(byte))));
+  assert.deepEqual([writes.mock.callCount(), frames.mock.callCount()], [1, 3]);
+});
+
+test('no more is handed to a full socket than it takes', async () => {
+  const link = quietLink();
   const socket = new StuckSocket();
   const hello = {
     version: 1,
@@ -511,9 +527,7 @@ test('no more is handed to a full socket than it takes', async () => {
 
 test('an acknowledgement leaves with the answer, and by itself if none comes', async (context) => {
   context.mock.timers.enable({ apis: ['setTimeout'] });
-  const events = { message: () => {}, lost: () => {}, changed: () => {} };
-  const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
-  const link = new Link('bob', DEFAULT_LIMITS, quiet, events);
+  const link = quietLink();
   const connection = new Connection(new StuckSocket());
   const used = context.mock.method(connection, 'use');
   const written: string[] = [];
