@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { toHex } from '../core/bytes.js';
 import { bytesField, compiled, decodeAs, encodeAs, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
+import { memoized } from '../core/memoized.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
@@ -143,8 +144,17 @@ export type ControlMessage = {
   [S in Subject]: { readonly subject: S; readonly body: ControlBody<S> };
 }[Subject];
 
-export const encodeControl = <S extends Subject>(subject: S, body: ControlBody<S>): Uint8Array =>
-  encodeAs<z.ZodType>(compiled(CONTROL_SCHEMAS[subject]), body);
+/** The body of `request` for one operation. The union of all is slow to encode, because some have codecs. */
+const requestBody = memoized((content: z.ZodType) => z.strictObject({ content }));
+
+export function encodeControl<S extends Subject>(subject: S, body: ControlBody<S>): Uint8Array {
+  const message = { subject, body } as ControlMessage;
+  const schema =
+    message.subject === 'request'
+      ? requestBody(operationOf(message.body.content.operation).request)
+      : CONTROL_SCHEMAS[subject];
+  return encodeAs<z.ZodType>(compiled(schema), body);
+}
 
 /** The control message in `bytes`. Throws {@link UndecodableError}. */
 export function decodeControl(subject: string, bytes: Uint8Array): ControlMessage {

@@ -34,7 +34,9 @@ test('hex: known values, and both directions', () => {
 });
 
 test('hex of a view shows the view, not the buffer under it', () => {
-  assert.equal(toHex(Uint8Array.of(1, 2, 3, 4).subarray(1, 3)), '0203');
+  const bytes = randomBytes(100);
+  for (let end = 99; end > 0; end -= 1)
+    assert.equal(toHex(bytes.subarray(1, end)), Buffer.from(bytes).toString('hex', 1, end));
 });
 
 test('concatenation', () => {

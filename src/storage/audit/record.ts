@@ -213,6 +213,9 @@ export const recordSchema = z.discriminatedUnion('event', [
   }),
 ]);
 
+/** For writing: the compiled schema of one event is faster than that of the union. */
+const SCHEMA_OF_EVENT = new Map(recordSchema.options.map((schema) => [schema.shape.event.value, schema]));
+
 export type AuditRecord = z.output<typeof recordSchema>;
 
 type WithoutChain<R> = R extends unknown ? Omit<R, 'n' | 'time' | 'previous' | 'hash'> : never;
@@ -248,12 +251,14 @@ export function recordLine(
   const n = head.n + 1;
   // An event that is carried into the next file may still have its old place.
   const place = { n, time: time.toISOString(), previous: head.hash, hash: NO_HASH };
-  const parsed = compiled(recordSchema).safeParse(Object.assign({}, printed, place));
-  invariant(parsed.success, `not an event of the audit log: ${problemOf(parsed.error)}`);
-  const text = JSON.stringify(parsed.data);
-  const own = hashOf(text, head.hash);
-  const line = Buffer.from(text.slice(0, -ending(own).length) + ending(own));
-  return { record: { ...parsed.data, hash: own }, line, head: { n, hash: own } };
+  const schema: z.ZodType<AuditRecord> = SCHEMA_OF_EVENT.get(event.event) ?? recordSchema;
+  const parsed = compiled(schema).safeParse(Object.assign({}, printed, place));
+  invariant(parsed.success, `not an event of the audit log: ${parsed.error && problemOf(parsed.error)}`);
+  const record = parsed.data;
+  const text = JSON.stringify(record);
+  record.hash = hashOf(text, head.hash);
+  const line = Buffer.from(text.slice(0, -ending(NO_HASH).length) + ending(record.hash));
+  return { record, line, head: { n, hash: record.hash } };
 }
 
 const problemOf = (error: z.ZodError | undefined): string => {
