@@ -382,8 +382,8 @@ export class Link {
   }
 
   /**
-   * Flushes after the microtasks that wait now, so that all they send leaves in one write. It does not wait for the ones that follow
-   * from them: these may compute the next round, which the peer can do at the same time.
+   * Flushes in a microtask, so that messages sent together leave in one write. `process.nextTick` would be too late: the sender
+   * would compute its next round first, while the peer waits.
    */
   #flushSoon(): void {
     if (this.#flushing || this.#connection === undefined) return;
