@@ -17,9 +17,10 @@ import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 /**
  * Format of the records that this program writes. `opened` and `continued` name the format of the records after them.
  * Format 1 is that of version 0.1.0, where `opened` names none. Format 2 added `done`, operations of any name, files
- * that continue an earlier one, and approvals of people.
+ * that continue an earlier one, and approvals of people. Format 3 added every erasure of a share with its reason, void set-ups,
+ * suspensions, and the client that decides.
  */
-export const FORMAT_VERSION = 2;
+export const FORMAT_VERSION = 3;
 
 /** Longest line. The longest record holds an approval policy of 128 KiB, and the approvals of its change. */
 export const MAX_RECORD_BYTES = 1024 * 1024;
