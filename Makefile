@@ -30,7 +30,7 @@ SOURCES := $(shell find src) tsconfig.json package-lock.json
 $(SOURCES): ;
 
 .DEFAULT_GOAL := help
-.PHONY: help demo trial test fuzz simulate torture timing check bench bench-against bench-compare reference package certs build clean prepared
+.PHONY: help demo trial test fuzz simulate mutate torture timing check bench bench-against bench-compare reference package certs build clean prepared
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
@@ -40,6 +40,7 @@ help:
 	@echo 'make test          run the tests'
 	@echo 'make fuzz          try 10,000 faulty inputs on everything that reads what others wrote'
 	@echo 'make simulate      try 100,000 histories of daemons with faults of every kind; SEEDS=1000 for fewer'
+	@echo 'make mutate        take out each security check in turn: a test must fail; ARGS=presign for some'
 	@echo 'make torture       let machines, networks and parties fail in every way, for up to half an hour'
 	@echo 'make timing        measure whether the time of an answer depends on a secret, for some minutes'
 	@echo 'make check         check types, style and format'
@@ -93,6 +94,10 @@ fuzz: build
 simulate: build
 	@node_modules/.bin/tsc -b test
 	@exec node dist/test/simulation/simulate.js --seeds='$(SEEDS)' --from='$(FROM)'
+
+mutate: build
+	@node_modules/.bin/tsc -b test
+	@exec node dist/test/mutation/main.js $(ARGS)
 
 torture: build
 	@node_modules/.bin/tsc -b test
