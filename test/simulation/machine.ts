@@ -5,8 +5,9 @@
 import { cutOff } from '#src/api/serve.js';
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { whenAborted } from '#src/core/abort-signal.js';
-import { Secret } from '#src/core/bytes.js';
+import { Secret, toHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
+import { hash } from '#src/core/transcript.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { PolicyApprovals } from '#src/daemon/approvals/policy-approvals.js';
@@ -21,6 +22,7 @@ import { RunningOperations } from '#src/daemon/running-operations.js';
 import type { Clock } from '#src/party/clock.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { KeyRing } from '#src/party/key-ring.js';
+import type { SessionContext } from '#src/party/session.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
 import { withSession } from '#src/protocol/session/session.js';
@@ -61,6 +63,8 @@ export interface MachineOptions {
   readonly fatal: (self: PartyName, error: Error) => void;
 }
 
+export type WithSession = SessionContext['withSession'];
+
 /** A daemon, from its start to its end. */
 export interface Life {
   readonly daemon: Daemon;
@@ -77,6 +81,10 @@ export class Machine {
   clockOff = 0;
   /** The machine ends at one of its next writes: before it, or after it. */
   crash: { writes: number; readonly isAfter: boolean; readonly ended: () => void } | undefined;
+  /** A dishonest party changes its sessions here. */
+  distort = (honest: WithSession): WithSession => honest;
+  /** Told of each file that is about to be erased, with the records that a power cut would leave. */
+  erasing: ((file: string, synced: readonly AuditEvent[]) => void) | undefined;
   readonly #options: MachineOptions;
   /** Aborted when the machine that runs now ends. */
   #end: AbortController | undefined;
@@ -183,7 +191,8 @@ export class Machine {
       running: new RunningOperations(clock),
       compute,
       isUp: (peer) => wires.isUp(self, peer),
-      fingerprintOf: () => undefined,
+      fingerprintOf: (name) =>
+        name === self || wires.isUp(self, name) ? toHex(hash('certificate', [name])) : undefined,
       post: (to, subject, body) => {
         void recorder
           .synced()
@@ -198,7 +207,9 @@ export class Machine {
         using _timer = clock.after(OPERATION_MILLIS, late);
         return await act({
           ...{ cluster, authority: 'the authority', curve, policy, multiplication, compute },
-          withSession: hasRealSessions ? (options, body) => withSession(router, options, body) : sessions.run,
+          withSession: this.distort(
+            hasRealSessions ? (options, body) => withSession(router, options, body) : sessions.run,
+          ),
           random: world.dice.bytes,
           signal: AbortSignal.any([signal, end.signal, timeout.signal]),
         });
@@ -287,7 +298,11 @@ export class Machine {
   #folder(isAlive: () => boolean): SecretFolder {
     const { files } = this.disk;
     const erase = (name: string): void => {
-      if (files.has(name)) this.#write(isAlive, () => files.delete(name));
+      if (!files.has(name)) return;
+      this.#write(isAlive, () => {
+        this.erasing?.(name, this.disk.log.slice(0, this.#synced));
+        files.delete(name);
+      });
     };
     return {
       path: 'disk',

@@ -6,7 +6,7 @@ import type { ClusterConfig } from '#src/config/cluster.js';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { toHex } from '#src/core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
+import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import type { Approval, Decision } from '#src/daemon/approvals/approval-request.js';
 import type { Clock } from '#src/party/clock.js';
 import { pause } from '#src/party/clock.js';
@@ -144,13 +144,7 @@ export class Run {
     this.world = new World(seed, { told });
     this.wires = new Wires(this.world, parties);
     const { world, wires } = this;
-    const cluster = {
-      parties: parties.map((name) => ({ name })),
-      security: 112,
-      curve: 'P-256',
-      multiplication: 'ot',
-      policy: parsePolicy({ threshold, of: [...parties] }, parties),
-    } as unknown as ClusterConfig;
+    const cluster = clusterOf(parties, parsePolicy({ threshold, of: [...parties] }, parties));
     const options = {
       ...{ cluster, world, wires, presignatures, hasRealSessions, multiplication },
       approval: (self: PartyName, clock: Clock) => this.#approval(self, clock),
@@ -296,7 +290,17 @@ export class Run {
   }
 }
 
-const multiplication = openMultiplication(replaceCurve());
+/** As much of a cluster file as daemons read. */
+export const clusterOf = (parties: readonly PartyName[], policy: Policy): ClusterConfig =>
+  ({
+    parties: parties.map((name) => ({ name })),
+    security: 112,
+    curve: 'P-256',
+    multiplication: 'ot',
+    policy,
+  }) as unknown as ClusterConfig;
+
+export const multiplication = openMultiplication(replaceCurve());
 const prepared = new Map<string, Promise<ReadonlyMap<PartyName, Disk>>>();
 
 /** The disks of such parties after they have made a key. */

@@ -134,8 +134,8 @@ export interface Listener {
 
 /** Changes what a party says, and what it hears. */
 export interface Distortion {
-  says(sent: Sent): readonly Sent[];
-  hears(bytes: Uint8Array): Uint8Array;
+  says(sent: Sent, to: PartyName): readonly Sent[];
+  hears(bytes: Uint8Array, from: PartyName): Uint8Array;
 }
 
 export class Wires {
@@ -265,7 +265,7 @@ export class Wires {
     if (this.#listeners.get(self) !== listener) return;
     const side = this.#side(self, to);
     if (side.lost !== undefined) throw side.lost;
-    for (const each of this.liars.get(self)?.says(sent) ?? [sent]) {
+    for (const each of this.liars.get(self)?.says(sent, to) ?? [sent]) {
       side.queue.push(each);
       if (this.isUp(self, to)) this.#deliver(side, each);
     }
@@ -287,7 +287,7 @@ export class Wires {
         listener?.sessions.receive(self, sent);
         return;
       }
-      const heard = this.liars.get(peer)?.hears(sent) ?? sent;
+      const heard = this.liars.get(peer)?.hears(sent, self) ?? sent;
       for (const handler of listener?.handlers ?? []) handler.message(self, heard);
     });
   }
