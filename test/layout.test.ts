@@ -105,6 +105,25 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
   ['the end of the process', /process\.(exit|abort)\b/, 'cli/main.ts'],
   ['a computed import', /\bimport\((?!')/, 'protocol/compute'],
   ['Math.random', /Math\.random/],
+  [
+    'JSON that may have a field twice',
+    /JSON\.parse\(|\.json\(\)/,
+    // These look for such fields, or read a text that has been looked through.
+    'core/json.ts',
+    'config/json-file.ts',
+    'content/json.ts',
+    'config/approval-changes.ts',
+    'config/approval-draft.ts',
+    'config/bundle.ts',
+    'storage/audit/record.ts',
+    // These read what this program has just written.
+    'api/clients/requests.ts',
+    'api/console/page/client.ts',
+    'api/control/client.ts',
+    'api/library/https.ts',
+    'cli/commands/demo.ts',
+    'cli/version.ts',
+  ],
   // Hellos of other versions are read for their version only.
   [
     'a schema that ignores unknown fields',

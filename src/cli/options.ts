@@ -1,9 +1,11 @@
 /** Options that several commands share. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ServiceControl } from '../api/serve.js';
 import { parseDuration } from '../config/duration.js';
 import type { KindName } from '../content/content.js';
 import { MpcError } from '../core/errors.js';
+import { jsonOf } from '../core/json.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
 
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug', 'trace'] as const;
@@ -188,11 +190,9 @@ export function addCeremonyOptions(command: Command): Command {
 
 /** The value of `--policy`. */
 export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw new MpcError('USAGE', '--policy is not JSON', {
-      hint: `write for example --policy '{"threshold":2,"of":["alice","bob","charlie"]}'`,
-    });
-  }
+  const value = jsonOf(text, '--policy', 'USAGE');
+  if (value !== undefined) return value;
+  throw new MpcError('USAGE', '--policy is not JSON', {
+    hint: `write for example --policy '{"threshold":2,"of":["alice","bob","charlie"]}'`,
+  });
 }

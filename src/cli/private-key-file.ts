@@ -43,7 +43,7 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
     const digits = /^(?:0x)?([0-9a-f]{64})$/i.exec(text)?.[1];
     if (digits !== undefined) return found(Secret.own(fromHex(digits)!));
     if (text.startsWith('xprv')) return await extendedKey(text);
-    if (text.startsWith('{')) return await ethereumKey(text, ask);
+    if (text.startsWith('{')) return await ethereumKey(jsonIn(text, path), ask);
     return await opensslKey(bytes, text.includes('-----BEGIN '), ask);
   } finally {
     bytes.fill(0);
@@ -127,8 +127,8 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
   }
 }
 
-async function ethereumKey(text: string, ask: Prompt): Promise<PrivateKeyFile> {
-  const store = jsonIn(text) as { readonly version?: unknown } | undefined;
+async function ethereumKey(json: unknown, ask: Prompt): Promise<PrivateKeyFile> {
+  const store = json as { readonly version?: unknown } | undefined;
   if (store?.version !== 3) throw unreadable('this is no Ethereum keystore of version 3');
   const { privFromLegacyKeystore } = await import('micro-eth-signer/keystore.js');
   using passphrase = await ask('passphrase of the Ethereum keystore');

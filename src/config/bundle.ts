@@ -63,7 +63,9 @@ export function makeBundles(cluster: ClusterConfig, folder = '.'): MadeBundles {
     .filter(({ name, fingerprint }) => !certificates.has(name) && fingerprint === undefined)
     .map(({ name }) => name);
   // As its user has written it, but for the fingerprints.
-  const file = JSON.parse(readText(cluster.path)) as { parties: { name: PartyName }[] };
+  const file = parseJson(readText(cluster.path), displayPath(cluster.path)) as {
+    parties: { name: PartyName }[];
+  };
   const parties = file.parties.map((party) => {
     const certificate = certificates.get(party.name);
     return certificate ? { ...party, fingerprint: fingerprintOf(certificate) } : party;
@@ -108,6 +110,8 @@ export function installBundle(
   const shown = displayPath(resolve(file));
   const bundle = parseFields(bundleSchema, parseJson(readText(file), shown), shown, words);
   const present = loadCluster(clusterPath);
+  // The errors of parseCluster would name the file that is in force.
+  parseJson(bundle.cluster, `the cluster file in ${shown}`);
   const cluster = parseCluster(bundle.cluster, clusterPath);
   if (self !== undefined && self !== bundle.party)
     throw new MpcError('USAGE', `${shown} is not for ${self}`, { hint: `install ${self}.bundle` });

@@ -1,6 +1,8 @@
 /** JSON files that users write. An error is one line that names the field and the fix. */
+
 import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
+import { checkFieldsOnce, fieldName } from '../core/json.js';
 
 /** What is wrong with a file, beginning with the field, and what to do about it. */
 export interface Fault {
@@ -20,14 +22,6 @@ export interface FileWords {
 
 /** Message and hint of a check in a schema. */
 export const rule = (error: string, hint: string) => ({ error, params: { hint } });
-
-/** `parties[2].address` of `['parties', 2, 'address']`. */
-const fieldName = (path: readonly PropertyKey[]): string =>
-  path.reduce<string>(
-    (name, key) =>
-      typeof key === 'number' ? `${name}[${key}]` : name === '' ? String(key) : `${name}.${String(key)}`,
-    '',
-  );
 
 /** A value of the file as text, shortened. */
 export function show(value: unknown): string {
@@ -74,8 +68,14 @@ function describeIssue(issue: z.core.$ZodIssue, words: FileWords): Fault {
   }
 }
 
-/** The JSON value of `text`. Throws `CONFIG` with the line at which it is not JSON. */
+/** The JSON value of `text`. Throws `CONFIG` with the line at which it is not JSON, or the field that stands twice. */
 export function parseJson(text: string, shown: string): unknown {
+  const value = valueIn(text, shown);
+  checkFieldsOnce(text, shown, 'CONFIG');
+  return value;
+}
+
+function valueIn(text: string, shown: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {

@@ -2,6 +2,7 @@
  * JSON that every program reads alike. RFC 8259 leaves much open: of a name that stands twice, some take the first value
  * and some the last; some ignore the case of names; large numbers lose digits. What is signed must have one meaning.
  */
+import { fieldTwice } from '../core/json.js';
 import { excerpt, refusal } from './kind.js';
 
 export type Json = null | boolean | number | string | readonly Json[] | JsonObject;
@@ -21,6 +22,7 @@ export function readObject(text: string, what: string): JsonObject {
   const value = parse(text, what);
   if (!isObject(value)) throw refusal(`${what} is not a JSON object`, 'write it as {"name": value}');
   checkTokens(text, what);
+  checkNames(text, what);
   return value;
 }
 
@@ -34,35 +36,35 @@ function parse(text: string, what: string): Json {
 
 /** Goes through the tokens of `text`, which is valid JSON. */
 function checkTokens(text: string, what: string): void {
-  /** The names so far in each object or list around the token, the innermost last. */
-  const levels: Set<string>[] = [];
+  let depth = 0;
   let last = '';
   for (const [token] of text.matchAll(TOKENS)) {
-    if (token === '{' || token === '[') levels.push(new Set());
-    else if (token === '}' || token === ']') levels.pop();
-    else if (token === ':') addName(levels.at(-1)!, JSON.parse(last), what);
+    if (token === '{' || token === '[') depth += 1;
+    else if (token === '}' || token === ']') depth -= 1;
+    else if (token === ':') checkName(JSON.parse(last), what);
     else if (token.startsWith('"')) checkString(JSON.parse(token), what);
     else if (token !== String(Number(token)))
       throw refusal(
         `${what} has the number ${token.slice(0, 40)}, which programs read differently`,
         `write it as ${Number.isSafeInteger(Number(token)) ? Number(token) : 'a string'}`,
       );
-    if (levels.length > MAX_DEPTH)
-      throw refusal(`${what} is nested too deeply`, `use at most ${MAX_DEPTH} levels`);
+    if (depth > MAX_DEPTH) throw refusal(`${what} is nested too deeply`, `use at most ${MAX_DEPTH} levels`);
     last = token;
   }
 }
 
-function addName(names: Set<string>, name: string, what: string): void {
-  // Case as Go ignores it: also ſ is an s, and the sign for kelvin a k.
-  const folded = name.toUpperCase().toLowerCase();
-  if (names.has(folded))
-    throw refusal(
-      `${what} has the name ${excerpt(name)} twice, or once more in another case`,
-      'give each name once: programs differ in which value they take',
-    );
+function checkName(name: string, what: string): void {
   if (name === '__proto__') throw refusal(`${what} has the name __proto__`, 'choose another name');
-  names.add(folded);
+}
+
+function checkNames(text: string, what: string): void {
+  // Case as Go ignores it: also ſ is an s, and the sign for kelvin a k.
+  const name = fieldTwice(text, (each) => each.toUpperCase().toLowerCase())?.at(-1);
+  if (name === undefined) return;
+  throw refusal(
+    `${what} has the name ${excerpt(String(name))} twice, or once more in another case`,
+    'give each name once: programs differ in which value they take',
+  );
 }
 
 function checkString(text: string, what: string): void {

@@ -179,6 +179,18 @@ test('a body may come in parts of any length, up to a limit', TIMEOUT, async () 
   assert.equal((await call(port, '/v1/sign', { headers, body: deep })).status, 400);
 });
 
+test('a body with a field twice is refused', TIMEOUT, async () => {
+  const port = await serve();
+  const body = '{"items":[{"message":"eA==","message":"eQ=="}]}';
+  const message = 'the body: the field items[0].message stands twice';
+  const own = await call(port, '/v1/sign', { headers: bearer(shop), body });
+  assert.deepEqual([own.status, own.body.message], [400, message]);
+  const headers = { ...bearer(shop), 'x-amz-target': 'TrentService.ListKeys' };
+  const kms = await call(port, '/', { headers, body });
+  assert.deepEqual([kms.status, kms.body.__type], [400, 'ValidationException']);
+  assert.ok(String(kms.body.message).startsWith(message));
+});
+
 test('a signed request is carried out once', TIMEOUT, async () => {
   const port = await serve();
   const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop) };

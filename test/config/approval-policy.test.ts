@@ -63,7 +63,7 @@ test('text that has two meanings, or hides something, is refused', () => {
   refusedText('[]', 'it is not a JSON object', /name/);
   refusedText(
     sound.replace('"rpId":', '"rpId":"example.com","rpId":'),
-    'it has the name "rpId" twice, or once more in another case',
+    'the field rpId stands twice',
     /once/,
   );
   refusedText(

@@ -6,6 +6,7 @@
  * neither send that header nor read an answer. Host and Origin are checked nevertheless, as a page can give its own name
  * the address of this daemon (DNS rebinding).
  */
+
 import { fileURLToPath } from 'node:url';
 import type { HttpBindings } from '@hono/node-server';
 import { type Context, Hono } from 'hono';
@@ -13,6 +14,7 @@ import { bodyLimit } from 'hono/body-limit';
 import { secureHeaders } from 'hono/secure-headers';
 import type { ConsoleAddress } from '../../config/settings.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { pause } from '../../party/clock.js';
@@ -154,7 +156,7 @@ const refuse = (message: string): never => {
 };
 
 async function orderIn(call: Call): Promise<Readonly<Record<string, unknown>>> {
-  const order: unknown = await call.req.json().catch(() => undefined);
+  const order = jsonOf(await call.req.text().catch(() => ''), 'the body', 'USAGE');
   return typeof order === 'object' && order !== null ? { ...order } : refuse('the body is no JSON object');
 }
 

@@ -8,10 +8,12 @@
  * A client that ends its side of the connection after the command, as `socat` does, still gets its answer. Only a write
  * shows whether such a client has gone, so it is sent an empty line now and then.
  */
+
 import { createServer, type Server, type Socket } from 'node:net';
 import { whenAborted } from '../../core/abort-signal.js';
 import { Semaphore } from '../../core/condition.js';
 import { describeError, invariant, MpcError, type PartyName } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { writeTogether } from '../../network/write-together.js';
 import { Lines } from './lines.js';
@@ -296,11 +298,9 @@ class Caller {
   }
 }
 
-/** The value of a line; throws `USAGE` when it is not JSON. */
+/** The value of a line; throws `USAGE` when it is not JSON, or has a field twice. */
 function parse(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    throw badRequest('is not JSON');
-  }
+  const value = jsonOf(line, 'the request', 'USAGE');
+  if (value === undefined) throw badRequest('is not JSON');
+  return value;
 }

@@ -2,12 +2,14 @@
  * The door for applications: HTTPS with commands in JSON, and the protocol of AWS's Key Management Service at `/` (kms.ts).
  * Every client proves who it is (authenticate.ts), and does what it was given the right to do (api/clients).
  */
+import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import { type Context, Hono } from 'hono';
 import { HTTPException } from 'hono/http-exception';
 import type { ApiAddress } from '../../config/settings.js';
 import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { isOperation } from '../../party/operations/table.js';
@@ -222,17 +224,15 @@ async function bodyOf(incoming: IncomingMessage, max: number): Promise<Uint8Arra
   return length > max ? fail(413, `the body has more than ${max} bytes`) : Buffer.concat(chunks);
 }
 
+const decoder = new TextDecoder();
+
 function orderIn(call: Call): Order {
   const body = call.get('body');
   let marks = 0;
   for (let i = 0; i < body.length; i += 1) if (MARKS.has(body[i]!)) marks += 1;
   if (marks > MAX_MARKS) fail(400, 'the order has too many parts');
-  let value: unknown;
-  try {
-    value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
-  } catch (cause) {
-    throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/api.md', cause });
-  }
+  const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
+  if (value === undefined) throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/api.md' });
   return parse(orderSchema, value);
 }
 

@@ -1,8 +1,10 @@
 /** Trustees as users write them, in JSON, and in their binary form, which every hash and backup file holds. */
+
 import { z } from 'zod';
 import { equalBytes } from '../../core/bytes.js';
 import { decode, encode, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
 import {
   leaves,
   type Policy,
@@ -34,10 +36,14 @@ export const trusteesFileSchema = z.strictObject({
 /** Whether a text that names a recipient is that of trustees, not the PEM of a recovery key. */
 export const isTrusteesText = (text: string): boolean => text.trimStart().startsWith('{');
 
-/** The form of trustees.json, `keys` being file names or the PEM itself. Throws `FILE`. */
-export function parseTrusteesFile(text: string): z.output<typeof trusteesFileSchema> {
+/** The form of trustees.json, `keys` being file names or the PEM itself. Throws `FILE`. `source` names the file. */
+export function parseTrusteesFile(
+  text: string,
+  source = 'the list of trustees',
+): z.output<typeof trusteesFileSchema> {
+  const json = jsonOf(text, source, 'FILE');
   try {
-    return trusteesFileSchema.parse(JSON.parse(text));
+    return trusteesFileSchema.parse(json);
   } catch {
     throw refusal(
       'the list of trustees is not JSON with the fields "policy" and "keys"',

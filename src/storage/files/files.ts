@@ -2,11 +2,13 @@
  * Reads and writes files that users name. A file is written under a temporary name, synced, and then renamed, so that a
  * crash or a full disk never leaves half a file. Other users can never read a secret file.
  */
+
 import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { concatBytes } from '../../core/bytes.js';
 import { type ErrorCode, MpcError } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
 
 /** Modes of secret files and of public ones. */
 export const SECRET = 0o600;
@@ -55,14 +57,9 @@ export const newerVersion = (path: string, code: ErrorCode = 'FILE'): MpcError =
     hint: 'nothing was changed: update ecdsa-mpc on this machine and run it again',
   });
 
-/** The value of a JSON text, or `undefined` when it is not JSON. */
-export function jsonIn(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
+/** The value of the JSON text in the file at `path`, or `undefined` when it is not JSON. Throws `FILE` when a field stands twice. */
+export const jsonIn = (text: string, path?: string): unknown =>
+  jsonOf(text, path === undefined ? 'a file in the state folder' : displayPath(path), 'FILE');
 
 /** Code and hint of the error when a file cannot be read. */
 export interface ReadFailure {

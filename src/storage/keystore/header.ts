@@ -69,7 +69,7 @@ export const headerText = ({ sha256: _sha256, ...header }: Unsigned & Partial<He
 /** The header in the bytes of the file at `path`. Throws `FILE` for a damaged or a newer one. */
 export function parseHeader(bytes: Uint8Array, path: string): Header {
   const text = new TextDecoder().decode(bytes);
-  const json = jsonIn(text);
+  const json = jsonIn(text, path);
   const { format, version } = (json ?? {}) as { format?: unknown; version?: unknown };
   if (format === FORMAT && typeof version === 'number' && version > HEADER_VERSION) throw newerVersion(path);
   const { data } = headerSchema.safeParse(json);

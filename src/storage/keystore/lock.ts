@@ -112,7 +112,7 @@ function readHolder(path: string): Holder | undefined {
   const hint = `delete ${displayPath(path)} if no process uses the folder`;
   const bytes = readPrivate(path, MAX_BYTES, hint);
   if (bytes === undefined || bytes.length === 0) return undefined;
-  const json = jsonIn(new TextDecoder().decode(bytes)) as { version?: unknown } | undefined | null;
+  const json = jsonIn(new TextDecoder().decode(bytes), path) as { version?: unknown } | undefined | null;
   if (Number(json?.version) > LOCK_VERSION) throw newerVersion(path);
   const parsed = holderSchema.safeParse(json);
   if (!parsed.success) throw new MpcError('FILE', `${displayPath(path)} does not say who holds it`, { hint });

@@ -31,7 +31,7 @@ before(async () => {
 interface Asked {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: object;
+  readonly body?: object | string;
 }
 
 interface Answer {
@@ -49,7 +49,7 @@ function ask(path: string, { method = 'GET', headers, body }: Asked = {}): Promi
       resolve({ status: response.statusCode!, headers: response.headers, body: text });
     })
       .on('error', reject)
-      .end(body && JSON.stringify(body));
+      .end(typeof body === 'object' ? JSON.stringify(body) : body);
   });
 }
 
@@ -77,6 +77,11 @@ test('nothing of the daemon is shown without a session, and a session decides no
   assert.equal(JSON.parse(body).state.status.party, 'alice');
   for (const command of ['sign', 'keygen', 'approve', 'reject', 'add-client', 'console', 'session2'])
     assert.match((await ask(`/${command}`, { method: 'POST', headers, body: {} })).body, /cannot do this/);
+});
+
+test('a body with a field twice is refused', async () => {
+  const { status, body } = await ask('/session', { method: 'POST', body: '{"link":"a","link":"b"}' });
+  assert.deepEqual([status, JSON.parse(body).message], [400, 'the body: the field link stands twice']);
 });
 
 test('a link opens one session, which ends when the link is used again', async () => {

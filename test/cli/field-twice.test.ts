@@ -1,0 +1,45 @@
+// Each reader of JSON files and options refuses a field that stands twice, and names the file and the field.
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { parseJson } from '#src/cli/options.js';
+import { readPrivateKey } from '#src/cli/private-key-file.js';
+import { installBundle } from '#src/config/bundle.js';
+import { loadCluster } from '#src/config/cluster.js';
+import { loadSettings } from '#src/config/settings.js';
+import { readRecipientText } from '#src/party/recipient-text.js';
+import { parseHeader } from '#src/storage/keystore/header.js';
+
+const folder = mkdtempSync(join(tmpdir(), 'mpc-twice-'));
+after(() => rmSync(folder, { recursive: true }));
+
+const TEXT = '{"outer":[{"field":1,"\\u0066ield":2}]}';
+
+/** By the name of the file: the code of the error, and what reads the file. */
+const READERS: Readonly<Record<string, readonly [code: string, read: (path: string) => unknown]>> = {
+  'settings.json': ['CONFIG', () => loadSettings({ stateFolder: folder })],
+  'cluster.json': ['CONFIG', loadCluster],
+  'alice.bundle': ['CONFIG', (path) => installBundle(join(folder, 'cluster.json'), path)],
+  'trustees.json': ['FILE', readRecipientText],
+  'wallet.json': ['FILE', (path) => readPrivateKey(path, undefined)],
+  'keystore.json': ['FILE', (path) => parseHeader(Buffer.from(TEXT), path)],
+};
+
+for (const [name, [code, read]] of Object.entries(READERS))
+  test(`${name} with a field twice is refused`, async () => {
+    const path = join(folder, name);
+    writeFileSync(path, TEXT, { mode: 0o600 });
+    await assert.rejects(async () => read(path), {
+      code,
+      message: `${path}: the field outer[0].field stands twice`,
+    });
+  });
+
+test('--policy with a field twice is refused', () => {
+  assert.throws(() => parseJson('{"threshold":2,"of":["a","b"],"threshold":1}'), {
+    code: 'USAGE',
+    message: '--policy: the field threshold stands twice',
+  });
+});
