@@ -247,7 +247,7 @@ export function describeStatus({ context, daemon, party, version, since, approva
 /** So many keys without all backups are named. */
 const MAX_MISSING = 10;
 
-const describeBackups = (missing: readonly MissingBackups[], keys: number): Status['backups'] => ({
+export const describeBackups = (missing: readonly MissingBackups[], keys: number): Status['backups'] => ({
   keys,
   complete: keys - missing.length,
   missing: missing.slice(0, MAX_MISSING).map(({ key: { keyId, terms }, parties }) => ({

@@ -145,8 +145,8 @@ class Service implements ServiceControl {
       failed: (reason) => logger.warn({ reason }, 'the program of `notify`'),
       signal: end.signal,
     });
-    this.#approvals = new ManualApprovals(systemClock, settings.requestTimeoutMillis, (request) =>
-      this.#notifier.tell(request),
+    this.#approvals = new ManualApprovals(systemClock, settings.requestTimeoutMillis, (request, over) =>
+      this.#notifier.tell(request, over),
     );
     const emit: EventSink = (event) => {
       this.#metrics.count(event);

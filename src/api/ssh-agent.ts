@@ -2,12 +2,13 @@
  * An ssh-agent (draft-ietf-sshm-ssh-agent) for the keys that sign `ssh`. `ssh`, `git` and `ssh-keygen` find it through
  * SSH_AUTH_SOCK. Each signature is a request like any other. Who can open the socket can ask for one, and do nothing else.
  */
-import { once } from 'node:events';
+
 import { createServer, type Server, type Socket } from 'node:net';
 import type { SshAgentPlace } from '../config/settings.js';
 import { Fields, integer, keyBlob, string } from '../content/ssh.js';
 import { concatBytes, equalBytes, fromHex } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
+import { CollectedBytes } from '../core/collected-bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { curveByName } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
@@ -34,6 +35,8 @@ const MAX_BYTES = 256 * 1024;
 /** Connections for which nothing is being signed. Programs may keep them for days. Further ones push out older ones. */
 const MAX_IDLE = 64;
 const MAX_CONNECTIONS = 1024;
+/** Most bytes of all that waits to be signed. A login has some hundreds. */
+const MAX_SIGNING_BYTES = 16 * 1024 * 1024;
 /** Clients read no longer answer than {@link MAX_BYTES}. An identity takes up to 152 bytes. */
 const MAX_IDENTITIES = 1024;
 
@@ -44,6 +47,7 @@ export class SshAgent {
   readonly #idle = new Set<Socket>();
   readonly #commands: CommandContext;
   readonly #notice: Notice;
+  #signingBytes = 0;
 
   private constructor(commands: CommandContext, notice: Notice) {
     this.#commands = commands;
@@ -139,8 +143,13 @@ export class SshAgent {
   async #sign(blob: Uint8Array, data: Uint8Array, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const key = this.#keyOf(blob);
     if (key === undefined) return undefined;
+    if (this.#signingBytes + data.length > MAX_SIGNING_BYTES) {
+      this.#notice('ssh-agent: too much waits to be signed');
+      return undefined;
+    }
     const items = [{ kind: 'ssh', message: Buffer.from(data).toString('base64') }];
     const order = { do: 'sign', key: printId(key.keyId), items };
+    this.#signingBytes += data.length;
     try {
       const caller = { emit: () => {}, signal, client: SSH_AGENT };
       const { signatures = [] } = (await handleCommand(this.#commands, order, caller)) as OperationResult;
@@ -149,6 +158,8 @@ export class SshAgent {
     } catch (error) {
       this.#notice(`ssh-agent: ${asMpcError(error).message}`);
       return undefined;
+    } finally {
+      this.#signingBytes -= data.length;
     }
   }
 }
@@ -169,20 +180,25 @@ function uint32(value: number): Uint8Array {
 /** Returns when there is room for the next answer: a client that does not read must not fill the memory. */
 async function send(socket: Socket, type: number, ...parts: readonly Uint8Array[]): Promise<void> {
   if (socket.write(string(concatBytes(Uint8Array.of(type), ...parts)))) return;
-  await Promise.race([once(socket, 'drain'), once(socket, 'close')]);
+  if (socket.destroyed) return;
+  await new Promise<void>((resolve) => {
+    const goOn = (): void => {
+      socket.off('drain', goOn).off('close', goOn);
+      resolve();
+    };
+    socket.on('drain', goOn).on('close', goOn);
+  });
 }
 
 /** Type and fields of each message. Throws {@link UndecodableError} for one that is empty or too long. */
 async function* messagesOf(socket: Socket): AsyncGenerator<Uint8Array> {
-  let parts: Buffer[] = [];
-  let length = 0;
+  const parts = new CollectedBytes();
   /** Bytes up to the end of the next length, and then of the message after it. */
   let needed = 4;
   for await (const part of socket as AsyncIterable<Buffer>) {
-    parts.push(part);
-    length += part.length;
-    if (length < needed) continue;
-    let bytes = Buffer.concat(parts);
+    parts.add(part);
+    if (parts.length < needed) continue;
+    let bytes = Buffer.from(parts.take());
     while (bytes.length >= needed) {
       if (needed === 4) {
         const size = bytes.readUInt32BE();
@@ -194,7 +210,6 @@ async function* messagesOf(socket: Socket): AsyncGenerator<Uint8Array> {
         needed = 4;
       }
     }
-    parts = [bytes];
-    length = bytes.length;
+    parts.add(bytes);
   }
 }

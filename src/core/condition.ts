@@ -37,11 +37,18 @@ export class Condition {
 
 /** Lets at most so many users in at a time. The rest wait, the longest waiting first. */
 export class Semaphore {
+  readonly #places: number;
   #free: number;
   readonly #waiting = new Set<() => void>();
 
   constructor(places: number) {
+    this.#places = places;
     this.#free = places;
+  }
+
+  /** Whether nobody has a place, or waits for one. */
+  get isUnused(): boolean {
+    return this.#free === this.#places;
   }
 
   /** A place until it is disposed. Rejects with the signal's reason. */

@@ -1,6 +1,7 @@
 /** The backups of a daemon: only to the recovery key that its settings name, and none without a record. */
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { BackupPlace } from '../config/settings.js';
+import { Semaphore } from '../core/condition.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { RunContext } from '../party/operations/operation.js';
 import { readRecipientText } from '../party/recipient-text.js';
@@ -11,6 +12,18 @@ import { recipientFromText } from '../protocol/pve/trustees-file.js';
 import { checkNewFile } from '../storage/files/files.js';
 import type { DaemonContext } from './context.js';
 
+/** The folder for backups that the settings name. */
+export interface BackupFolder {
+  /** The recovery key as orders have it, and its fingerprint. */
+  readonly to: string;
+  readonly recipient: string;
+  /** For one backup at a time. */
+  readonly turn: Semaphore;
+  /** The file for a backup that is asked for. A backup of the same share to an earlier recovery key may stand beside it. */
+  fileOf(sharing: Sharing): string;
+  holds(file: string): boolean;
+}
+
 export class Backups {
   readonly #log: Pick<DaemonContext, 'record' | 'sync'>;
   /** The fingerprint of the recovery key in the settings. */
@@ -20,14 +33,27 @@ export class Backups {
    * all earlier backups void.
    */
   readonly target: RunContext['backupTarget'];
+  readonly folder: BackupFolder | undefined;
 
   /** Throws `FILE` or `BACKUP` if there is no such recovery key or folder. */
   constructor(place: BackupPlace | undefined, self: PartyName, log: Pick<DaemonContext, 'record' | 'sync'>) {
     this.#log = log;
     if (place === undefined) return;
-    const recipient = recipientFromText(readRecipientText(place.to));
-    this.#named = fingerprint(recipient);
-    if (place.folder !== undefined) this.target = targetIn(place.folder, self, recipient);
+    const to = readRecipientText(place.to);
+    const recipient = recipientFromText(to);
+    const named = fingerprint(recipient);
+    this.#named = named;
+    const { folder } = place;
+    if (folder === undefined) return;
+    checkNewFile(join(folder, `${self}.backup`));
+    this.target = ({ sharing }) => ({ recipient, file: join(folder, `${nameOf(self, sharing)}.backup`) });
+    this.folder = {
+      to,
+      recipient: named,
+      turn: new Semaphore(1),
+      fileOf: (sharing) => join(folder, `${nameOf(self, sharing)}-to-${named.slice(0, 8)}.backup`),
+      holds: (file) => dirname(file) === folder,
+    };
   }
 
   /** Throws `CONFIG` unless the settings name the recovery key. Its owner gets the share. */
@@ -51,10 +77,5 @@ export class Backups {
   };
 }
 
-function targetIn(folder: string, self: PartyName, recipient: Recipient): Backups['target'] {
-  checkNewFile(join(folder, `${self}.backup`));
-  return ({ sharing: { keyId, epoch, shid } }) => {
-    const name = [self, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');
-    return { recipient, file: join(folder, `${name}.backup`) };
-  };
-}
+const nameOf = (self: PartyName, { keyId, epoch, shid }: Sharing): string =>
+  [self, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');

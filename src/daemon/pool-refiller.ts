@@ -1,4 +1,5 @@
 /** Refills the pool with presignatures for the requests of this party, and helps its peers to refill theirs. */
+
 import { anyOf } from '../core/abort-signal.js';
 import { toHex } from '../core/bytes.js';
 import { Condition } from '../core/condition.js';
@@ -11,6 +12,7 @@ import { printId } from '../protocol/key-share.js';
 import type { Presignature } from '../protocol/presign.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, failureAt, failureToTell } from './control-messages.js';
+import { HelpedKinds } from './helped-kinds.js';
 import { BusyError } from './key-lock.js';
 import type { FailureListener } from './participant.js';
 import { kindName, MAX_HELD } from './presignature-pool.js';
@@ -71,8 +73,7 @@ export class PoolRefiller implements Disposable {
   readonly #pausing = new Map<string, Disposable>();
   /** Looks again when it may have become quiet. */
   #later: Disposable | undefined;
-  /** Kinds that this party has helped to make, and when it last did. */
-  readonly #helped = new Map<string, { readonly kind: PresignatureKind; readonly at: number }>();
+  readonly #helped: HelpedKinds;
   /** Set-ups kept loaded for work ahead, by the kind that they serve. */
   readonly #ahead = new Map<string, WorkAhead>();
   #isPreparing = false;
@@ -80,6 +81,7 @@ export class PoolRefiller implements Disposable {
   constructor(context: RefillerContext, listeners: RefillerListeners) {
     this.#context = context;
     this.#listeners = listeners;
+    this.#helped = new HelpedKinds(context.clock);
   }
 
   /** Refills the lowest level that can be refilled now. Called whenever there may be something to do. */
@@ -152,7 +154,7 @@ export class PoolRefiller implements Disposable {
 
   /** Makes presignatures for `from` to use, and holds this party's parts of them. */
   async help(from: PartyName, { id, key: keyId, quorum, count }: ControlBody<'presign'>): Promise<void> {
-    const { pool, post, clock } = this.#context;
+    const { pool, post } = this.#context;
     const batch = { id: toHex(id), quorum, stop: new AbortController() };
     try {
       const before = this.#helpingFor(from);
@@ -163,7 +165,7 @@ export class PoolRefiller implements Disposable {
         await this.#condition.until(() => this.#helpingFor(from)[0] === batch, batch.stop.signal);
         const kind = { keyId, quorum };
         pool.hold(from, await this.#presign(from, kind, batch, count));
-        this.#helped.set(kindName(kind), { kind, at: clock.millis() });
+        this.#helped.add(kind);
       } finally {
         this.#helping.set(
           from,
@@ -282,9 +284,7 @@ export class PoolRefiller implements Disposable {
 
   /** The kinds that this party or its peers want, by name. */
   #kinds(): ReadonlyMap<string, PresignatureKind> {
-    const now = this.#context.clock.millis();
-    for (const [name, { at }] of this.#helped) if (now - at > UNUSED_MILLIS) this.#helped.delete(name);
-    const helped = [...this.#helped.values()].map(({ kind }) => kind);
+    const helped = this.#helped.ofLast(UNUSED_MILLIS);
     return new Map([...this.#context.pool.kinds, ...helped].map((kind) => [kindName(kind), kind]));
   }
 
@@ -294,8 +294,8 @@ export class PoolRefiller implements Disposable {
     this.#isPreparing = true;
     try {
       // What fails here also makes refilling fail, which is reported.
-      for (const [name, kind] of this.#kinds())
-        await this.#prepare(kind).catch(() => this.#helped.delete(name));
+      for (const kind of this.#kinds().values())
+        await this.#prepare(kind).catch(() => this.#helped.delete(kind));
     } finally {
       this.#isPreparing = false;
     }

@@ -56,10 +56,14 @@ export class PresignaturePool implements Disposable {
     ready.wantedAt = this.#clock.millis();
   }
 
-  /** Lets one session at a time make presignatures of a kind: many together cost half as much. */
+  /** Lets one session at a time make presignatures of a kind: many together cost half as much. Enter it at once. */
   turnOf(kind: PresignatureKind): Semaphore {
     const name = kindName(kind);
-    const turn = this.#turns.get(name) ?? new Semaphore(1);
+    const known = this.#turns.get(name);
+    if (known !== undefined) return known;
+    // Clients choose key and quorum, so there is no end of kinds.
+    for (const [other, { isUnused }] of this.#turns) if (isUnused) this.#turns.delete(other);
+    const turn = new Semaphore(1);
     this.#turns.set(name, turn);
     return turn;
   }

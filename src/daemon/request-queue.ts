@@ -21,6 +21,11 @@ export class RequestQueue<T, R> {
     this.#next = next;
   }
 
+  /** Whether nothing waits, and no batch is to come. */
+  get isUnused(): boolean {
+    return this.#waiting.size === 0 && !this.#isServed;
+  }
+
   /** Resolves with the result of `item` once it has been taken and done, or with undefined if it has left before. */
   wait(item: T): Promise<R | undefined> {
     return new Promise((resolve, reject) => {

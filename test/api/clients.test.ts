@@ -1,11 +1,14 @@
 // What clients of a daemon may cost it, and what they learn of each other and of its errors.
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Client, Clients, keyNamed, newClient } from '#src/api/clients/clients.js';
+import { type Client, Clients, clientsSchema, keyNamed, newClient } from '#src/api/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/api/clients/requests.js';
 import type { ClientSession } from '#src/api/clients/session.js';
 import { answerKms, describeKmsError } from '#src/api/http/kms.js';
 import type { OperationResult } from '#src/api/schemas.js';
+import { Secret } from '#src/core/bytes.js';
+import { encodeAs } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import type { EventSink } from '#src/party/events.js';
 import { printId } from '#src/protocol/key-share.js';
@@ -118,4 +121,16 @@ test('a client is not told how this program has failed', () => {
   const { status, body } = describeKmsError(new Error('/home/alice/secret'));
   assert.equal(status, 500);
   assert.doesNotMatch(JSON.stringify(body), /home/);
+});
+
+test('the client after the last that fits is refused in plain words', () => {
+  using store = Keystore.inMemory('alice');
+  using share = testKey().share(0);
+  store.addSharing(share, 'keygen');
+  const order = { name: 'shop', keys: [printId(share.sharing.keyId)], may: [] };
+  const client = new Clients(store).add(order);
+  const clients = Array.from({ length: 1_000 }, (_, i) => ({ ...client, name: `shop-${i}` }));
+  using content = Secret.own(encodeAs(clientsSchema, { version: 1, clients }));
+  store.writeClients(content);
+  assert.throws(() => new Clients(store).add(order), { code: 'USAGE', message: /at most 1000 clients/ });
 });

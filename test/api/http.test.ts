@@ -179,6 +179,13 @@ test('a body may come in parts of any length, up to a limit', TIMEOUT, async () 
   assert.equal((await call(port, '/v1/sign', { headers, body: deep })).status, 400);
 });
 
+test('the bodies that a client has under way have a limit', TIMEOUT, async () => {
+  const port = await serve({ bytes: 2_000 });
+  const listKeys = async (bytes: number) =>
+    (await call(port, '/v1/keys', { headers: bearer(shop), body: '{}'.padEnd(bytes) })).status;
+  assert.deepEqual([await listKeys(1_001), await listKeys(1_000), await listKeys(1_000)], [503, 200, 200]);
+});
+
 test('a body with a field twice is refused', TIMEOUT, async () => {
   const port = await serve();
   const body = '{"items":[{"message":"eA==","message":"eQ=="}]}';

@@ -1,8 +1,10 @@
 // The pool of presignatures: who owns each, how many are ready, and that what is given up cannot be used.
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { HelpedKinds, MAX_HELPED } from '#src/daemon/helped-kinds.js';
 import { PresignaturePool } from '#src/daemon/presignature-pool.js';
 import { Presignature, type PresignatureBinding } from '#src/protocol/presign.js';
 import { TestClock } from '../support/clock.js';
@@ -179,4 +181,26 @@ test('disposing the pool wipes everything', () => {
   const late = presignature();
   pool.add(kind, [late]);
   assertWiped(mine, his, late);
+});
+
+test('the turn of a kind is kept only while it is used', async () => {
+  using pool = new PresignaturePool(new TestClock());
+  const used = pool.turnOf(kind);
+  using _place = await used.enter(new AbortController().signal);
+  const other = { keyId: otherKey, quorum: QUORUM };
+  const unused = pool.turnOf(other);
+  pool.turnOf({ keyId, quorum: ['alice', 'charlie'] });
+  assert.equal(pool.turnOf(kind), used);
+  assert.notEqual(pool.turnOf(other), unused);
+});
+
+test('of the kinds that peers want, only the latest are kept', () => {
+  const clock = new TestClock();
+  const helped = new HelpedKinds(clock);
+  const kinds = Array.from({ length: MAX_HELPED }, () => ({ keyId: randomBytes(16), quorum: QUORUM }));
+  for (const each of kinds) helped.add(each);
+  clock.pass(2);
+  for (const each of [kinds[0]!, kind]) helped.add(each);
+  assert.deepEqual(helped.ofLast(2), [...kinds.slice(2), kinds[0], kind]);
+  assert.deepEqual(helped.ofLast(1), [kinds[0], kind]);
 });

@@ -10,12 +10,11 @@ import { isKindName } from '../../content/content.js';
 import { equalBytes, fromHex, randomBytes, Secret } from '../../core/bytes.js';
 import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
-import { KEY_ID_BYTES } from '../../crypto/curve/key-id.js';
 import { chooseKey } from '../../party/choose-key.js';
 import { clientNameField, kindsField } from '../../party/operations/fields.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { isKeyName, nameOf } from '../../storage/keystore/terms.js';
+import { isKeyName } from '../../storage/keystore/terms.js';
 
 /** What a client may be allowed to do. Every client may list its keys. */
 export const PERMISSIONS = [
@@ -106,11 +105,15 @@ export class Clients {
     return removal.signal;
   }
 
-  /** Throws `USAGE` for a name that is taken, and for a key that is not here. */
+  /** Throws `USAGE` for a name that is taken, for a key that is not here, and for one client too many. */
   add({ name, keys, kinds, may }: z.output<typeof newClient>): Client {
     if (this.#clients.some((client) => client.name === name))
       throw new MpcError('USAGE', `there is a client ${name} already`, {
         hint: `take another name, or remove it first: ecdsa-mpc clients remove ${name}`,
+      });
+    if (this.#clients.length >= MAX_CLIENTS)
+      throw new MpcError('USAGE', `a daemon has at most ${MAX_CLIENTS} clients`, {
+        hint: 'remove one that is not used: ecdsa-mpc clients remove NAME',
       });
     const chosen = keys.map((key) => chooseKey(this.#store, key));
     const signed = new Set(chosen.flatMap(({ terms }) => terms.kinds.filter(isKindName)));
@@ -152,13 +155,20 @@ const newAccessKeyId = (): string =>
 /** What is listed of the keys of `client` that are stored here. */
 export const keysOf = ({ keys }: Client, store: Keystore): readonly ListedKey[] => store.list(keys);
 
-/** The key of `client` with that name or whole id. Throws `FILE` when it is damaged. */
+/** The key of `client` with that name or whole id. Throws `FILE` when the key of that id is the client's, and damaged. */
 export function keyNamed({ keys }: Client, store: Keystore, wanted: string): StoredKey | undefined {
-  if (!isKeyName(wanted) && fromHex(wanted)?.length !== KEY_ID_BYTES) return undefined;
-  const isWanted = ({ keyId, terms }: ListedKey): boolean =>
-    (wanted === terms.name || wanted === printId(keyId)) && keys.some((own) => equalBytes(own, keyId));
-  const found = store.find(wanted).find(isWanted);
-  return found && store.key(found.keyId);
+  const keyId = isKeyName(wanted) ? idOfName(store, wanted) : fromHex(wanted);
+  return keyId && keys.some((own) => equalBytes(own, keyId)) ? store.key(keyId) : undefined;
+}
+
+/** A damaged key has no name: its error would tell a client of a key that it may not have. */
+function idOfName(store: Keystore, name: string): Uint8Array | undefined {
+  try {
+    return store.find(name)[0]?.keyId;
+  } catch (error) {
+    if (error instanceof MpcError && error.code === 'FILE') return undefined;
+    throw error;
+  }
 }
 
 /** The kinds of content that `client` may have signed with `key`. */
@@ -172,44 +182,8 @@ export const orderSchema = z.looseObject({
 });
 export type Order = z.output<typeof orderSchema>;
 
-/** Commands on one key. */
-const ON_KEY: readonly string[] = ['sign', 'refresh', 'backup', 'public-key'];
-
-/**
- * `order` as `client` may give it: with the whole id of the one of its keys that it means, and the kind of each message.
- * Throws `FORBIDDEN` for what it may not do, `USAGE` for a key that it does not have.
- */
-export function permitted(client: Client, store: Keystore, command: string, order: Order): Order {
-  const refused = (what: string): MpcError =>
-    new MpcError('FORBIDDEN', `the client ${client.name} may not ${what}`, {
-      hint: 'its rights are given by `ecdsa-mpc clients add`, where the daemon runs',
-    });
-  if (command !== 'public-key' && !(client.may as readonly string[]).includes(command))
-    throw refused(command);
-  if (command === 'refresh' && 'backup' in order && !client.may.includes('backup')) throw refused('backup');
-  if (!ON_KEY.includes(command)) return order;
-  const key = keyOf(client, store, order.key);
-  const kinds = kindsOf(client, key);
-  const items = order.items?.map(({ kind = kinds.length === 1 ? kinds[0]! : 'bytes', ...item }) => {
-    if (kinds.includes(kind)) return { ...item, kind };
-    throw refused(`have ${kind} signed with this key, but ${kinds.join(', ') || 'nothing'}`);
+/** The error for what `client` was not given the right to do. */
+export const forbidden = ({ name }: Client, what: string): MpcError =>
+  new MpcError('FORBIDDEN', `the client ${name} may not ${what}`, {
+    hint: 'its rights are given by `ecdsa-mpc clients add`, where the daemon runs',
   });
-  return { ...order, key: printId(key.keyId), ...(items && { items }) };
-}
-
-/** The key of `client` with that name or id; without `wanted` its only one. Throws `USAGE`. */
-function keyOf(client: Client, store: Keystore, wanted: string | undefined): StoredKey {
-  const [only, another] = client.keys;
-  const name = wanted ?? (only !== undefined && another === undefined ? printId(only) : undefined);
-  const key = name === undefined ? undefined : keyNamed(client, store, name);
-  if (key !== undefined) return key;
-  const what =
-    name === undefined ? 'the order does not name the key' : 'the client has no key of that name or id';
-  const own = keysOf(client, store).slice(0, MAX_TOLD);
-  throw new MpcError('USAGE', what, {
-    hint: `the keys of ${client.name}: ${own.map(nameOf).join(', ')}`,
-  });
-}
-
-/** So many keys are named in an error. */
-const MAX_TOLD = 20;

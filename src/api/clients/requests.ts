@@ -1,49 +1,101 @@
 /**
  * What clients have asked for over the network. People decide on it, which takes longer than a client holds a connection. So a
  * request goes on when its client hangs up, and a client that asks for the same again gets the answer to its first request.
+ * Of a request that has ended only that answer is kept, as text.
  */
 import { createHash } from 'node:crypto';
-import { asMpcError, MpcError } from '../../core/errors.js';
+import { asMpcError, describeError, type ErrorDescription, MpcError } from '../../core/errors.js';
 import type { Clock } from '../../party/clock.js';
 import type { EventSink } from '../../party/events.js';
 import type { OperationResult } from '../schemas.js';
+import { Room, type RoomLimits } from './room.js';
 
 /** How long the end of a request is remembered, and a message that was announced. */
 const REMEMBERED_MILLIS = 10 * 60_000;
-/** Most open requests of one client, most that have ended and are remembered, and most announced messages. */
-const MAX_OF_CLIENT = 10_000;
-/** Most bytes of the open requests of one client, and as many of its announced messages. */
-const MAX_BYTES = 32 * 1024 * 1024;
+
+/** For all clients together: of open requests, of remembered answers, and of announced messages. One client gets half. */
+const LIMITS: RoomLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
 
 /** Carries out a request. Emits an event `request` with the id that all parties give it, once it is understood. */
 type Act = (emit: EventSink) => Promise<OperationResult>;
 
+/** How a request has ended. An error itself would hold the whole request, through its cause and its stack. */
+type End = { readonly result: OperationResult } | { readonly error: ErrorDescription };
+
 /** A request that is open or remembered. */
-export interface ClientRequest {
-  /** Its access key id: another client may get the name of one that was removed. */
-  readonly client: string;
-  readonly id: string;
-  readonly outcome: Promise<OperationResult>;
+export class ClientRequest {
+  /** The promise of its result; after its end, the {@link End} as JSON. */
+  #state: Promise<OperationResult> | string;
+  /** Those who wait for its end. */
+  readonly #waiting = new Set<() => void>();
+
+  constructor(
+    /** Its access key id: another client may get the name of one that was removed. */
+    readonly client: string,
+    readonly id: string,
+    outcome: Promise<OperationResult>,
+  ) {
+    this.#state = outcome;
+  }
+
+  get outcome(): Promise<OperationResult> {
+    if (typeof this.#state !== 'string') return this.#state;
+    const end: End = JSON.parse(this.#state);
+    return 'result' in end
+      ? Promise.resolve(end.result)
+      : Promise.reject(new MpcError(end.error.code, end.error.message, end.error));
+  }
+
+  /**
+   * The outcome, or `undefined` when that takes longer than so many milliseconds. `Promise.race` would leave something behind
+   * at each call, for as long as the request is open.
+   */
+  within(clock: Clock, millis: number): Promise<OperationResult | undefined> {
+    if (typeof this.#state === 'string') return this.outcome;
+    return new Promise((resolve) => {
+      const ended = (): void => {
+        timer[Symbol.dispose]();
+        resolve(this.outcome);
+      };
+      const timer = clock.after(millis, () => {
+        this.#waiting.delete(ended);
+        resolve(undefined);
+      });
+      this.#waiting.add(ended);
+    });
+  }
+
+  /** Answers those who wait, and keeps nothing but `end`. Returns its bytes. */
+  end(end: End): number {
+    for (const ended of this.#waiting) ended();
+    this.#waiting.clear();
+    this.#state = JSON.stringify(end);
+    return this.#state.length;
+  }
 }
 
-/** What one client has asked for. */
-class OfClient {
-  open = 0;
-  /** Length of the open orders. */
-  bytes = 0;
-  /** Forget what has ended, the oldest first. */
-  readonly ended = new Set<() => void>();
+/** The requests of one client that have ended, the oldest first. */
+interface Ended {
+  /** Each forgets one request. */
+  readonly forgetters: Set<() => void>;
+  bytes: number;
 }
 
 export class ClientRequests {
   readonly #clock: Clock;
+  readonly #limits: RoomLimits;
   /** By client and order: those whose answer also answers a repetition. */
   readonly #byOrder = new Map<string, Promise<ClientRequest>>();
   readonly #byId = new Map<string, ClientRequest>();
-  readonly #clients = new Map<string, OfClient>();
+  readonly #open: Room;
+  readonly #ended = new Map<string, Ended>();
+  /** What is remembered of all clients. */
+  readonly #remembered = { count: 0, bytes: 0 };
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, limits: RoomLimits = LIMITS) {
     this.#clock = clock;
+    this.#limits = limits;
+    this.#open = new Room(limits);
   }
 
   /** The request of `client` with that id, open or remembered. */
@@ -61,52 +113,18 @@ export class ClientRequests {
     const name = `${client} ${createHash('sha256').update(text).digest('hex')}`;
     const same = this.#byOrder.get(name);
     if (same !== undefined) return await same;
-    const own = this.#clients.get(client) ?? new OfClient();
-    this.#clients.set(client, own);
-    if (own.open >= MAX_OF_CLIENT || own.bytes + text.length > MAX_BYTES) throw tooMuch(client);
-    own.open += 1;
-    own.bytes += text.length;
+    const place = this.#open.take(client, text.length);
     const asked = this.#begin(client, act);
     this.#byOrder.set(name, asked);
-    const ended = (isAnswer: boolean): void => {
-      own.open -= 1;
-      own.bytes -= text.length;
-      if (!isAnswer) this.#byOrder.delete(name);
-    };
-    let request: ClientRequest;
     try {
-      request = await asked;
+      const request = await asked;
+      void this.#follow(request, name, place);
+      return request;
     } catch (error) {
-      ended(false);
+      place[Symbol.dispose]();
+      this.#byOrder.delete(name);
       throw error;
     }
-    const { id, outcome } = request;
-    outcome
-      .then(
-        ({ signatures }) => signatures !== undefined,
-        (error) => asMpcError(error).code === 'REJECTED',
-      )
-      .then((isAnswer) => {
-        ended(isAnswer);
-        this.#remember(own, () => {
-          this.#byId.delete(id);
-          if (this.#byOrder.get(name) === asked) this.#byOrder.delete(name);
-        });
-      });
-    return request;
-  }
-
-  /** Calls `forget` after a while, or when the client has had too many other requests since. */
-  #remember({ ended }: OfClient, forget: () => void): void {
-    const end = (): void => {
-      timer[Symbol.dispose]();
-      ended.delete(end);
-      forget();
-    };
-    const timer = this.#clock.after(REMEMBERED_MILLIS, end);
-    ended.add(end);
-    const [oldest] = ended;
-    if (ended.size > MAX_OF_CLIENT) oldest?.();
   }
 
   async #begin(client: string, act: Act): Promise<ClientRequest> {
@@ -118,9 +136,57 @@ export class ClientRequests {
       if (event.event === 'request') understood(event.id);
     });
     const id = await Promise.race([named, outcome.then(() => named)]);
-    const request = { client, id, outcome };
+    const request = new ClientRequest(client, id, outcome);
     this.#byId.set(id, request);
     return request;
+  }
+
+  /** Waits for the end of an open request, whose order has that `name`. */
+  async #follow(request: ClientRequest, name: string, place: Disposable): Promise<void> {
+    let end: End;
+    try {
+      end = { result: await request.outcome };
+    } catch (error) {
+      end = { error: describeError(asMpcError(error)) };
+    }
+    place[Symbol.dispose]();
+    const isAnswer = 'result' in end ? end.result.signatures !== undefined : end.error.code === 'REJECTED';
+    if (!isAnswer) this.#byOrder.delete(name);
+    this.#remember(request, request.end(end), isAnswer ? name : undefined);
+  }
+
+  /** Forgets `request` after a while, or when its room is needed. With a `name`, it answers that order until then. */
+  #remember({ client, id }: ClientRequest, bytes: number, name: string | undefined): void {
+    const own = this.#ended.get(client) ?? { forgetters: new Set(), bytes: 0 };
+    const all = this.#remembered;
+    const forget = (): void => {
+      timer[Symbol.dispose]();
+      this.#byId.delete(id);
+      if (name !== undefined) this.#byOrder.delete(name);
+      own.forgetters.delete(forget);
+      own.bytes -= bytes;
+      all.count -= 1;
+      all.bytes -= bytes;
+      if (own.forgetters.size === 0) this.#ended.delete(client);
+    };
+    const timer = this.#clock.after(REMEMBERED_MILLIS, forget);
+    this.#ended.set(client, own);
+    own.forgetters.add(forget);
+    own.bytes += bytes;
+    all.count += 1;
+    all.bytes += bytes;
+    this.#makeRoom(own);
+  }
+
+  /** Forgets the oldest answers: of a client that has more than half, and then of whoever has most. */
+  #makeRoom(own: Ended): void {
+    const { count, bytes } = this.#limits;
+    const forgetOldest = ({ forgetters: [oldest] }: Ended): void => oldest!();
+    const largest = (sizeOf: (ended: Ended) => number): Ended =>
+      [...this.#ended.values()].reduce((most, each) => (sizeOf(each) > sizeOf(most) ? each : most));
+    while (2 * own.forgetters.size > count || 2 * own.bytes > bytes) forgetOldest(own);
+    while (this.#remembered.count > count) forgetOldest(largest((each) => each.forgetters.size));
+    while (this.#remembered.bytes > bytes) forgetOldest(largest((each) => each.bytes));
   }
 }
 
@@ -136,41 +202,30 @@ export interface Announced {
 /** The messages whose digests a client will ask to have signed. */
 export class Announcements {
   readonly #clock: Clock;
-  readonly #announced = new Map<string, Announced & { readonly client: string; readonly bytes: number }>();
+  readonly #room: Room;
+  /** By client, key and digest. */
+  readonly #kept = new Map<string, { readonly announced: Announced; readonly forget: () => void }>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, limits: RoomLimits = LIMITS) {
     this.#clock = clock;
+    this.#room = new Room(limits);
   }
 
   /** `key` and `digest` are hex. Throws `UNREACHABLE` when the client has announced too much. */
   add(client: string, key: string, digest: string, announced: Announced): void {
-    const own = [...this.#announced.values()].filter((each) => each.client === client);
-    const added = { ...announced, client, bytes: JSON.stringify(announced.item).length };
-    const bytes = own.reduce((sum, each) => sum + each.bytes, added.bytes);
-    if (own.length >= MAX_OF_CLIENT || bytes > MAX_BYTES) throw tooMuch(client);
     const name = `${client} ${key} ${digest}`;
-    this.#announced.set(name, added);
-    this.#clock.after(REMEMBERED_MILLIS, () => {
-      if (this.#announced.get(name) === added) this.#announced.delete(name);
-    });
+    const place = this.#room.take(client, JSON.stringify(announced.item).length);
+    this.#kept.get(name)?.forget();
+    const forget = (): void => {
+      timer[Symbol.dispose]();
+      place[Symbol.dispose]();
+      this.#kept.delete(name);
+    };
+    const timer = this.#clock.after(REMEMBERED_MILLIS, forget);
+    this.#kept.set(name, { announced, forget });
   }
 
   find(client: string, key: string, digest: string): Announced | undefined {
-    return this.#announced.get(`${client} ${key} ${digest}`);
+    return this.#kept.get(`${client} ${key} ${digest}`)?.announced;
   }
-}
-
-/** The error for a client that has reached one of its limits. */
-export const tooMuch = (client: string): MpcError =>
-  new MpcError('UNREACHABLE', `the client ${client} has asked for too much at a time`, {
-    hint: 'ask again in a few minutes',
-  });
-
-/** What `outcome` resolves to, or `undefined` when that takes longer than so many milliseconds. */
-export async function within<T>(clock: Clock, outcome: Promise<T>, millis: number): Promise<T | undefined> {
-  let timer: Disposable | undefined;
-  const timeout = new Promise<undefined>((resolve) => {
-    timer = clock.after(millis, () => resolve(undefined));
-  });
-  return await Promise.race([outcome, timeout]).finally(() => timer?.[Symbol.dispose]());
 }

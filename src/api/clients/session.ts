@@ -8,16 +8,11 @@ import { digestsOf, itemOrder } from '../../party/operations/sign.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { type CommandContext, handleCommand, parse } from '../commands.js';
-import { describeKeys } from '../describe.js';
-import { COMMANDS, type DescribedSignature, type OperationResult } from '../schemas.js';
-import { type Client, keyNamed, keysOf, kindsOf, type Order, orderSchema, permitted } from './clients.js';
-import {
-  type Announced,
-  type Announcements,
-  type ClientRequest,
-  type ClientRequests,
-  within,
-} from './requests.js';
+import type { DescribedSignature, OperationResult } from '../schemas.js';
+import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clients.js';
+import type { Announced, Announcements, ClientRequest, ClientRequests } from './requests.js';
+import { answerCommand, permitted } from './rights.js';
+import { ClientView, withoutOtherKeys } from './view.js';
 
 /** How long a client waits for an answer before it is told to come back. Some hang up after 15 s. */
 const ANSWER_MILLIS = 10_000;
@@ -31,15 +26,17 @@ export interface ClientsContext {
 
 export class ClientSession {
   readonly #context: ClientsContext;
+  readonly #view: ClientView;
   readonly client: Client;
 
   constructor(context: ClientsContext, client: Client) {
     this.#context = context;
+    this.#view = new ClientView(context.commands, client);
     this.client = client;
   }
 
   get keys(): readonly ListedKey[] {
-    return keysOf(this.client, this.#store);
+    return this.#view.keys;
   }
 
   /** The client's key with that name or whole id. Throws `FILE` when it is damaged. */
@@ -47,21 +44,19 @@ export class ClientSession {
     return keyNamed(this.client, this.#store, wanted);
   }
 
-  /** The result of a command that needs nobody's approval. Of all keys, a client sees its own. */
-  async run(command: string, order: Order): Promise<object> {
-    if (command === 'keys') {
-      const { after } = parse(COMMANDS.keys.order, order);
-      const { keys, moreKeys } = describeKeys(this.#store, this.keys, after);
-      // Where backups lie is no business of a client.
-      const shown = keys.map((key) => ({ ...key, backups: [] }));
-      return { event: 'keys', party: this.#store.party, keys: shown, moreKeys };
-    }
-    return await this.#carryOut(command, permitted(this.client, this.#store, command, order));
+  /** The result of a command that needs nobody's approval, as far as the client may see it. */
+  run(command: string, asked: Order): Promise<object> {
+    return answerCommand(this.#view, command, asked, (order) => this.#carryOut(command, order));
+  }
+
+  /** Throws `FORBIDDEN` unless the client may have `item` signed with the key. */
+  checkSigning({ keyId }: StoredKey, { item }: Announced): void {
+    permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
   }
 
   /** Asks all participants for an operation on keys, or joins the same request made before. */
   async ask(operation: string, asked: Order): Promise<ClientRequest> {
-    const order = permitted(this.client, this.#store, operation, asked);
+    const order = permitted(this.#view, operation, asked);
     return await this.#context.requests.ask(
       this.client.accessKeyId,
       { operation, order },
@@ -70,8 +65,8 @@ export class ClientSession {
   }
 
   /** The result of a request, or `undefined` when it is not there within `millis`. */
-  async answerTo({ outcome }: ClientRequest, millis = ANSWER_MILLIS): Promise<OperationResult | undefined> {
-    return await within(this.#context.commands.context.clock, outcome, millis);
+  async answerTo(request: ClientRequest, millis = ANSWER_MILLIS): Promise<OperationResult | undefined> {
+    return await request.within(this.#context.commands.context.clock, millis);
   }
 
   /** The signature of one message, or of the digest that is meant; `undefined` while it waits for approval. */
@@ -91,7 +86,7 @@ export class ClientSession {
    */
   async announce({ key: wanted, ...message }: Order): Promise<string[]> {
     const order = parse(orderSchema, { key: wanted, items: [message] });
-    const { key = '', items: [item = message] = [] } = permitted(this.client, this.#store, 'sign', order);
+    const { key = '', items: [item = message] = [] } = permitted(this.#view, 'sign', order);
     const digests = await this.#digestsOf(this.#store.key(fromHex(key)!)!, item);
     for (const [index, digest] of digests.entries())
       this.#context.announcements.add(this.client.accessKeyId, key, digest, { item, index });
@@ -152,7 +147,11 @@ export class ClientSession {
     ending.signal.throwIfAborted();
     // Last, so that nothing in the order can name another command.
     const line = { ...order, do: command };
-    return await handleCommand(commands, line, { emit, signal: ending.signal, client: this.client.name });
+    try {
+      return await handleCommand(commands, line, { emit, signal: ending.signal, client: this.client.name });
+    } catch (error) {
+      throw withoutOtherKeys(error);
+    }
   }
 }
 

@@ -1,13 +1,12 @@
 /** Splits the bytes that a socket receives into lines of UTF-8 text. */
-import { concatBytes } from '../../core/bytes.js';
+import { CollectedBytes } from '../../core/collected-bytes.js';
 
 const NEWLINE = 0x0a;
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
 export class Lines {
   readonly #maxBytes: number;
-  #parts: Uint8Array[] = [];
-  #length = 0;
+  readonly #line = new CollectedBytes();
 
   /** A line has at most `maxBytes` bytes. */
   constructor(maxBytes: number) {
@@ -16,7 +15,7 @@ export class Lines {
 
   /** Whether there is an unfinished line. */
   get begun(): boolean {
-    return this.#length > 0;
+    return this.#line.length > 0;
   }
 
   /** The lines that end in `chunk`, without their newlines. Throws `RangeError` if one is too long or not UTF-8. */
@@ -33,17 +32,14 @@ export class Lines {
   }
 
   #add(part: Uint8Array): void {
-    this.#length += part.length;
-    if (this.#length > this.#maxBytes) throw new RangeError(`has more than ${this.#maxBytes} bytes`);
-    if (part.length > 0) this.#parts.push(part);
+    if (this.#line.length + part.length > this.#maxBytes)
+      throw new RangeError(`has more than ${this.#maxBytes} bytes`);
+    this.#line.add(part);
   }
 
   #take(): string {
-    const bytes = concatBytes(...this.#parts);
-    this.#parts = [];
-    this.#length = 0;
     try {
-      return decoder.decode(bytes);
+      return decoder.decode(this.#line.take());
     } catch (cause) {
       throw new RangeError('is not UTF-8', { cause });
     }

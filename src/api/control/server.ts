@@ -28,6 +28,8 @@ export interface ControlLimits {
   readonly connections: number;
   /** Clients whose requests wait for people. They are counted apart, so that they never lock out the operator. */
   readonly waiting: number;
+  /** Bytes of these requests together. */
+  readonly waitingBytes: number;
   /** A client with more unread bytes than this is dropped. */
   readonly unreadBytes: number;
   /** How often a client that has ended its side is probed. */
@@ -41,6 +43,7 @@ export const DEFAULT_LIMITS: ControlLimits = {
   requestMillis: 10_000,
   connections: 64,
   waiting: 1024,
+  waitingBytes: 256 * 1024 * 1024,
   unreadBytes: 8 * 1024 * 1024,
   probeMillis: 1_000,
   lingerMillis: 5_000,
@@ -85,7 +88,7 @@ interface Context {
   readonly notice: Notice;
   readonly limits: ControlLimits;
   /** How many clients are served: those whose requests may wait for people, and all others. */
-  readonly served: { waiting: number; connections: number };
+  readonly served: { waiting: number; waitingBytes: number; connections: number };
   readonly turn: Semaphore;
 }
 
@@ -118,7 +121,7 @@ export class ControlServer {
       notice,
       mayWait,
       limits: { ...DEFAULT_LIMITS, ...limits },
-      served: { waiting: 0, connections: 0 },
+      served: { waiting: 0, waitingBytes: 0, connections: 0 },
       turn: new Semaphore(REQUESTS_PER_TURN),
     });
     await listenAlone(control.#server, path);
@@ -159,6 +162,12 @@ const tooMany = (): MpcError =>
 const badRequest = (what: string): MpcError =>
   new MpcError('USAGE', `the request ${what}`, { hint: 'send one object of JSON in one line' });
 
+/** The value of a client's line, and the length of the line. */
+interface Request {
+  readonly value: unknown;
+  readonly bytes: number;
+}
+
 /** Reads, handles and answers the request of one client. */
 class Caller {
   readonly #socket: Socket;
@@ -179,7 +188,9 @@ class Caller {
     const { signal } = this.#ending;
     try {
       const request = await this.#read();
-      this.#enter(this.#context.mayWait(request?.value) ? 'waiting' : 'connections');
+      const mayWait = this.#context.mayWait(request?.value);
+      this.#enter(mayWait ? 'waiting' : 'connections', 1);
+      if (mayWait) this.#enter('waitingBytes', request?.bytes ?? 0);
       this.#watch();
       const place = await this.#context.turn.enter(signal);
       setImmediate(() => place[Symbol.dispose]());
@@ -191,13 +202,13 @@ class Caller {
     }
   }
 
-  /** Takes a place of this kind until the client has gone. Throws `UNREACHABLE` when there is none. */
-  #enter(place: keyof Context['served']): void {
+  /** Takes so much room of this kind until the client has gone. Throws `UNREACHABLE` when there is less. */
+  #enter(place: keyof Context['served'], size: number): void {
     const { served, limits } = this.#context;
-    if (served[place] >= limits[place]) throw tooMany();
-    served[place] += 1;
+    if (served[place] + size > limits[place]) throw tooMany();
+    served[place] += size;
     this.#socket.once('close', () => {
-      served[place] -= 1;
+      served[place] -= size;
     });
   }
 
@@ -230,17 +241,17 @@ class Caller {
   }
 
   /** The request, or `undefined` if the client sends none. */
-  #read(): Promise<{ readonly value: unknown } | undefined> {
+  #read(): Promise<Request | undefined> {
     const { requestBytes, requestMillis } = this.#context.limits;
     const lines = new Lines(requestBytes);
     const { signal } = this.#ending;
-    return new Promise<{ readonly value: unknown } | undefined>((resolve, reject) => {
+    return new Promise<Request | undefined>((resolve, reject) => {
       const late = setTimeout(() => reject(badRequest('did not come in time')), requestMillis).unref();
       const ended = () => (lines.begun ? reject(badRequest('has no end')) : resolve(undefined));
       const received = (chunk: Buffer) => {
         try {
           const [line] = lines.push(chunk);
-          if (line !== undefined) resolve({ value: parse(line) });
+          if (line !== undefined) resolve({ value: parse(line), bytes: line.length });
         } catch (error) {
           reject(error instanceof RangeError ? badRequest(error.message) : error);
         }

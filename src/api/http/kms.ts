@@ -107,7 +107,10 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const digest = digestOf(fields);
     const isRaw = fields.MessageType === 'RAW';
     const item = isRaw ? await session.identify(key, fields.Message) : session.announced(key, digest);
-    if (fields.DryRun) throw new KmsError('DryRunOperationException', 'the request would have succeeded');
+    if (fields.DryRun) {
+      session.checkSigning(key, item);
+      throw new KmsError('DryRunOperationException', 'the request would have succeeded');
+    }
     const signature = await session.sign(key, item);
     if (signature === undefined)
       throw new KmsError('DependencyTimeoutException', 'the signature waits for approval: ask again', 503);

@@ -1,7 +1,9 @@
 /** The description of the HTTPS door for programs (OpenAPI 3.1), made from the schemas of its commands. */
 import { z } from 'zod';
+import { keyField } from '../../party/operations/fields.js';
 import { itemOrder } from '../../party/operations/sign.js';
 import { operationOf } from '../../party/operations/table.js';
+import { clientBackupField, clientBackupOrder } from '../clients/backups.js';
 import { COMMANDS, type CommandName, operationResult } from '../schemas.js';
 
 /** `POST /v1/NAME`. Operations wait for approval and may be answered with 202. */
@@ -12,12 +14,18 @@ const OPERATIONS = {
 } as const;
 
 const POSTED = {
-  backup: 'Back up the share of this party',
-  status: 'The state of the daemon',
-  requests: 'All requests that have not ended',
+  backup: 'Back up the share of this party into the folder of its settings',
+  status: 'The state of the daemon, and of the keys of this client',
+  requests: 'The open requests for the keys of this client',
   approve: 'Have this party take part in a request',
   reject: 'Have this party take no part in a request',
 } as const satisfies Partial<Record<CommandName, string>>;
+
+/** Orders in which a client chooses less than the user of the daemon does. */
+const ORDERS: Readonly<Record<string, z.ZodType>> = {
+  backup: clientBackupOrder,
+  refresh: z.strictObject({ key: keyField, backup: clientBackupField }),
+};
 
 /** What `POST /v1/messages` takes. */
 export const announcement = itemOrder.extend({ key: z.string().max(80).optional() });
@@ -53,7 +61,7 @@ const failed = {
 export function openApi(version: string): object {
   const result = { $ref: '#/components/schemas/Result' };
   const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
-    const order = schemaOf(operationOf(name as keyof typeof OPERATIONS).order, 'input');
+    const order = schemaOf(ORDERS[name] ?? operationOf(name as keyof typeof OPERATIONS).order, 'input');
     const responses = { 200: answer(result), 202: waiting, default: failed };
     return [`/v1/${name}`, { post: { summary, requestBody: json(order), responses } }];
   });
@@ -62,7 +70,7 @@ export function openApi(version: string): object {
     const responses = { 200: answer(schemaOf(command.result)), default: failed };
     return [
       `/v1/${name}`,
-      { post: { summary, requestBody: json(schemaOf(command.order, 'input')), responses } },
+      { post: { summary, requestBody: json(schemaOf(ORDERS[name] ?? command.order, 'input')), responses } },
     ];
   });
   return {

@@ -3,11 +3,11 @@
  * on the way could send the request again. Repeated requests for a signature need no guard: they get the first answer
  * (clients/requests.ts).
  */
-import { MpcError } from '../../core/errors.js';
 import type { Clock } from '../../party/clock.js';
+import { Room } from '../clients/room.js';
 import { AuthenticationError, MAX_SKEW_MILLIS, type Signed } from './authenticate.js';
 
-/** Most signatures that are remembered. */
+/** Most signatures that are remembered, of all clients together. */
 const MAX_REMEMBERED = 100_000;
 
 export class ReplayGuard {
@@ -15,25 +15,32 @@ export class ReplayGuard {
   /** What was signed before may have been carried out by the last daemon. */
   readonly #since: Date;
   readonly #used = new Set<string>();
+  readonly #room: Room;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, count = MAX_REMEMBERED) {
+    this.#room = new Room({ count, bytes: 0 });
     this.#clock = clock;
     this.#since = clock.now();
   }
 
-  /** Throws {@link AuthenticationError} for a request that may have been carried out before. */
-  use({ signature, time }: Signed): void {
-    if (time < this.#since || this.#used.has(signature))
+  /**
+   * Throws {@link AuthenticationError} for a request that may have been carried out before, and `UNREACHABLE` when `client` has
+   * made too many.
+   */
+  use(client: string, { signature, time }: Signed): void {
+    // A new text: a part of the header would keep the whole header in memory.
+    const name = Buffer.from(signature, 'hex').toString('base64');
+    if (time < this.#since || this.#used.has(name))
       throw new AuthenticationError(
         'InvalidSignatureException',
         'the request may have been carried out before',
         'sign it anew, and see that the clocks of both machines agree',
       );
-    if (this.#used.size >= MAX_REMEMBERED)
-      throw new MpcError('UNREACHABLE', 'there were too many requests', {
-        hint: 'ask again in a few minutes',
-      });
-    this.#used.add(signature);
-    this.#clock.after(2 * MAX_SKEW_MILLIS, () => this.#used.delete(signature));
+    const place = this.#room.take(client, 0);
+    this.#used.add(name);
+    this.#clock.after(2 * MAX_SKEW_MILLIS, () => {
+      this.#used.delete(name);
+      place[Symbol.dispose]();
+    });
   }
 }

@@ -2,19 +2,21 @@
  * The door for applications: HTTPS with commands in JSON, and the protocol of AWS's Key Management Service at `/` (kms.ts).
  * Every client proves who it is (authenticate.ts), and does what it was given the right to do (api/clients).
  */
+
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import { type Context, Hono } from 'hono';
 import { HTTPException } from 'hono/http-exception';
 import type { ApiAddress } from '../../config/settings.js';
+import { CollectedBytes } from '../../core/collected-bytes.js';
 import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { isOperation } from '../../party/operations/table.js';
 import { type Order, orderSchema } from '../clients/clients.js';
-import { tooMuch } from '../clients/requests.js';
+import { type Place, Room } from '../clients/room.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
 import { parse } from '../commands.js';
 import { AuthenticationError, checkSignature, clientOf, isBearer, type Signed } from './authenticate.js';
@@ -45,12 +47,17 @@ export interface ApiLimits {
   readonly strangerMillis: number;
   /** Requests of one client that are answered at a time, so that it keeps nobody else waiting. */
   readonly ofClient: number;
+  /** Requests of all clients that are read or answered at a time, and the bytes of their bodies: see clients/room.ts. */
+  readonly count: number;
+  readonly bytes: number;
 }
 
 const DEFAULT_LIMITS: ApiLimits = {
   strangers: 512,
   strangerMillis: 30_000,
   ofClient: 256,
+  count: 8_192,
+  bytes: 64 * 1024 * 1024,
 };
 
 /** One answered request, for the log: nothing of its content. */
@@ -103,8 +110,7 @@ function appOf(
   const { clients } = context.commands;
   const { clock } = context.commands.context;
   const replays = new ReplayGuard(clock);
-  /** How many requests of each client are being answered. */
-  const answered = new Map<string, number>();
+  const answered = new Room(limits);
   const app = new Hono<Env>();
 
   app.use(async (call, next) => {
@@ -126,27 +132,20 @@ function appOf(
     const { url = '', headers } = incoming;
     // Before the body is read: strangers cannot fill the memory.
     const client = clientOf(headers, clients, identity !== undefined);
+    // Anybody could name a client: a signed request takes none of the client's room before it is checked.
     const isProved = isBearer(headers);
-    const body = await bodyOf(incoming, isProved ? MAX_BODY_BYTES : MAX_SIGNED_BYTES);
+    using proved = isProved ? answered.take(client.accessKeyId, 0) : undefined;
+    const body = await bodyOf(incoming, isProved ? MAX_BODY_BYTES : MAX_SIGNED_BYTES, proved);
     const sent = { method: call.req.method, url, headers, body };
     const signed = isProved ? undefined : await checkSignature(client, sent, clock.now());
-    const { accessKeyId } = client;
-    const count = answered.get(accessKeyId) ?? 0;
-    if (count >= limits.ofClient) throw tooMuch(accessKeyId);
-    answered.set(accessKeyId, count + 1);
+    using _checked = isProved ? undefined : answered.take(client.accessKeyId, body.length);
     strangers.identified(connectionName(incoming.socket));
     // Once the answer has left, it may be anybody's again.
     outgoing.once('close', () => strangers.add(incoming.socket));
     call.set('session', new ClientSession(context, client));
     call.set('body', body);
     call.set('signed', signed);
-    try {
-      await next();
-    } finally {
-      const others = answered.get(accessKeyId)! - 1;
-      if (others === 0) answered.delete(accessKeyId);
-      else answered.set(accessKeyId, others);
-    }
+    await next();
   });
 
   app.post('/', async (call) => {
@@ -179,7 +178,8 @@ function appOf(
     const command = call.req.param('command');
     const order = orderIn(call);
     const signed = call.get('signed');
-    if (signed !== undefined && !REPEATABLE.includes(command)) replays.use(signed);
+    if (signed !== undefined && !REPEATABLE.includes(command))
+      replays.use(session.client.accessKeyId, signed);
     if (!isOperation(command)) return call.json(await session.run(command, order));
     const request = await session.ask(command, order);
     return answer(call, request.id, await session.answerTo(request));
@@ -207,21 +207,21 @@ const fail = (status: 400 | 404 | 413, message: string): never => {
 /** `[`, `{`, `:` and `,` stand before each entry, level and field of JSON. Messages are base64, which has none of them. */
 const MARKS = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
 
-/** Throws an `HTTPException` for a body that is too long, or does not come. */
-async function bodyOf(incoming: IncomingMessage, max: number): Promise<Uint8Array> {
-  const chunks: Buffer[] = [];
-  let length = 0;
+/** Throws an `HTTPException` for a body that is too long or does not come, and `UNREACHABLE` when `place` cannot hold it. */
+async function bodyOf(incoming: IncomingMessage, max: number, place?: Place): Promise<Uint8Array> {
+  const body = new CollectedBytes();
   try {
     // The connection stays open, for the answer.
     for await (const chunk of incoming.iterator({ destroyOnReturn: false })) {
-      chunks.push(chunk);
-      length += chunk.length;
-      if (length > max) break;
+      if (body.length + chunk.length > max) fail(413, `the body has more than ${max} bytes`);
+      place?.grow(chunk.length);
+      body.add(chunk);
     }
-  } catch {
+  } catch (error) {
+    if (error instanceof HTTPException || error instanceof MpcError) throw error;
     return fail(400, 'the body has no end');
   }
-  return length > max ? fail(413, `the body has more than ${max} bytes`) : Buffer.concat(chunks);
+  return body.take();
 }
 
 const decoder = new TextDecoder();

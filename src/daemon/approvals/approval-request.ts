@@ -23,6 +23,8 @@ export interface ApprovalRequest {
 export interface Decision {
   readonly decision: 'approved' | 'rejected';
   readonly by: 'user' | 'rule' | 'command' | 'policy';
+  /** The client of this party that has decided in the place of the user. */
+  readonly client?: string | undefined;
   /** The rule of the approval policy that allows it. */
   readonly rule?: string | undefined;
   /** Printable ASCII of bounded length. */

@@ -12,20 +12,24 @@ import type { ApprovalRequest, Decision } from './approval-request.js';
 
 const MAX_REASON = 200;
 
+const OVER = new MpcError('INTERRUPTED', 'the request does not wait any more');
+
 interface Waiting {
   readonly by: 'user' | 'policy';
   readonly decide: (decision: Decision) => void;
 }
 
+/** Told of a request that begins to wait. `over` is aborted when it has stopped waiting. */
+export type WaitListener = (request: ApprovalRequest, over: AbortSignal) => void;
+
 export class ManualApprovals {
   readonly #clock: Clock;
   /** A request is rejected after so long. A change is for those that come later. */
   timeoutMillis: number;
-  /** Told of each request that begins to wait. */
-  readonly #begins: (request: ApprovalRequest) => void;
+  readonly #begins: WaitListener;
   readonly #waiting = new Map<string, Waiting>();
 
-  constructor(clock: Clock, timeoutMillis: number, begins: (request: ApprovalRequest) => void = () => {}) {
+  constructor(clock: Clock, timeoutMillis: number, begins: WaitListener = () => {}) {
     this.#clock = clock;
     this.timeoutMillis = timeoutMillis;
     this.#begins = begins;
@@ -42,6 +46,7 @@ export class ManualApprovals {
     throwIfAborted(signal);
     if (this.#waiting.has(id)) return byRule('this request waits already');
     const { timeoutMillis } = this;
+    const over = new AbortController();
     let ended = () => {};
     try {
       return await new Promise<Decision>((resolve, reject) => {
@@ -53,28 +58,30 @@ export class ManualApprovals {
           stopListening();
         };
         this.#waiting.set(id, { by, decide: resolve });
-        this.#begins(request);
+        this.#begins(request, over.signal);
       });
     } finally {
       ended();
+      over.abort(OVER);
       this.#waiting.delete(id);
     }
   }
 
-  /** Throws `USAGE` when no request of that id waits for the user. */
-  approve(id: string): void {
+  /** Throws `USAGE` when no request of that id waits for the user. `client` decides in the place of the user. */
+  approve(id: string, client?: string): void {
     if (this.#waiting.get(id)?.by === 'policy')
       throw new MpcError('USAGE', 'the approval policy says who approves this request', {
         hint: 'approve it in the console, with your passkey: ecdsa-mpc console',
       });
-    this.decide(id, { decision: 'approved', by: 'user' });
+    this.decide(id, { decision: 'approved', by: 'user', ...named(client) });
   }
 
   /** Throws `USAGE` when no request of that id waits. */
-  reject(id: string, reason?: string): void {
+  reject(id: string, reason?: string, client?: string): void {
     this.decide(id, {
       decision: 'rejected',
       by: 'user',
+      ...named(client),
       reason: reason === undefined ? undefined : printable(reason, MAX_REASON),
     });
   }
@@ -82,14 +89,20 @@ export class ManualApprovals {
   /** Throws `USAGE` when no request of that id waits. */
   decide(id: string, decision: Decision): void {
     const waiting = this.#waiting.get(id);
-    if (waiting === undefined)
-      throw new MpcError('USAGE', `no request ${quoted(id, 40)} waits for a decision here`, {
-        hint: 'see which do: ecdsa-mpc requests',
-      });
+    if (waiting === undefined) throw notWaiting(id);
     // At once, so that a second decision is an error and the first one holds.
     this.#waiting.delete(id);
     waiting.decide(decision);
   }
 }
+
+/** The error for a decision on a request that does not wait for one. */
+export const notWaiting = (id: string): MpcError =>
+  new MpcError('USAGE', `no request ${quoted(id, 40)} waits for a decision here`, {
+    hint: 'see which do: ecdsa-mpc requests',
+  });
+
+const named = (client: string | undefined): Pick<Decision, 'client'> =>
+  client === undefined ? {} : { client };
 
 const byRule = (reason: string): Decision => ({ decision: 'rejected', by: 'rule', reason });

@@ -1,6 +1,7 @@
 /**
  * Tells people that a request waits for them, by the program that `notify` of the settings names. It gets the request as one
- * line of JSON on its standard input, as a program that decides does. A failure holds up nothing.
+ * line of JSON on its standard input, as a program that decides does. A failure holds up nothing. Of a request that has
+ * stopped waiting before its turn, nobody is told.
  */
 import type { UserProgram } from '../../config/settings.js';
 import { Semaphore } from '../../core/condition.js';
@@ -12,11 +13,15 @@ import { runProgram } from './program.js';
 /** How many run at a time. The others wait: a request waits longer. */
 const MAX_RUNNING = 4;
 
+/** Most requests that the program is still to be told of, and most bytes of their messages. */
+const LIMITS = { count: 10_000, bytes: 64 * 1024 * 1024 };
+
 export interface NotifierOptions {
   /** Told why people were not told. */
   readonly failed: (reason: string) => void;
   /** Aborted when the daemon ends. */
   readonly signal: AbortSignal;
+  readonly limits?: typeof LIMITS;
 }
 
 export class Notifier {
@@ -24,21 +29,41 @@ export class Notifier {
   program: UserProgram | undefined;
   readonly #options: NotifierOptions;
   readonly #places = new Semaphore(MAX_RUNNING);
+  readonly #queued = { count: 0, bytes: 0 };
+  /** Whether a request was left out since the queue was empty. */
+  #isBehind = false;
 
   constructor(program: UserProgram | undefined, options: NotifierOptions) {
     this.program = program;
     this.#options = options;
   }
 
-  /** Runs the program, if there is one. Returns at once. */
-  tell(request: ApprovalRequest): void {
-    if (this.program !== undefined) void this.#run(this.program, request);
+  /** Runs the program, if there is one. Returns at once. `over` is aborted when the request has stopped waiting. */
+  tell(request: ApprovalRequest, over?: AbortSignal): void {
+    if (this.program === undefined) return;
+    const { failed, limits = LIMITS } = this.#options;
+    const queued = this.#queued;
+    const bytes = request.messages.reduce((sum, { message }) => sum + message.length, 0);
+    if (queued.count >= limits.count || queued.bytes + bytes > limits.bytes) {
+      if (!this.#isBehind)
+        failed('it is too slow: it is not told of further requests until it has caught up');
+      this.#isBehind = true;
+      return;
+    }
+    queued.count += 1;
+    queued.bytes += bytes;
+    void this.#run(this.program, request, over).finally(() => {
+      queued.count -= 1;
+      queued.bytes -= bytes;
+      if (queued.count === 0) this.#isBehind = false;
+    });
   }
 
-  async #run(program: UserProgram, request: ApprovalRequest): Promise<void> {
+  async #run(program: UserProgram, request: ApprovalRequest, over: AbortSignal | undefined): Promise<void> {
     const { failed, signal } = this.#options;
+    using place = await this.#places.enter(over ?? signal).catch(() => undefined);
+    if (place === undefined || signal.aborted) return;
     try {
-      using _place = await this.#places.enter(signal);
       const { status, late, killedBy, line } = await runProgram(program, request, { signal });
       if (status === 0 || signal.aborted) return;
       const how = late ? 'took too long' : `ended with ${killedBy ?? `status ${status}`}`;

@@ -305,3 +305,17 @@ test('the daemon ends although a request does not', async () => {
   await open.server.close();
   assert.deepEqual(await client.answer(), []);
 });
+
+test('requests that wait have a limit in bytes, and others get through', async () => {
+  const barrier = new Barrier();
+  await using open = await listening(barrier.handle, { waitingBytes: 100 }, Array.isArray);
+  const large = `["${'a'.repeat(60)}"]\n`;
+  using first = await RawClient.sending(open.path, large);
+  await barrier.arrivals(1);
+  using second = await RawClient.sending(open.path, large);
+  refusal('UNREACHABLE', /too many/)((await second.answer())[0]);
+  using other = await RawClient.sending(open.path, `"${'a'.repeat(60)}"\n`);
+  await barrier.arrivals(2);
+  barrier.open();
+  for (const client of [first, other]) assert.deepEqual(await client.answer(), [DONE, END]);
+});

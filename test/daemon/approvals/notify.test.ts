@@ -1,4 +1,5 @@
 // People are told by a program of the user that a request waits for them.
+
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,6 +9,8 @@ import type { UserProgram } from '#src/config/settings.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { Notifier } from '#src/daemon/approvals/notify.js';
 import { systemClock } from '#src/party/clock.js';
+import type { ReadMessage } from '#src/party/operations/operation.js';
+import { countHeld } from '../../support/collected.js';
 import { until } from '../../support/until.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'mpc-notify-'));
@@ -50,4 +53,51 @@ test('a program gets each request that begins to wait; its failures hold up noth
   ]);
   waiting.approve(REQUEST.id);
   assert.equal((await decided).decision, 'approved');
+});
+
+/** A request with a message of so many bytes. */
+function requestOf(id: string, bytes = 0) {
+  const read = { kind: 'bytes', path: [], summary: '', fields: [], facts: {}, digests: [] };
+  const messages: ReadMessage[] = [{ ...read, message: new Uint8Array(bytes) }];
+  return { ...REQUEST, id, messages };
+}
+
+test('a request that has ended does not stay in the queue of a slow program', async (context) => {
+  const end = new AbortController();
+  context.after(() => end.abort());
+  const notifier = new Notifier(program('sleep 10'), { failed: assert.fail, signal: end.signal });
+  const waiting = new ManualApprovals(systemClock, 60_000, (...told) => notifier.tell(...told));
+  const decide = async (id: string): Promise<WeakRef<object>> => {
+    const request = requestOf(id);
+    const decided = waiting.wait(request, end.signal);
+    waiting.reject(id);
+    await decided;
+    return new WeakRef(request);
+  };
+  // The program runs for the first four.
+  for (const id of 'abcd') await decide(id);
+  assert.equal(await countHeld(await Promise.all([...'efgh'].map(decide))), 0);
+});
+
+test('the queue has a limit by count and by bytes, and the log says once that it is full', async () => {
+  for (const [bytes, taken] of [
+    [0, 6],
+    [40, 2],
+  ] as const) {
+    const failures: string[] = [];
+    const notifier = new Notifier(program('exit 3'), {
+      failed: (reason) => failures.push(reason),
+      signal: new AbortController().signal,
+      limits: { count: 6, bytes: 100 },
+    });
+    const tellTen = (): void => {
+      for (const id of '0123456789') notifier.tell(requestOf(id, bytes));
+    };
+    for (let round = 0; round < 2; round += 1) {
+      tellTen();
+      assert.match(failures.splice(0).join('\n'), /^it is too slow[^\n]*$/);
+      await until(() => failures.length === taken, 'the end of the programs');
+      assert.deepEqual(new Set(failures.splice(0)), new Set(['it ended with status 3']));
+    }
+  }
 });

@@ -1,0 +1,164 @@
+/**
+ * What a client may ask of each command and operation, and what it is told. A client's rights end at its keys. The tables
+ * must name every command and operation, and a client is refused those that they mark as {@link NEVER}.
+ */
+import { printable } from '../../core/untrusted.js';
+import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
+import type { OperationName } from '../../party/operations/table.js';
+import { printId } from '../../protocol/key-share.js';
+import { parse } from '../commands.js';
+import { COMMANDS, type CommandName, type CommandResult, type Status } from '../schemas.js';
+import { backUpFor, checkBackup } from './backups.js';
+import { type Client, forbidden, kindsOf, type Order, type Permission } from './clients.js';
+import type { ClientView } from './view.js';
+
+/** Only the user of the daemon may do this. */
+const NEVER = undefined;
+
+interface Right {
+  /** What the client must have been given. */
+  readonly needs: Permission | 'nothing';
+}
+
+interface OperationRight extends Right {
+  /** The order as it is carried out, with the whole id of its key. Throws for one that the client may not give. */
+  readonly order: (view: ClientView, asked: Order) => Order;
+}
+
+/** Carries out an order of one command, in the name of the client. */
+export type Run = (order: object) => Promise<object>;
+
+interface CommandRight extends Right {
+  /** What the client is answered. Throws for an order that the client may not give. */
+  readonly answer: (view: ClientView, asked: Order, run: Run) => object | Promise<object>;
+}
+
+const OPERATION_RIGHTS: Readonly<Record<OperationName, OperationRight | typeof NEVER>> = {
+  sign: { needs: 'sign', order: signing },
+  // The new key does not become one of the client's.
+  keygen: { needs: 'keygen', order: (_view, asked) => asked },
+  refresh: { needs: 'refresh', order: refreshing },
+  approvals: NEVER,
+  delete: NEVER,
+  import: NEVER,
+  reshare: NEVER,
+  terms: NEVER,
+};
+
+const COMMAND_RIGHTS: Readonly<Record<CommandName, CommandRight | typeof NEVER>> = {
+  keys: { needs: 'nothing', answer: listKeys },
+  'public-key': { needs: 'nothing', answer: (view, asked, run) => run(onOwnKey(view, asked)) },
+  status: { needs: 'status', answer: async (view, asked, run) => view.status((await run(asked)) as Status) },
+  requests: { needs: 'requests', answer: listRequests },
+  approve: { needs: 'approve', answer: approve },
+  reject: { needs: 'reject', answer: reject },
+  backup: { needs: 'backup', answer: backUpFor },
+  'add-client': NEVER,
+  'approval-policy': NEVER,
+  clients: NEVER,
+  console: NEVER,
+  enrol: NEVER,
+  explain: NEVER,
+  forget: NEVER,
+  'give-approval': NEVER,
+  'install-approvals': NEVER,
+  'remove-client': NEVER,
+  request: NEVER,
+  suspend: NEVER,
+};
+
+/** The line of `name` in a table. Throws `FORBIDDEN` unless the client has that right. */
+function rightOf<R extends Right>(
+  table: Readonly<Record<string, R | typeof NEVER>>,
+  client: Client,
+  name: string,
+): R {
+  const right = Object.hasOwn(table, name) ? table[name] : NEVER;
+  if (right !== NEVER && (right.needs === 'nothing' || client.may.includes(right.needs))) return right;
+  throw forbidden(client, printable(name, 80));
+}
+
+/**
+ * The order of an operation as the client may give it. Throws `FORBIDDEN` for what it may not do, `USAGE` for a key that it
+ * does not have.
+ */
+export const permitted = (view: ClientView, operation: string, asked: Order): Order =>
+  rightOf(OPERATION_RIGHTS, view.client, operation).order(view, asked);
+
+/** The answer to a command, as far as the client may give and see it. Throws as {@link permitted} does. */
+export const answerCommand = async (
+  view: ClientView,
+  command: string,
+  asked: Order,
+  run: Run,
+): Promise<object> => await rightOf(COMMAND_RIGHTS, view.client, command).answer(view, asked, run);
+
+const onOwnKey = (view: ClientView, asked: Order): Order => ({
+  ...asked,
+  key: printId(view.key(asked.key).keyId),
+});
+
+/** Gives each message its kind. */
+function signing(view: ClientView, asked: Order): Order {
+  const key = view.key(asked.key);
+  const kinds = kindsOf(view.client, key);
+  const items = asked.items?.map(({ kind = kinds.length === 1 ? kinds[0]! : 'bytes', ...item }) => {
+    if (kinds.includes(kind)) return { ...item, kind };
+    throw forbidden(view.client, `have ${kind} signed with this key, but ${kinds.join(', ') || 'nothing'}`);
+  });
+  return { ...asked, key: printId(key.keyId), items };
+}
+
+/** Leaves `backup` out: the daemon backs up each refreshed share to the folder of its settings. */
+function refreshing(view: ClientView, { backup, ...asked }: Order): Order {
+  if (backup !== undefined) {
+    rightOf(COMMAND_RIGHTS, view.client, 'backup');
+    checkBackup(view, backup);
+  }
+  return onOwnKey(view, asked);
+}
+
+function listKeys(view: ClientView, asked: Order): CommandResult<'keys'> {
+  const { after } = parse(COMMANDS.keys.order, asked);
+  return { event: 'keys', party: view.commands.context.self, ...view.describeKeys(view.keys, after) };
+}
+
+function listRequests(view: ClientView, asked: Order): CommandResult<'requests'> {
+  const { from } = parse(COMMANDS.requests.order, asked);
+  const requests = view.requests().filter((each) => from === undefined || each.from === from);
+  return { event: 'requests', party: view.commands.context.self, requests };
+}
+
+/** Throws the same for a request that the client does not see as for one that there is not. */
+function checkSeen(view: ClientView, id: string): void {
+  if (!view.requests().some((each) => each.id === id)) throw notWaiting(id);
+}
+
+/** To approve a signing is to have something signed: so its kinds must be the client's, too. */
+function approve(view: ClientView, asked: Order, run: Run): Promise<object> {
+  const { client, commands } = view;
+  const { id } = parse(COMMANDS.approve.order, asked);
+  checkSeen(view, id);
+  const content = commands.daemon.participant.list().find(({ request }) => request.id === id)
+    ?.request.content;
+  const items = content?.operation === 'sign' ? content.items : [];
+  const other = items.find(({ kind }) => !client.kinds.includes(kind));
+  if (other !== undefined) throw forbidden(client, `approve ${other.kind}, but ${client.kinds.join(', ')}`);
+  return run({ id });
+}
+
+async function reject(view: ClientView, asked: Order, run: Run): Promise<object> {
+  const order = parse(COMMANDS.reject.order, asked);
+  if ('id' in order) {
+    checkSeen(view, order.id);
+    return await run(order);
+  }
+  const { self } = view.commands.context;
+  const waiting = new Set(view.commands.approvals.waiting);
+  const ids = view
+    .requests()
+    .filter(({ id, from }) => from === order.from && from !== self && waiting.has(id))
+    .map(({ id }) => id);
+  await Promise.all(ids.map((id) => run({ id, reason: order.reason })));
+  return { event: 'rejected', party: self, ids } satisfies CommandResult<'reject'>;
+}

@@ -1,0 +1,99 @@
+/** What one client sees of a daemon: its own keys, the requests for them, and the requests that it has made itself. */
+import { MpcError } from '../../core/errors.js';
+import { printId } from '../../protocol/key-share.js';
+import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import { nameOf } from '../../storage/keystore/terms.js';
+import type { CommandContext } from '../commands.js';
+import { describeBackups, describeKeys, describeRequests } from '../describe.js';
+import type { RequestDescription, Status } from '../schemas.js';
+import { type Client, keyNamed, keysOf } from './clients.js';
+
+/** So many keys are named in an error. */
+const MAX_TOLD = 20;
+
+export class ClientView {
+  constructor(
+    readonly commands: CommandContext,
+    readonly client: Client,
+  ) {}
+
+  get keys(): readonly ListedKey[] {
+    return keysOf(this.client, this.commands.context.store);
+  }
+
+  /** The client's key with that name or whole id; without `wanted` its only one. Throws `USAGE`, the same for all other keys. */
+  key(wanted: string | undefined): StoredKey {
+    const { client } = this;
+    const [only, another] = client.keys;
+    const name = wanted ?? (only !== undefined && another === undefined ? printId(only) : undefined);
+    const key = name === undefined ? undefined : keyNamed(client, this.commands.context.store, name);
+    if (key !== undefined) return key;
+    const what =
+      name === undefined ? 'the order does not name the key' : 'the client has no key of that name or id';
+    throw new MpcError('USAGE', what, {
+      hint: `the keys of ${client.name}: ${this.keys.slice(0, MAX_TOLD).map(nameOf).join(', ')}`,
+    });
+  }
+
+  /** The first of `listed` whose ids come after `after`, without the places of their backups. */
+  describeKeys(listed: readonly ListedKey[], after?: string): Pick<Status, 'keys' | 'moreKeys'> {
+    const { keys, moreKeys } = describeKeys(this.commands.context.store, listed, after);
+    return { keys: keys.map((key) => ({ ...key, backups: [] })), moreKeys };
+  }
+
+  /** The open requests that the client sees. One without a key, such as `keygen`, is seen by the client that made it only. */
+  requests(): readonly RequestDescription[] {
+    const { context, daemon } = this.commands;
+    const isOwnKey = this.#isOwnKey();
+    // The name of a client is the word of the party that asks.
+    const seen = describeRequests(daemon, context.self).filter(
+      (each) => isOwnKey(each) || (each.from === context.self && each.client === this.client.name),
+    );
+    return seen.map((each) => (each.key === undefined ? { ...each, keyTakenBy: undefined } : each));
+  }
+
+  /** The client's part of the daemon's status. Each field is named here, so that no new one reaches a client by itself. */
+  status(whole: Status): Status {
+    const isOwnKey = this.#isOwnKey();
+    const { keys } = this;
+    const requests = this.requests();
+    const { hash, otherAt, consolesElsewhere } = whole.approvalPolicy;
+    return {
+      event: whole.event,
+      party: whole.party,
+      running: whole.running,
+      version: whole.version,
+      since: whole.since,
+      address: whole.address,
+      certificateExpires: whole.certificateExpires,
+      approval: whole.approval,
+      approvalPolicy: { hash, otherAt, consolesElsewhere },
+      links: whole.links,
+      operations: whole.operations.filter(isOwnKey),
+      reservations: whole.reservations.filter(isOwnKey),
+      requests: requests.length,
+      waitingHere: requests.filter(({ waitingFor }) => waitingFor.includes(whole.party)).length,
+      ...this.describeKeys(keys.filter(({ terms }) => terms.state !== 'archived')),
+      backups: describeBackups(this.commands.daemon.coverage.missing(keys), keys.length),
+      presignatures: whole.presignatures.filter(isOwnKey),
+      audit: whole.audit,
+    };
+  }
+
+  /** Tells whether something is about one of the client's keys. */
+  #isOwnKey(): (about: { readonly key?: string | undefined }) => boolean {
+    const ids = new Set(this.client.keys.map(printId));
+    return ({ key }) => key !== undefined && ids.has(key);
+  }
+}
+
+/** A rule's part in the reason of a rejection, if the rule is for other keys: it names them, and what they may do. */
+const RULE_FOR_OTHER_KEYS = /(?<=: |; )[^;:]*: [^;]*?\bthe key \S+ is not [^;]*/g;
+
+/** `error` as a client is told it. The reason may be that of any party, so it is text. */
+export function withoutOtherKeys(error: unknown): unknown {
+  if (!(error instanceof MpcError)) return error;
+  const { code, message, hint, culprits } = error;
+  const told = message.replace(RULE_FOR_OTHER_KEYS, 'a rule is for other keys');
+  return told === message ? error : new MpcError(code, told, { hint, culprits });
+}
