@@ -75,10 +75,15 @@ test('the dealer is named: a bad share for one party', async () => {
   const outcomes = await keygenWith({
     dealing: (run) => {
       const { shareOf, ...rest } = honestDealing(run);
-      return { ...rest, shareOf: (peer) => curve.mod(shareOf(peer) + (peer === 'bob' ? 1n : 0n)) };
+      return { ...rest, shareOf: (peer) => curve.mod(shareOf(peer)! + (peer === 'bob' ? 1n : 0n)) };
     },
   });
   assertNamed(outcomes, /the check of share against its commitments fails/);
+});
+
+test('the dealer is named: no share for a party of the policy', async () => {
+  const dealing = (run: Run): Dealing => ({ ...honestDealing(run), shareOf: () => null });
+  assertNamed(await keygenWith({ dealing }), /the check of share against its commitments fails/);
 });
 
 // Sigma Prime, "Rogue key attack on DKG" (2020), found in drand: the last party to send its part chooses the key.

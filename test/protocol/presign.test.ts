@@ -3,11 +3,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
+import type { Point } from '#src/crypto/curve/curve.js';
+import { type ScalarPair, scalarsIn } from '#src/protocol/multiplication/multiplication.js';
+import { sharingState } from '#src/protocol/refresh.js';
 import type { Run } from '#src/protocol/session/run.js';
-import { assertNamed, CHEAT, cheatingAs, withRun } from '../support/cheating.js';
-import { runParties, type TestParty, valueAt } from '../support/memory-network.js';
+import { assertNamed, assertNobodyNamed, CHEAT, changed, cheatingAs, withRun } from '../support/cheating.js';
+import { runParties, type TestParty, valueAt, valuesOf } from '../support/memory-network.js';
 import { Presigners } from '../support/presigning.js';
-import { presignBatchAt, signItemsAt, testMultiplication } from '../support/protocols.js';
+import { presignBatchAt, quickSetups, signItemsAt, testMultiplication } from '../support/protocols.js';
 import { verify } from '../support/signatures.js';
 
 const parties = ['alice', 'bob', CHEAT];
@@ -44,28 +47,109 @@ test('every presignature of a batch has its own name, and all sign in one sessio
 });
 
 interface Opening {
-  readonly items: readonly { readonly pk: typeof publicKey }[];
+  readonly echo: Uint8Array;
+  readonly items: readonly Readonly<Record<'R' | 'pk', Point>>[];
 }
+
+/** The party sends what `change` makes of its openings. */
+const opening =
+  (change: (honest: Opening) => Partial<Opening>) =>
+  (party: TestParty): TestParty =>
+    withRun(party, (run: Run) => ({
+      exchange: (round, messages, from) => {
+        if (round.name !== 'open') return run.exchange(round, messages, from);
+        const altered = [...messages].map(
+          ([peer, message]) => [peer, { ...message, ...change(message as Opening) }] as const,
+        );
+        return run.exchange(round, new Map(altered), from);
+      },
+    }));
+
+/** The party adds G to a point of presignature `b`. */
+const moving = (point: 'R' | 'pk', b: number) =>
+  opening(({ items }) => ({
+    items: items.with(b, { ...items[b]!, [point]: items[b]![point].add(curve.G) }),
+  }));
 
 test('a fault in one presignature names its maker, and nothing is left of the batch', async () => {
   const secretsBefore = Secret.live;
-  const cheat = (run: Run): Partial<Run> => ({
-    exchange: (round, messages, from) => {
-      if (round.name !== 'open') return run.exchange(round, messages, from);
-      const altered = [...messages].map(([peer, message]) => {
-        const { items } = message as Opening;
-        const last = { ...items.at(-1)!, pk: items.at(-1)!.pk.add(curve.G) };
-        return [peer, { ...message, items: [...items.slice(0, -1), last] }] as const;
-      });
-      return run.exchange(round, new Map(altered), from);
-    },
-  });
-  const outcomes = await runParties(
-    parties,
-    cheatingAs(presign, (party) => withRun(party, cheat)),
-  );
+  const outcomes = await runParties(parties, cheatingAs(presign, moving('pk', COUNT - 1)));
   assertNamed(outcomes, /the check of multiplication inputs against R and pk fails/);
   const own = outcomes.get(CHEAT)!;
   if ('value' in own) for (const presignature of own.value) presignature[Symbol.dispose]();
   assert.equal(Secret.live, secretsBefore);
+});
+
+/** A batch by `ot`, on a new set-up. Mallory multiplies what `inputsOf` makes of her inputs. */
+function batch(cheat: (party: TestParty) => TestParty, inputsOf = (inputs: readonly ScalarPair[]) => inputs) {
+  const setups = quickSetups(curve, parties, 'ot');
+  const { multiplication } = setups.get(CHEAT)!;
+  const cheating = changed(multiplication, {
+    respond: (use, message1, inputs) => multiplication.respond(use, message1, inputsOf(inputs)),
+  });
+  const act = (party: TestParty) => {
+    const setup = setups.get(party.self)!;
+    const state = sharingState(
+      states.get(party.self)!.share,
+      party.self === CHEAT ? { ...setup, multiplication: cheating } : setup,
+    );
+    return presignBatchAt(party, parties, state, testMultiplication(curve, 0, 'ot'), 'presign', COUNT);
+  };
+  return runParties(parties, cheatingAs(act, cheat));
+}
+
+// Two signatures with one r_i reveal the key. So can two with one φ_i. A fresh sk_i keeps the share itself out of the products.
+test('no two presignatures share a nonce, a mask or a summand of the key, in one batch or in two', async () => {
+  const values: unknown[] = [];
+  for (const _ of ['first batch', 'second batch']) {
+    let sent: Opening['items'] = [];
+    const outcomes = await batch(
+      opening(({ items }) => {
+        sent = items;
+        return {};
+      }),
+    );
+    const points = [...sent.flatMap(({ R, pk }) => [R, pk]), ...valueAt(outcomes, 'alice').map(({ R }) => R)];
+    values.push(...points.map(({ x }) => x));
+    for (const presignature of valuesOf(outcomes).flat()) {
+      using secret = presignature.reserve();
+      values.push(...scalarsIn(secret.bytes));
+    }
+  }
+  assert.equal(new Set(values).size, 2 * COUNT * (3 + 3 * parties.length));
+});
+
+const places = [0, COUNT - 1];
+
+test('the key shares must add up to the public key in every presignature', async () => {
+  for (const b of places) {
+    const outcomes = await batch(moving('pk', b), (inputs) =>
+      inputs.with(b, [inputs[b]![0], inputs[b]![1] + 1n]),
+    );
+    assertNobodyNamed(outcomes, /the key shares of the quorum do not add up to the public key/);
+  }
+});
+
+test('a party is named that multiplies other inputs than it shows, in any presignature', async () => {
+  for (const b of places) {
+    const outcomes = await batch(
+      (party) => party,
+      (inputs) => inputs.with(b, [inputs[b]![0] + 1n, inputs[b]![1]]),
+    );
+    assertNamed(outcomes, /the check of multiplication inputs against R and pk fails/);
+  }
+});
+
+test('a party is named that opens another R than committed to, although its products fit', async () => {
+  const outcomes = await batch(moving('R', 1), (inputs) =>
+    inputs.with(1, [inputs[1]![0] + 1n, inputs[1]![1]]),
+  );
+  assertNamed(outcomes, /the check of commitment to R fails/);
+});
+
+test('nobody goes on, and nobody is named, if a party has another view of the commitments', async () => {
+  assertNobodyNamed(
+    await batch(opening(() => ({ echo: randomBytes(32) }))),
+    /view of presign round commit differs/,
+  );
 });

@@ -6,10 +6,13 @@ import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { bigintToBytes, randomBytes, Secret } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
+import { hashToScalar } from '#src/core/transcript.js';
 import { type CurveName, curveByName, type Point } from '#src/crypto/curve/curve.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
-import { MAX_ITEMS, reserveItems, type SigningItem } from '#src/protocol/sign.js';
+import type { Run } from '#src/protocol/session/run.js';
+import { MAX_ITEMS, reserveItems, type SigningItem, sign, signRounds } from '#src/protocol/sign.js';
+import { assertNamed, assertNobodyNamed, withRun } from '../support/cheating.js';
 import {
   errorAt,
   type Intercept,
@@ -17,6 +20,7 @@ import {
   runParties,
   type TestParty,
   valueAt,
+  valuesOf,
 } from '../support/memory-network.js';
 import { signItemsAt } from '../support/protocols.js';
 import { until } from '../support/until.js';
@@ -233,4 +237,128 @@ test('undecided: a receiver that cannot sign itself, because others may; not und
     if (receivers.length === 2) assert.match(message, /^bob may have the signature/);
     if (receivers.length === 2) assert.ok(valueAt(outcomes, 'bob'));
   }
+});
+
+test('δ is the hash of session, place, key id, derived key and nonce point', async () => {
+  const key = new Key();
+  const { curve } = key;
+  const items = itemsOf(key, 2, [0n, 7n]);
+  let sid: Uint8Array | undefined;
+  const outcomes = await runParties(quorum, (party) => {
+    const watched = withRun(party, (run) => {
+      sid = run.sid;
+      return {};
+    });
+    return signItemsAt(watched, items.of(party.self), { receivers: ['alice'] });
+  });
+  const expected = items.of('alice').map(({ presignature: { binding, R }, publicKey }, b) => {
+    const fields = [sid!, BigInt(b), binding.keyId, publicKey.toBytes(), R.toBytes()];
+    return curve.mod(R.add(curve.multiplyBase(hashToScalar('rerandomise/2', fields, curve.q))).x);
+  });
+  assert.deepEqual(
+    valueAt(outcomes, 'alice')!.map(({ r }) => r),
+    expected,
+  );
+});
+
+/** The party sends what `change` makes of its messages of this round. */
+const altering = <M>(party: TestParty, name: string, change: (message: M) => M): TestParty =>
+  withRun(party, (run: Run) => ({
+    exchange: (round, messages, from) => {
+      if (round.name !== name) return run.exchange(round, messages, from);
+      const altered = [...messages].map(([peer, message]) => [peer, change(message as never)] as const);
+      return run.exchange(round, new Map(altered) as never, from);
+    },
+  }));
+
+type Partials = { readonly items: readonly Readonly<Record<'w' | 'u', bigint>>[] };
+const BY_CHARLIE = { cheats: ['charlie'] };
+
+test('a wrong share of any signature of a session is noticed, and no signature comes out', async () => {
+  for (const name of ['P-256', 'secp256k1'] as const)
+    for (const [b, part] of [
+      [0, 'w'],
+      [1, 'u'],
+      [2, 'w'],
+    ] as const) {
+      const key = new Key(name);
+      const items = itemsOf(key, 3);
+      const wrong = ({ items }: Partials): Partials => ({
+        items: items.with(b, { ...items[b]!, [part]: key.curve.mod(items[b]![part] + 1n) }),
+      });
+      const outcomes = await runParties(quorum, (party) => {
+        const signer = party.self === 'charlie' ? altering(party, 'partial signature', wrong) : party;
+        return signItemsAt(signer, items.of(party.self), { receivers: ['alice'] });
+      });
+      assertNobodyNamed(outcomes, /the assembled signature does not verify/, BY_CHARLIE);
+    }
+});
+
+test('shares that add up to 0 are a peer’s fault, and no bug', async () => {
+  const { curve } = new Key();
+  const { outcomes } = await signing((party, items) => {
+    // All are receivers here, and alice sees the sum as if the last signer had cancelled it.
+    const cancelled = withRun(party, (run) => ({
+      exchange: async (round, messages, from) => {
+        const received = await run.exchange(round, messages, from);
+        if (round.name !== 'partial signature') return received;
+        const [sent, bob] = [messages.get('bob'), received.get('bob')] as [Partials, Partials];
+        const items = [{ w: 1n, u: curve.mod(-sent.items[0]!.u - bob.items[0]!.u) }];
+        return new Map(received).set('charlie', { items } as never);
+      },
+    }));
+    return signItemsAt(party.self === 'alice' ? cancelled : party, items, { receivers: quorum });
+  });
+  assert.match(errorAt(outcomes, 'alice').message, /the partial signatures add up to 0/);
+});
+
+test('a party is named that has another nonce point, and gets no share of a signature', async () => {
+  const { outcomes, partials } = await signing((party, items) => {
+    const other = altering(party, 'ready', () => ({ nonces: randomBytes(32) }));
+    return signItemsAt(party.self === 'charlie' ? other : party, items, { receivers: ['charlie'] });
+  });
+  assertNamed(outcomes, /the check of nonce points fails/, BY_CHARLIE);
+  assert.deepEqual(partials, []);
+});
+
+test('a presignature signs only in its own quorum', async () => {
+  const pair = ['alice', 'bob'];
+  const key = new Key();
+  const items = itemsOf(key, 2);
+  const [item, other] = items.of('charlie') as [SigningItem, SigningItem];
+  const { binding, R } = other.presignature;
+  using presignature = new Presignature(key.curve, { ...binding, quorum: pair }, R, {
+    phi: 1n,
+    u: 1n,
+    v: 1n,
+  });
+  assert.throws(() => reserveItems([item, { ...other, presignature }]), {
+    message: /two sharings or quorums/,
+  });
+  const outcomes = await runParties(pair, async ({ self, session }) => {
+    using reserved = reserveItems(items.of(self));
+    return await session({ rounds: signRounds(key.curve, 2) }, (run) =>
+      sign(run, { reserved, receivers: pair }),
+    );
+  });
+  for (const self of pair)
+    assert.equal(errorAt(outcomes, self).message, 'a presignature was used with another quorum');
+});
+
+test('presignatures are wiped before the shares wait for their record', async () => {
+  const key = new Key();
+  const items = itemsOf(key, 1);
+  const outcomes = await runParties(quorum, async ({ self, session }) => {
+    using reserved = reserveItems(items.of(self));
+    const { bytes } = reserved.items[0]!.secret;
+    let isWiped = false;
+    const beforeShares = async () => {
+      isWiped = bytes.every((byte) => byte === 0);
+    };
+    await session({ rounds: signRounds(key.curve, 1) }, (run) =>
+      sign(run, { reserved, receivers: quorum, beforeShares }),
+    );
+    return isWiped;
+  });
+  assert.deepEqual(valuesOf(outcomes), [true, true, true]);
 });

@@ -19,7 +19,7 @@ export interface Opening {
 }
 
 export interface Dealing extends Opening {
-  readonly shareOf: (peer: PartyName) => bigint;
+  readonly shareOf: (peer: PartyName) => bigint | null;
 }
 
 /** H("dkg commit"; …) of `dealer` in the session `sid`. */

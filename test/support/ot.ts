@@ -28,8 +28,11 @@ export interface PairKeys {
   readonly transcript: Uint8Array;
 }
 
-export function pairKeys(both = randomBytes(2 * COLUMNS * 16), transcript = randomBytes(32)): PairKeys {
-  const delta = randomBytes(COLUMNS / 8);
+export function pairKeys(
+  both = randomBytes(2 * COLUMNS * 16),
+  transcript = randomBytes(32),
+  delta = randomBytes(COLUMNS / 8),
+): PairKeys {
   const chosen = new Uint8Array(COLUMNS * 16);
   for (let i = 0; i < COLUMNS; i += 1) {
     const at = (bit(delta, i) * COLUMNS + i) * 16;

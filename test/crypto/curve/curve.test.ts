@@ -272,6 +272,19 @@ for (const curve of (['P-256', 'secp256k1'] as const).map(curveByName))
       assert.equal(curve[way](Ps, ks, [cancelling, ...others], ds, known), false);
     });
 
+// k·(P + S) and Q + (k·s + d)·G have the same x if they are opposite. Only a party that knows S = s·G can aim at that.
+test('areMultiples on P-256 is deceived only by somebody who guesses S, which is drawn for each call', () => {
+  const curve = curveByName('P-256');
+  const [p, k, d] = [1, 2, 3].map(() => curve.randomScalar(randomBytes)) as [bigint, bigint, bigint];
+  const deceives = (guess: bigint, random: Random): boolean => {
+    const Q = curve.multiplyBase(-(k * (p + 2n * guess) + d));
+    return curve.areMultiples([curve.multiplyBase(p)], [k], [Q], [d], random);
+  };
+  const known: Random = (length) => new Uint8Array(length).fill(1);
+  assert.equal(deceives(curve.randomScalar(known), known), true);
+  for (const guess of [0n, 1n, curve.randomScalar(known)]) assert.equal(deceives(guess, randomBytes), false);
+});
+
 test('no object keeps a scalar after multiplying points of P-256, not even after a failure', (context) => {
   const curve = curveByName('P-256');
   const points = [5n, 7n, 11n].map((k) => curve.multiplyBase(k));

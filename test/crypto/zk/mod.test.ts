@@ -4,9 +4,12 @@ import { syncBuiltinESMExports } from 'node:module';
 import { test } from 'node:test';
 import { bytesToBigint, randomBytes } from '#src/core/bytes.js';
 import { decodeAs, encodeAs } from '#src/core/codec.js';
-import { jacobi } from '#src/crypto/math/modular.js';
+import { hashStream } from '#src/core/transcript.js';
+import { modPow } from '#src/crypto/math/modpow.js';
+import { jacobi, modInverse } from '#src/crypto/math/modular.js';
 import { securityLevel } from '#src/crypto/math/params.js';
 import { isSafePrime } from '#src/crypto/math/prime.js';
+import { contextFields } from '#src/crypto/zk/context.js';
 import * as mod from '#src/crypto/zk/mod.js';
 import { modProof } from '#src/crypto/zk/schemas.js';
 import {
@@ -114,6 +117,35 @@ test('Π^mod refuses roots that are not units, with all equations satisfied', ()
 test('Π^mod refuses a w that is not reduced, with all equations satisfied', () => {
   const factors = [new Factor(key.p1), new Factor(key.p2)];
   assert.deepEqual(forge(factors, { lifted: true }), allEquations(false));
+});
+
+// CVE-2025-66016: with w = 0, every y_i has the fourth root 0, whatever the factors of N are.
+test('Π^mod refuses w = 0 for a modulus of three primes, with all equations satisfied', () => {
+  const factors = withSmallFactors([65539n, 65543n]);
+  const N = modulusOf(factors);
+  const width = LEVEL.modulusBits / 8 + 16;
+  const stream = hashStream('proof mod', [...contextFields(CONTEXT), N, 0n], 8 * width);
+  const y = Array.from(
+    { length: 8 },
+    (_, i) => bytesToBigint(stream.subarray(i * width, (i + 1) * width)) % N,
+  );
+  const exponent = modInverse(
+    N,
+    factors.reduce((phi, { p }) => phi * (p - 1n), 1n),
+  )!;
+  const z = y.map((yi) => modPow(yi, exponent, N));
+  assert.deepEqual(
+    z.map((zi) => modPow(zi, N, N)),
+    y,
+  );
+  const forged: mod.Proof = {
+    w: 0n,
+    a: Array(128).fill(0),
+    b: Array(128).fill(1),
+    x: Array(128).fill(0n),
+    z,
+  };
+  assert.equal(mod.verify(CONTEXT, { level: LEVEL, key: strangerKey(N) }, forged), false);
 });
 
 test('Π^mod refuses a prime, with all equations satisfied', () => {

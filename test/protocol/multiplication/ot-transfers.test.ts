@@ -90,6 +90,11 @@ test('the number of decoded x-coordinates does not depend on Δ', (context) => {
   }
 });
 
+test('every run of base transfers draws its own Δ', () => {
+  const ctx = { ...contextOf('P-256'), step: 'ot' };
+  assert.notDeepEqual(choose(ctx).secret.delta, choose(ctx).secret.delta);
+});
+
 for (const name of CURVES) {
   const curve = curveByName(name);
   /** χ of a single multiplication. */

@@ -290,6 +290,17 @@ test('no answer fits another place in its batch', async () => {
   }
 });
 
+test('the products of a batch are bound to the sid of their presignature', async () => {
+  using setups = fresh();
+  const [first, second, other] = [randomBytes(32), randomBytes(32), randomBytes(32)];
+  const atAlice = { ...use('alice', 'bob'), sids: [first, second] };
+  const opened = await setups.alice.open(atAlice);
+  const atBob = { ...use('bob', 'alice'), sids: [first, other] };
+  const answer = await setups.bob.respond(atBob, opened.message1, [...INPUTS, ...INPUTS]);
+  answer!.c();
+  assert.equal((await setups.alice.finish(atAlice, opened, answer!.message2))(), undefined);
+});
+
 test('a void set-up that cannot be erased is not used either, and the error says so', async () => {
   using setups = fresh();
   const { bob, pair } = setups;

@@ -14,6 +14,7 @@ import {
   decrypt,
   encrypt,
   infoHash,
+  SALT_BYTES,
   type Statement,
   seedAt,
   verify,
@@ -63,6 +64,15 @@ test('encryption is deterministic, given its coins', () => {
   const ciphertext = encrypted(statement, x, seededRandom('a'));
   assert.deepEqual(encrypted(statement, x, seededRandom('a')), ciphertext);
   assert.notDeepEqual(encrypted(statement, x, seededRandom('b')), ciphertext);
+});
+
+// The salt is public. Whoever can guess the root seed has every r_j, and so the share.
+test('every backup has a new root seed, whatever its salt', () => {
+  const { statement, x } = example('P-256', 'hpke-p256');
+  const sameSalt = (length: number) => (length === SALT_BYTES ? new Uint8Array(length) : randomBytes(length));
+  const [one, other] = [encrypted(statement, x, sameSalt), encrypted(statement, x, sameSalt)];
+  assert.deepEqual(one.salt, other.salt);
+  assert.notDeepEqual(one.seeds, other.seeds);
 });
 
 /** The fields of a statement about a logarithm that belongs to no key. */

@@ -1,0 +1,332 @@
+// What each operation refuses of a request that a peer may have made up, and what its participants must agree on.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import type { ClusterConfig } from '#src/config/cluster.js';
+import { randomBytes, Secret } from '#src/core/bytes.js';
+import { MpcError, type PartyName } from '#src/core/errors.js';
+import { allOf, parsePolicy } from '#src/crypto/access/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { systemClock } from '#src/party/clock.js';
+import { KeyRing } from '#src/party/key-ring.js';
+import { approvals } from '#src/party/operations/approvals.js';
+import { newNonce } from '#src/party/operations/fields.js';
+import { importKey } from '#src/party/operations/import.js';
+import { complete, keygen } from '#src/party/operations/keygen.js';
+import type { KeyHolder, RunContext } from '#src/party/operations/operation.js';
+import { presignBatch } from '#src/party/operations/presign.js';
+import { type SignRequest, sign, signWith } from '#src/party/operations/sign.js';
+import { Presignature, type PresignatureBinding } from '#src/protocol/presign.js';
+import { sharingState } from '#src/protocol/refresh.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
+import { errorAt, runParties, valueAt, valuesOf } from '../support/memory-network.js';
+import { keygenAt, quickSetups } from '../support/protocols.js';
+import { Homes, itemOf, signRequestOf } from '../support/stores.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const PAIR = ['alice', 'bob'];
+const curve = curveByName('P-256');
+const policy = parsePolicy({ threshold: 2, of: PARTIES }, PARTIES);
+const homes = new Homes(PARTIES, { curve, policy, by: 'ot' });
+after(() => homes.dispose());
+
+const newKey = () => runParties(PARTIES, (party) => keygenAt(party, curve, policy));
+const shares = await newKey();
+const { sharing } = valueAt(shares, 'alice');
+const { keyId, shid } = sharing;
+const asked = { nonce: new Uint8Array(16), client: null };
+
+interface Held {
+  readonly origin?: 'keygen' | 'import';
+  readonly pending?: boolean;
+  readonly terms?: Partial<KeyTerms>;
+}
+
+/** A store with the key; `null`: an empty one. */
+function storeOf(self: PartyName, held: Held | null = {}): Keystore {
+  const store = Keystore.inMemory(self);
+  if (held === null) return store;
+  store.addSharing(valueAt(shares, self), held.origin ?? 'keygen', undefined, {
+    ...DEFAULT_TERMS,
+    ...held.terms,
+  });
+  if (!held.pending) store.confirmSharing(keyId, shid);
+  return store;
+}
+
+/** Alice, in a cluster of `parties`. */
+const alice = (held: Held | null = {}, parties: readonly PartyName[] = PARTIES): KeyHolder => ({
+  store: storeOf('alice', held),
+  cluster: {
+    path: 'cluster.json',
+    parties: parties.map((name) => ({ name })),
+    policy,
+  } as unknown as ClusterConfig,
+});
+
+/** Runs `act` at each of `parties`. */
+const at = <T>(
+  parties: readonly PartyName[],
+  held: Held | null,
+  act: (context: RunContext, self: PartyName) => Promise<T>,
+) =>
+  runParties(parties, (party) => {
+    const { self } = party;
+    const keys = new KeyRing(storeOf(self, held));
+    return act(
+      { session: homes.session(self, party), keys, name: 'test', emit: () => {}, clock: systemClock },
+      self,
+    );
+  });
+
+function assertDisagreement(outcomes: Parameters<typeof errorAt>[0], field: string): void {
+  const { code, message } = errorAt(outcomes, 'alice');
+  assert.equal(code, 'DISAGREEMENT', message);
+  assert.match(message, new RegExp(`(disagree:|;) ${field}: `));
+}
+
+// Signing
+
+const signing = signRequestOf(keyId, { message: Buffer.from('hello'), quorum: PAIR, receivers: ['alice'] });
+const text = { ...signing.items[0]!, kind: 'text' as const };
+
+test('signing: refused for a key that cannot sign, a wrong quorum or receiver, and another kind', () => {
+  assert.deepEqual(sign.participants(signing, alice()).parties, PAIR);
+  const refusals: readonly (readonly [Partial<SignRequest>, KeyHolder, RegExp])[] = [
+    [{}, alice(null), /alice has no key/],
+    [{}, alice({ pending: true }), /is pending at alice/],
+    [{}, alice({ terms: { state: 'disabled' } }), /is disabled at alice/],
+    [{}, alice({}, PAIR), /charlie/],
+    ...[['alice'], PARTIES, ['bob', 'alice']].map(
+      (quorum) => [{ quorum }, alice(), /are no quorum/] as const,
+    ),
+    [{ receivers: ['charlie'] }, alice(), /the receivers are not members of the quorum/],
+    [{ items: [text] }, alice(), /signs bytes at alice, not text/],
+    [{ items: [...signing.items, text] }, alice(), /signs bytes at alice, not text/],
+  ];
+  for (const [change, party, message] of refusals)
+    assert.throws(() => sign.participants({ ...signing, ...change }, party), { message });
+});
+
+test('signing: more than 64 signatures are refused when the request is read', async () => {
+  const read = (count: number) =>
+    sign.read!({ ...signing, items: Array(count).fill(signing.items[0]) }, alice());
+  assert.equal((await read(64)).length, 64);
+  await assert.rejects(read(65), { code: 'USAGE', message: /^65 signatures in one request/ });
+});
+
+/** Its numbers are no presignature: these sessions end before a share is made. */
+const presignature = (change: Partial<PresignatureBinding> = {}): Presignature =>
+  new Presignature(curve, { keyId, shid, quorum: PAIR, sid: new Uint8Array(32), ...change }, curve.G, {
+    phi: 1n,
+    u: 1n,
+    v: 1n,
+  });
+
+test('signing: the signers agree on receivers, kinds, digests and presignatures', async () => {
+  const differences: readonly (readonly [string, Partial<SignRequest>, Partial<PresignatureBinding>])[] = [
+    ['receiver', { receivers: PAIR }, {}],
+    ['kind', { items: [text] }, {}],
+    ['digest 1', { items: [itemOf(Buffer.from('other'))] }, {}],
+    ['presignature 1', {}, { sid: randomBytes(32) }],
+  ];
+  for (const [field, request, binding] of differences) {
+    const outcomes = await at(PAIR, {}, (context, self) =>
+      self === 'alice'
+        ? signWith(context, sharing, [presignature()], signing)
+        : signWith(context, sharing, [presignature(binding)], { ...signing, ...request }),
+    );
+    assertDisagreement(outcomes, field);
+  }
+});
+
+test('signing: a presignature of another sharing or quorum is refused before the hello, and used up', async () => {
+  for (const [what, binding] of [
+    ['sharing', { shid: randomBytes(32) }],
+    ['quorum', { quorum: PARTIES }],
+  ] as const) {
+    const given = presignature(binding);
+    const outcomes = await at(['alice'], {}, (context) => {
+      const session = { ...context.session, withSession: () => assert.fail('a session is opened') };
+      return signWith({ ...context, session }, sharing, [given], signing);
+    });
+    assert.equal(errorAt(outcomes, 'alice').message, `a presignature was used with another ${what}`);
+    assert.throws(() => given.reserve(), { code: 'BUG' });
+  }
+});
+
+test('signing: a presignature is void if the store has only other sharings of its key', async () => {
+  const presignatures = [presignature({ shid: randomBytes(32) })];
+  const outcomes = await at(['alice'], {}, (context) => sign.run({ ...context, presignatures }, signing));
+  assert.match(
+    errorAt(outcomes, 'alice').message,
+    /^the presignature is of a share of the key \w+ that is gone$/,
+  );
+});
+
+test('presigning: the signers agree on key, set-up and number', async () => {
+  const [setups, otherSetups] = [quickSetups(curve, PAIR, 'ot'), quickSetups(curve, PAIR, 'ot')];
+  const differences = [
+    ['key', await newKey(), setups, 1],
+    ['setup', shares, otherSetups, 1],
+    ['count', shares, setups, 2],
+  ] as const;
+  for (const [field, ...atBob] of differences) {
+    const outcomes = await at(PAIR, {}, ({ session }, self) => {
+      const [key, setup, count] = self === 'bob' ? atBob : [shares, setups, 1];
+      return presignBatch(session, 'test', sharingState(valueAt(key, self), setup.get(self)!), PAIR, count);
+    });
+    assertDisagreement(outcomes, field);
+  }
+});
+
+// Key generation and import
+
+const making = { ...asked, name: 'treasury', curve: curve.name, policy, kinds: ['bytes' as const] };
+const generating = { ...making, operation: 'keygen' as const };
+const importing = {
+  ...making,
+  operation: 'import' as const,
+  importer: 'alice',
+  publicKey: curve.G.toBytes(),
+  chainCode: null,
+};
+const named = { terms: { name: 'treasury' } };
+const DISGUISE = { kinds: ['bytes' as const, 'jwt' as const] };
+
+test('key generation: refused for kinds that pass for one another, strangers, and a name that is taken', () => {
+  assert.deepEqual(keygen.participants(generating, alice()).parties, PARTIES);
+  assert.throws(() => keygen.participants({ ...generating, ...DISGUISE }, alice()), /in disguise/);
+  assert.throws(() => keygen.participants(generating, alice(null, PAIR)), /names charlie, not a party here/);
+  assert.throws(() => keygen.participants(generating, alice(named)), /has a key named treasury already/);
+});
+
+test('key generation: the parties agree on name and kinds', async () => {
+  const outcomes = await at(PARTIES, null, (context, self) =>
+    keygen.run(context, self === 'bob' ? { ...generating, kinds: ['text'] } : generating),
+  );
+  assertDisagreement(outcomes, 'terms');
+});
+
+test('key generation: a pending key is completed only by the same operation, policy and terms', async () => {
+  const completes = async (held: Held, wanted = policy): Promise<boolean> => {
+    const outcomes = await at(PARTIES, { ...held, pending: true }, (context) =>
+      complete({ ...context, session: { ...context.session, policy: wanted } }, DEFAULT_TERMS, {
+        operation: 'keygen',
+        isWanted: () => true,
+      }),
+    );
+    return valuesOf(outcomes).some((completed) => completed !== undefined);
+  };
+  assert.equal(await completes({}), true);
+  assert.equal(await completes({ origin: 'import' }), false);
+  assert.equal(await completes({}, allOf(PARTIES)), false);
+  assert.equal(await completes(named), false);
+});
+
+test('import: refused for kinds that pass for one another, strangers, an importer without a share, and a name that is taken', () => {
+  assert.deepEqual(importKey.participants(importing, alice()).parties, PARTIES);
+  assert.throws(() => importKey.participants({ ...importing, ...DISGUISE }, alice()), /in disguise/);
+  assert.throws(
+    () => importKey.participants(importing, alice(null, PAIR)),
+    /names charlie, not a party here/,
+  );
+  assert.throws(
+    () => importKey.participants({ ...importing, importer: 'dave' }, alice()),
+    /would get no share/,
+  );
+  assert.throws(() => importKey.participants(importing, alice(named)), /has another key named treasury/);
+});
+
+test('import: a key that is held is refused, unless the very same import made it', () => {
+  const again = {
+    ...importing,
+    publicKey: sharing.publicKey.toBytes(),
+    chainCode: sharing.history!.chainCode,
+  };
+  const imported = alice({ ...named, origin: 'import' });
+  assert.deepEqual(importKey.participants(again, imported).parties, PARTIES);
+  const held = /alice has the key \w+ already/;
+  assert.throws(() => importKey.participants(again, alice(named)), held);
+  for (const change of [
+    { policy: allOf(PAIR) },
+    { kinds: ['text' as const] },
+    { name: 'other' },
+    { chainCode: randomBytes(32) },
+  ])
+    assert.throws(() => importKey.participants({ ...again, ...change }, imported), held);
+});
+
+test('import: a number that is no private key is refused', () => {
+  const party = { ...alice(), clock: systemClock, random: randomBytes, fingerprintOf: () => undefined };
+  for (const x of [0n, curve.q, curve.q + 1n]) {
+    using privateKey = Secret.fromBigint(x, 32);
+    assert.throws(
+      () => importKey.requestOf({ privateKey, curve: curve.name }, party),
+      /the private key is none on P-256/,
+    );
+  }
+});
+
+test('import: the parties agree on the chain code', async () => {
+  const outcomes = await at(PARTIES, null, (context, self) =>
+    importKey.run(context, self === 'bob' ? { ...importing, chainCode: randomBytes(32) } : importing),
+  );
+  assertDisagreement(outcomes, 'chainCode');
+});
+
+test('import: a party that was not given the private key does not deal as the importer', async () => {
+  const outcomes = await at(PARTIES, null, (context) => importKey.run(context, importing));
+  assert.match(errorAt(outcomes, 'alice').message, /^alice was not given the private key/);
+});
+
+// The approval policy
+
+const changing = { ...asked, operation: 'approvals' as const, parties: PARTIES, text: 'sound' };
+
+test('approval policy: refused without a majority of the cluster, and for a file that cannot follow', () => {
+  const checkNext = (file: string): void => {
+    if (file !== 'sound') throw new MpcError('CONFIG', 'cannot follow');
+  };
+  const party = { ...alice(null, [...PARTIES, 'dave']), policyApprovals: { checkNext } } as KeyHolder;
+  assert.deepEqual(approvals.participants(changing, party).parties, PARTIES);
+  assert.throws(() => approvals.participants({ ...changing, parties: PAIR }, party), /are no majority/);
+  assert.throws(
+    () => approvals.participants({ ...changing, parties: [...PAIR, 'eve'] }, party),
+    /eve is not a party here/,
+  );
+  assert.throws(() => approvals.participants({ ...changing, text: 'other' }, party), /cannot follow/);
+});
+
+test('approval policy: in force only when all participants have the same file', async () => {
+  const changed: PartyName[] = [];
+  const change = (atBob: string) =>
+    at(PARTIES, null, (context, self) =>
+      approvals.run(
+        { ...context, changePolicy: () => changed.push(self) },
+        { ...changing, text: self === 'bob' ? atBob : 'sound' },
+      ),
+    );
+  assertDisagreement(await change('other'), 'file');
+  assert.deepEqual([...changed], []);
+  valuesOf(await change('sound'));
+  assert.deepEqual(changed.sort(), PARTIES);
+});
+
+// Fields
+
+test('fields: a party twice, a name that is none, a hardened path and a key that is no point are refused', () => {
+  const isSigning = (change: Partial<SignRequest>): boolean =>
+    sign.request.safeParse({ ...signing, ...change }).success;
+  assert.equal(isSigning({}), true);
+  assert.equal(isSigning({ quorum: ['alice', 'alice'] }), false);
+  assert.equal(isSigning({ quorum: ['alice', 'bob,charlie'] }), false);
+  assert.equal(isSigning({ items: [{ ...text, path: [2 ** 31] }] }), false);
+  assert.equal(importKey.request.safeEncode(importing).success, true);
+  assert.equal(importKey.request.safeEncode({ ...importing, publicKey: new Uint8Array(33) }).success, false);
+});
+
+test('fields: two requests of one millisecond have different nonces', () => {
+  const party = { clock: { now: () => new Date(0) }, random: randomBytes };
+  assert.notDeepEqual(newNonce(party), newNonce(party));
+});

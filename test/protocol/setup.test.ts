@@ -1,0 +1,55 @@
+// The seeds of a pairwise set-up, and its confirmation.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { concatBytes } from '#src/core/bytes.js';
+import { allOf } from '#src/crypto/access/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { OtSetup, otMultiplication } from '#src/protocol/multiplication/ot.js';
+import { decodeFrame } from '#src/protocol/session/frames.js';
+import { confirmedSetup, confirmedSetupRounds } from '#src/protocol/setup.js';
+import { verifyCertificate } from '#src/protocol/share-proof.js';
+import { assertNamed, CHEAT } from '../support/cheating.js';
+import { garbled, type Intercept, runParties, valueAt } from '../support/memory-network.js';
+import { keygenAt } from '../support/protocols.js';
+import { Recording } from '../support/recording.js';
+
+const parties = ['alice', CHEAT];
+const curve = curveByName('P-256');
+const shares = await runParties(parties, (party) => keygenAt(party, curve, allOf(parties)));
+/** Without base transfers. */
+const multiplication = {
+  ...otMultiplication(curve),
+  setupRounds: [],
+  setup: async () => new OtSetup(curve, new Map()),
+};
+
+const setUp = (intercept: Intercept) =>
+  runParties(
+    parties,
+    ({ self, session }) =>
+      session({ rounds: confirmedSetupRounds(multiplication) }, (run) =>
+        confirmedSetup(run, multiplication, valueAt(shares, self)),
+      ),
+    { intercept },
+  );
+
+test('a party is named that opens another seed than committed to', async () => {
+  const outcomes = await setUp((from, _to, bytes) => {
+    const frame = decodeFrame(bytes);
+    return from === CHEAT && frame.kind === 'round' && frame.round === 'seed open'
+      ? [garbled(frame)]
+      : undefined;
+  });
+  assertNamed(outcomes, /the check of zero seed commitment fails/);
+});
+
+test('the proofs that confirm a set-up are no certificate of the sharing', async () => {
+  const recording = new Recording();
+  const { sid } = valueAt(await setUp(recording.intercept), 'alice');
+  const proofs = parties.map((from, at) => {
+    const sent = recording.part({ step: 'setup', round: 'confirm' }, 'direct', from, parties[1 - at]!);
+    const { A, z } = (sent as { proof: Record<'A' | 'z', Uint8Array> }).proof;
+    return concatBytes(A, z);
+  });
+  assert.equal(verifyCertificate(valueAt(shares, 'alice').sharing, { sid, proofs }), false);
+});
