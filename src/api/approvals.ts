@@ -1,6 +1,7 @@
 /** The commands on the approval policy, and on what people decide by it. */
 import { partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import { quoted } from '../core/untrusted.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
@@ -18,6 +19,7 @@ export function describeApprovalPolicy({
 }: Target): CommandResult<'approval-policy'> {
   const { file, people } = policyApprovals;
   const { policy } = file;
+  const { suspensions } = people;
   return {
     event: 'approval-policy',
     party: self,
@@ -29,7 +31,8 @@ export function describeApprovalPolicy({
     people: Array.from(policy?.people ?? [], ([name, { passkeys }]) => ({
       name,
       passkeys: [...passkeys],
-      suspended: people.suspended.has(name),
+      suspended: suspensions.some(({ person }) => person === name),
+      suspendedBy: suspensions.flatMap(({ person, by }) => (person === name ? [by] : [])),
     })),
     rules: policy?.rules.map(({ name }) => name) ?? [],
     peers: partiesOf(cluster)
@@ -71,14 +74,15 @@ export function explain(
   { id }: CommandOrder<'explain'>,
 ): CommandResult<'explain'> {
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, id));
+  const rejection = policyApprovals.rejection(id);
   return {
     event: 'explanation',
     party: self,
     id,
-    decision,
+    decision: rejection === undefined ? decision : 'rejected',
     verdicts: verdicts.map(({ reasons, ...verdict }) => ({ ...verdict, reasons: [...reasons] })),
     people: [...people],
-    given: policyApprovals.given(id).map(({ approval, console }) => ({
+    given: [...policyApprovals.given(id), ...(rejection ? [rejection] : [])].map(({ approval, console }) => ({
       person: approval.person,
       console,
       decision: approval.decision,
@@ -92,9 +96,13 @@ export function giveApproval(
   { context: { self, policyApprovals }, daemon }: Target,
   { id, approval }: CommandOrder<'give-approval'>,
 ): CommandResult<'give-approval'> {
-  const request = openRequest(daemon, id);
+  // A person can also reject what this party has not read yet, or has replaced by a request to another quorum.
+  const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, id);
   daemon.exchange.decide(id, approval);
-  const decision = approval.decision === 'rejected' ? 'rejected' : policyApprovals.judge(request).decision;
+  const decision =
+    request === undefined || policyApprovals.rejection(id)
+      ? 'rejected'
+      : policyApprovals.judge(request).decision;
   return { event: 'approval-given', party: self, id, decision };
 }
 
@@ -116,9 +124,18 @@ export function installApprovals(
 }
 
 export function suspend(
-  { context: { self, policyApprovals } }: Target,
-  { person, on }: CommandOrder<'suspend'>,
+  { context: { self, cluster, policyApprovals } }: Target,
+  { person, on, ignore = [] }: CommandOrder<'suspend'> & { readonly ignore?: string[] | undefined },
 ): CommandResult<'suspend'> {
-  policyApprovals.suspend(person, on);
+  if (on && ignore.length > 0)
+    throw new MpcError('USAGE', 'parties are ignored only when a suspension is lifted', {
+      hint: 'add --off',
+    });
+  const stranger = ignore.find((name) => name === self || !partiesOf(cluster).includes(name));
+  if (stranger !== undefined)
+    throw new MpcError('USAGE', `${quoted(stranger, 40)} is no peer of ${self}`, {
+      hint: 'see who has suspended the person: ecdsa-mpc approvals show',
+    });
+  policyApprovals.suspend(person, on, [...new Set(ignore)]);
   return { event: 'suspended', party: self, person, suspended: on };
 }

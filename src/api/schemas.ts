@@ -326,6 +326,8 @@ export const COMMANDS = {
           passkeys: z.array(passkeyField),
           /** Whether the person's approvals do not count for now. */
           suspended: z.boolean(),
+          /** The parties that have suspended the person. */
+          suspendedBy: z.array(party),
         }),
       ),
       /** Their names. */
@@ -417,9 +419,12 @@ export const COMMANDS = {
     order: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('forgotten'), party, keyId: z.string() }),
   },
-  /** Has no approval of a person count at any daemon, or lets them count again here, until the next approval policy. */
+  /** Has no approval of a person count at any daemon, or lets them count again here. */
   suspend: {
-    order: z.strictObject({ person: personField, on: z.boolean() }),
+    order: z.strictObject({
+      person: personField,
+      on: z.boolean(),
+    }),
     result: z.strictObject({
       event: z.literal('suspended'),
       party,

@@ -28,8 +28,9 @@ import {
   MAX_REQUEST_BYTES,
 } from './control-messages.js';
 import { BusyError, type KeyLock, type Reservation } from './key-lock.js';
-import { Batch, OpenRequest } from './open-request.js';
+import { Batch, OpenRequest, tooLateToReject } from './open-request.js';
 import { RequestQueue } from './request-queue.js';
+import { RequestSeries } from './request-series.js';
 import { runOperation } from './run-operation.js';
 import {
   approvalRequest,
@@ -88,6 +89,7 @@ type InitiatorContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'random')
   | ('record' | 'synced' | 'isUp' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
+  | 'audit'
 >;
 
 /** Requests that one session can serve. */
@@ -153,6 +155,8 @@ export class Initiator {
   readonly #context: InitiatorContext;
   /** By id, the oldest first. */
   readonly #own = new Map<string, OwnRequest>();
+  /** By the id of each of their requests, also of those that have ended. */
+  readonly #series = new Map<string, RequestSeries>();
   /** Requests that may be open at each peer. */
   readonly #open = new Map<PartyName, Map<string, ValidRequest>>();
   /** How many requests in a row have failed because of each peer. */
@@ -184,15 +188,16 @@ export class Initiator {
 
   /**
    * Has all participants approve `content`, and carries it out. If some of them fail and others can take their place, the
-   * others are asked. Throws what ends it: a rejection, the loss of a peer, an error of the operation, the time-out of
-   * requests, or the end of the caller.
+   * others are asked, unless a person has rejected it. Throws what ends it: a rejection, the loss of a peer, an error of the
+   * operation, the time-out of requests, or the end of the caller.
    */
   async ask(content: Request, caller: Caller): Promise<Outcome> {
-    const failed = new Set<PartyName>();
+    using series = new RequestSeries(this.#series);
+    const { failed } = series;
     for (let next = content; ; ) {
       const { size } = failed;
       try {
-        return await this.#carryOut(next, caller, failed);
+        return await this.#carryOut(next, caller, series);
       } catch (error) {
         const other = failed.size > size ? otherwise(caller, failed) : undefined;
         if (other === undefined) throw error;
@@ -201,21 +206,22 @@ export class Initiator {
     }
   }
 
-  /** Adds to `failed` the peers because of which another quorum may be asked. */
-  async #carryOut(content: Request, caller: Caller, failed: Set<PartyName>): Promise<Outcome> {
+  /** Adds to `series` the request, and the peers because of which another quorum may be asked. */
+  async #carryOut(content: Request, caller: Caller, series: RequestSeries): Promise<Outcome> {
     const { self, record, settings, pool, signal, clock, policyApprovals } = this.#context;
     if (this.#stopping) throw this.#stopping;
     const asked = describeRequest(self, content);
     if (asked.bytes > MAX_REQUEST_BYTES) throw tooLong();
     const request = await validateRequest(this.#context, asked);
     if (this.#stopping) throw this.#stopping;
+    if (series.rejection) throw series.rejection;
     caller.signal.throwIfAborted();
     const { id, operation } = request;
     const own = new OwnRequest(request, caller, clock.now(), clock.millis(), self);
     const kind = operation.presignatures?.(content);
     if (kind !== undefined && settings.presignatures > 0) pool.want(kind);
     record(requestedRecord(request));
-    using _approvals = policyApprovals.open(id);
+    series.add(id, own.peers, policyApprovals.open(id, operation.name));
     if (!policyApprovals.isInForce) {
       record({ event: 'decided', id, decision: 'approved', by: 'asker' });
       own.approved.add(self);
@@ -234,10 +240,11 @@ export class Initiator {
       for (const peer of own.peers) this.#failures.delete(peer);
       return outcome;
     } catch (cause) {
-      const error = asMpcError(cause);
+      const failure = asMpcError(cause);
+      const error = failure.code === 'UNDECIDED' ? failure : (series.rejection ?? failure);
       this.#ended(own, error);
       if (!own.isRejected) record(failureRecord(id, error));
-      throw this.#blame(own, error, failed);
+      throw series.rejection ? error : this.#blame(own, error, series.failed);
     } finally {
       expiry[Symbol.dispose]();
       for (const stop of stopListening) stop();
@@ -326,9 +333,9 @@ export class Initiator {
     if (otherwise(own.caller, new Set([peer])) !== undefined) own.end(error);
   }
 
-  /** Whether `peer` knows of the open request `id`. */
-  hasAsked(peer: PartyName, id: string): boolean {
-    return this.#own.get(id)?.asked.has(peer) === true;
+  /** Whether `peer` is a participant of the request `id`, which is open or was replaced by an open one. */
+  takesPart(peer: PartyName, id: string): boolean {
+    return this.#series.get(id)?.takesPart(peer, id) === true;
   }
 
   /** Passes approvals of people on to all who take part in the request `id`, but the one that has sent them. */
@@ -338,11 +345,18 @@ export class Initiator {
       if (peer !== sender) this.#context.post(peer, 'approvals', { id: own!.id, approvals: [...approvals] });
   }
 
-  /** Ends a request that a person has rejected after this party had approved it. */
+  /** Ends the request `id`, which a person has rejected, and any in its place. Throws `USAGE` when it is too late. */
   refuse(id: string, reason: string): void {
-    const { self } = this.#context;
-    const own = this.#own.get(id);
-    if (own?.approved.has(self) && !own.isReleased) own.end(rejected(self, reason));
+    const { self, audit } = this.#context;
+    const series = this.#series.get(id);
+    if (series === undefined) return;
+    series.rejection ??= rejected(self, reason);
+    const own = this.#own.get(series.last);
+    if (own === undefined || own.isRejected) return;
+    if (own.isReleased || !audit.unfinished().has(series.last))
+      throw tooLateToReject(series.last, own.isReleased);
+    if (own.approved.has(self)) own.end(series.rejection);
+    else this.#decide(own, { decision: 'rejected', by: 'policy', reason });
   }
 
   answer(from: PartyName, id: string, { approved, reason }: ControlBody<'answer'>): void {

@@ -73,5 +73,13 @@ export class Batch implements Disposable {
   }
 }
 
+/** The error for whoever rejects the request `id` when that cannot stop it any more. */
+export const tooLateToReject = (id: string, isReleased: boolean): MpcError =>
+  isReleased
+    ? new MpcError('USAGE', 'it is too late: this party has given out its share of the signature', {
+        hint: `count the message as signed; see \`ecdsa-mpc audit show --request ${id.slice(0, 16)}\``,
+      })
+    : new MpcError('USAGE', 'it is too late: the request is done');
+
 const anotherEnded = (): MpcError =>
   new MpcError('DISAGREEMENT', 'another request, which was to be signed in the same session, has ended');

@@ -14,7 +14,7 @@ import type { Approval, Decision } from './approvals/approval-request.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, failureToTell, hasRoom, MAX_REASON } from './control-messages.js';
 import { BusyError } from './key-lock.js';
-import { Batch, OpenRequest } from './open-request.js';
+import { Batch, OpenRequest, tooLateToReject } from './open-request.js';
 import { runOperation } from './run-operation.js';
 import {
   type AnyRequest,
@@ -133,6 +133,8 @@ export class Participant implements Disposable {
     const begun = audit.begun(from);
     // This party was cut off from its initiator then. It cannot take part again, and need not have rejected it.
     if (begun.has(id)) {
+      const rejection = begun.rejections.get(id);
+      if (rejection !== undefined) post(from, 'approvals', { id: fromHex(id)!, approvals: [rejection] });
       const reason = 'it has ended here before: its signing had begun, or a person had rejected it';
       return post(from, 'failed', { id: fromHex(id)!, attempt: 0, code: 'PEER_LEFT', reason });
     }
@@ -143,7 +145,7 @@ export class Participant implements Disposable {
     );
     const sizes = theirs.map(({ request }) => request.bytes);
     if (!hasRoom(sizes, asked.bytes)) return refuse('too many requests are open here');
-    const open = new PeerRequest(asked, clock.now(), policyApprovals.open(id));
+    const open = new PeerRequest(asked, clock.now(), policyApprovals.open(id, asked.operation.name));
     this.#requests.set(id, open);
     let decision: Decision;
     try {
@@ -159,15 +161,22 @@ export class Participant implements Disposable {
 
   /** Records the request, and reads it, when those before it have been read. */
   async #read(open: PeerRequest): Promise<ValidRequest> {
-    const { record, emit, self } = this.#context;
     const { request, over } = open;
     using _place = await this.#placesOf(request.from).enter(over.signal);
     // It may have ended since it got its place.
     over.signal.throwIfAborted();
-    record(requestedRecord(request));
-    emit(requestEvent(self, request));
-    open.isRecorded = true;
+    this.record(request.id);
     return await validateRequest(this.#context, request);
+  }
+
+  /** Puts the open request `id` in the audit log, unless it is there. */
+  record(id: string): void {
+    const { record, emit, self } = this.#context;
+    const open = this.#requests.get(id);
+    if (open === undefined || open.isRecorded) return;
+    record(requestedRecord(open.request));
+    emit(requestEvent(self, open.request));
+    open.isRecorded = true;
   }
 
   #placesOf(peer: PartyName): Semaphore {
@@ -266,14 +275,23 @@ export class Participant implements Disposable {
   withdraw(id: string, reason = ''): boolean {
     const open = this.#requests.get(id);
     if (!open?.isApproved) return false;
-    if (open.isReleased)
-      throw new MpcError('USAGE', 'it is too late: this party has given out its share of the signature', {
-        hint: `count the message as signed; see \`ecdsa-mpc audit show --request ${id.slice(0, 16)}\``,
-      });
+    if (open.isReleased) throw tooLateToReject(id, true);
     const why = printable(reason, MAX_REASON);
     this.#end(open, new MpcError('INTERRUPTED', `its approval was taken back here${why && `: ${why}`}`));
     this.#context.post(open.request.from, 'answer', { id: open.id, approved: false, reason: why });
     return true;
+  }
+
+  /** Ends the request `id`, which a person has rejected, however far it is. Throws `USAGE` when it is too late. */
+  refuse(id: string, reason: string): void {
+    const open = this.#requests.get(id);
+    if (open === undefined) return;
+    // Its end may be in the log already while the session closes.
+    if (open.isRecorded && !this.#context.audit.unfinished().has(id))
+      throw tooLateToReject(id, open.isReleased);
+    if (this.withdraw(id, reason)) return;
+    if (open.isRecorded) this.#decide(open, { decision: 'rejected', by: 'policy', reason });
+    this.#end(open, new MpcError('REJECTED', reason));
   }
 
   /** Accepts nothing more. Requests that have not begun end with `reason`. */

@@ -159,7 +159,7 @@ test('from the first file to a change that people approve', async () => {
   assert.deepEqual(await says('bob', 'suspend', 'ann'), ['approvals of ann count no more\n', '']);
   const shown = async () => (await says('alice', 'show'))[1]!.replace(/[0-9a-f]{64}/, 'HASH');
   await until(async () => /suspended/.test(await shown()), 'alice learns of the suspension');
-  assert.equal(await shown(), 'hash HASH\nbob: the same\nsuspended: ann\n');
+  assert.equal(await shown(), 'hash HASH\nbob: the same\nsuspended: ann\n  ann by bob\n');
   const again = await says('alice', 'suspend', 'ann', '--off');
   assert.deepEqual(again, ['approvals of ann count again at alice\n', '']);
   assert.equal(await shown(), 'hash HASH\nbob: the same\n');

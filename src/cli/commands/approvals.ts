@@ -87,8 +87,9 @@ export function approvalsCommand(context: CommandContext): Command {
   const suspend = new Command('suspend')
     .summary('let no approval of a person count for now')
     .description(
-      'Let no approval of a person count at any party, until another approval policy is in force: after the loss of a phone, ' +
-        'or when somebody leaves. With --off they count again at this party, whatever others have said.',
+      'Let no approval of a person count at any party: after the loss of a phone, or when somebody leaves. That lasts until ' +
+        'an approval policy without the person is in force, or until it is lifted. --off lifts the suspension by this party ' +
+        'everywhere, and those by other parties here.',
     )
     .argument('<person>', 'as the approval policy names the person')
     .option('--off', 'let the approvals count again, at this party')
@@ -207,6 +208,8 @@ async function showFile(options: SharedOptions, run: Run): Promise<void> {
     tell(`${peer}: ${other === undefined ? 'none, or not connected' : other === hash ? 'the same' : other}`);
   const suspended = people.filter((person) => person.suspended).map(({ name }) => name);
   if (suspended.length > 0) tell(`suspended: ${suspended.join(', ')}`);
+  for (const { name, suspendedBy } of people)
+    if (suspendedBy.length > 0) tell(`  ${name} by ${suspendedBy.join(', ')}`);
 }
 
 async function explainRequest(id: string, options: SharedOptions, run: Run): Promise<void> {

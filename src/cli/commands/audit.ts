@@ -217,6 +217,7 @@ const isOf = (record: AuditRecord, request: string | undefined): boolean =>
 const LONG: ReadonlySet<string> = new Set([
   'text',
   'approvals',
+  'rejections',
   'credential',
   'authenticatorData',
   'clientData',

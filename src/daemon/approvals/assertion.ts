@@ -67,6 +67,13 @@ export function checkPersonalApproval(
   return party;
 }
 
+/**
+ * Checks a rejection of the request `id` by the passkeys of this file. A rejection is final: it holds whichever file it names,
+ * since the parties put a new one in force at different moments. Returns and throws as {@link checkPersonalApproval}.
+ */
+export const checkRejection = (policy: ApprovalPolicy, id: string, rejection: PersonalApproval): PartyName =>
+  checkPersonalApproval({ ...policy, hash: rejection.policy }, id, rejection);
+
 const refused = (person: string, what: string): MpcError =>
   new MpcError('FORBIDDEN', `the approval of ${person} does not count: ${person} ${what}`);
 

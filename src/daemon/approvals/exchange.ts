@@ -1,12 +1,13 @@
 /**
  * What the daemons tell each other about the approval policy and about people: which file is in force, changes that a peer has
- * missed, new passkeys, and what people have decided. Decisions on a request go through its initiator to all who take part.
+ * missed, new passkeys, suspensions, and what people have decided. Decisions on a request go through its initiator to all who
+ * take part.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
 import { Semaphore } from '../../core/condition.js';
-import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
+import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import type { TransportLogger } from '../../network/log.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
@@ -22,6 +23,13 @@ const DIFFERENCE_MILLIS = 10_000;
 /** Pause after each message of a peer that may be written to the disk. */
 const PAUSE_MILLIS = 50;
 
+/**
+ * A peer could fill the log by suspending and lifting in turn. So many of its changes are taken at once, and then one in each
+ * such time. A suspension never waits; a lifting does.
+ */
+const SUSPENSION_BURST = 32;
+const SUSPENSION_MILLIS = 60_000;
+
 /** What a peer has told of itself. */
 export interface Greeting {
   readonly version: string;
@@ -29,12 +37,14 @@ export interface Greeting {
   readonly policy?: string | undefined;
   /** Origin of its console. */
   readonly console?: string | undefined;
+  /** Whom it suspends. */
+  readonly suspended: readonly string[];
 }
 
 export interface ExchangeOptions {
   readonly context: Pick<
     DaemonContext,
-    'self' | 'cluster' | 'policyApprovals' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal'
+    'self' | 'cluster' | 'policyApprovals' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal' | 'audit'
   >;
   readonly initiator: Initiator;
   readonly participant: Participant;
@@ -51,11 +61,16 @@ export class ApprovalExchange {
   readonly #turns = new Map<PartyName, Semaphore>();
   /** Peers with another file, of which the user is to be told. */
   readonly #differing = new Set<PartyName>();
+  /** When each peer has its whole burst of changes of suspensions again, in milliseconds of the clock. */
+  readonly #restedAt = new Map<PartyName, number>();
+  /** Peers whose changes wait for that. */
+  readonly #behind = new Set<PartyName>();
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
     options.context.policyApprovals.changed = () => {
       for (const peer of this.#peersUp()) this.#greet(peer);
+      for (const peer of this.#greetings.keys()) this.#follow(peer);
     };
   }
 
@@ -98,13 +113,13 @@ export class ApprovalExchange {
 
   /**
    * Takes what a person has decided on the request `id` at this party's console, and tells all who take part in it. Throws
-   * `FORBIDDEN` when it does not count, `USAGE` when there is no such request.
+   * `FORBIDDEN` when it does not count, `USAGE` when there is no such request, or when it is too late to reject it.
    */
   decide(id: string, approval: PersonalApproval): void {
     const { context, participant } = this.#options;
-    const initiator = participant.initiatorOf(id);
-    if (this.#take(id, approval) && initiator !== undefined)
-      context.post(initiator, 'approvals', { id: fromHex(id)!, approvals: [approval] });
+    // The log keeps a rejection only of a request that it has.
+    if (approval.decision === 'rejected') participant.record(id);
+    this.#take(id, approval, context.self);
   }
 
   /** A person has used a new passkey at this party's console: tells all peers. Returns its fingerprint. */
@@ -119,9 +134,11 @@ export class ApprovalExchange {
     const { policyApprovals } = this.#options.context;
     const policy = told.policy === null ? undefined : toHex(told.policy);
     const isNews = this.#greetings.get(peer)?.policy !== policy;
-    this.#greetings.set(peer, { version: told.version, policy, console: told.console ?? undefined });
+    const { version, suspended } = told;
+    this.#greetings.set(peer, { version, policy, console: told.console ?? undefined, suspended });
+    this.#follow(peer);
     await this.#inTurn(peer, () => {
-      policyApprovals.people.setSuspended(peer, told.suspended);
+      if (isNews) this.#tellRejections(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#bringTogether(peer, policy, isNews);
     });
   }
@@ -129,7 +146,7 @@ export class ApprovalExchange {
   /** `peer` tells what people have decided. Those after the first that does not count are not looked at. */
   decided(peer: PartyName, id: string, approvals: readonly PersonalApproval[]): void {
     const { initiator, participant } = this.#options;
-    if (participant.initiatorOf(id) !== peer && !initiator.hasAsked(peer, id)) return;
+    if (participant.initiatorOf(id) !== peer && !initiator.takesPart(peer, id)) return;
     this.#takeIf(peer, () => {
       for (const approval of approvals) this.#take(id, approval, peer);
     });
@@ -155,6 +172,44 @@ export class ApprovalExchange {
       console: origin ?? null,
       suspended: [...people.suspendedHere],
     });
+  }
+
+  /**
+   * `peer` may have asked another quorum, because it has missed the rejection of a person, or could not check it by the file that
+   * it had.
+   */
+  #tellRejections(peer: PartyName): void {
+    const { audit, post } = this.#options.context;
+    for (const [id, rejection] of audit.begun(peer).rejections)
+      post(peer, 'approvals', { id: fromHex(id)!, approvals: [rejection] });
+  }
+
+  /** Puts in force whom `peer` suspends. */
+  #follow(peer: PartyName): void {
+    const { policyApprovals, clock } = this.#options.context;
+    const { policy } = policyApprovals.file;
+    const told = this.#greetings.get(peer);
+    if (policy === undefined || told === undefined) return;
+    // Under another file the peer leaves out whom that file does not name. This lifts nothing here.
+    const isSame = told.policy === policy.hash;
+    const now = clock.millis();
+    const restedAt = Math.max(this.#restedAt.get(peer) ?? now, now);
+    const room = isSame ? SUSPENSION_BURST - Math.ceil((restedAt - now) / SUSPENSION_MILLIS) : 0;
+    const { records, isBehind } = policyApprovals.follow(peer, told.suspended, room);
+    this.#restedAt.set(peer, restedAt + records.length * SUSPENSION_MILLIS);
+    if (!isSame || !isBehind || this.#behind.has(peer)) return;
+    this.#behind.add(peer);
+    clock.after(SUSPENSION_MILLIS, () => this.#catchUp(peer));
+  }
+
+  #catchUp(peer: PartyName): void {
+    const { context, logger } = this.#options;
+    this.#behind.delete(peer);
+    try {
+      if (!context.signal.aborted) this.#follow(peer);
+    } catch (error) {
+      logger.warn({ peer, reason: asMpcError(error).message }, 'a lifted suspension is not stored');
+    }
   }
 
   #peersUp(): readonly PartyName[] {
@@ -222,17 +277,23 @@ export class ApprovalExchange {
     }
   }
 
-  /** Checks a decision, and passes it on where this party has asked. Returns whether it is new. */
-  #take(id: string, approval: PersonalApproval, sender?: PartyName): boolean {
+  /** Checks a decision that `sender` has brought, and passes it on. Ends the request if it is a rejection. */
+  #take(id: string, approval: PersonalApproval, sender: PartyName): void {
     const { context, initiator, participant } = this.#options;
-    if (!context.policyApprovals.add(id, approval)) return false;
-    initiator.passOn(id, [approval], sender);
-    if (approval.decision === 'rejected') {
-      const reason = `${approval.person} has rejected it`;
-      initiator.refuse(id, reason);
-      participant.withdraw(id, reason);
+    const { self, policyApprovals, post } = context;
+    const from = participant.initiatorOf(id);
+    const isPassedUp = from !== undefined && sender === self;
+    if (policyApprovals.add(id, approval)) {
+      initiator.passOn(id, [approval], sender);
+      // Before the answer: by that alone the initiator would ask another quorum.
+      if (isPassedUp) post(from, 'approvals', { id: fromHex(id)!, approvals: [approval] });
     }
-    return true;
+    if (approval.decision !== 'rejected') return;
+    const reason = `${approval.person} has rejected it`;
+    if (from === undefined) initiator.refuse(id, reason);
+    // The initiator of a change ends it, unless it knows of a suspension that is still on its way here. Meanwhile the
+    // rejection keeps this party from taking part.
+    else if (!isPassedUp || !policyApprovals.isChange(id)) participant.refuse(id, reason);
   }
 }
 

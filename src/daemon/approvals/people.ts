@@ -1,11 +1,10 @@
 /**
- * What the daemons tell each other about people beside the approval policy, until the next file is in force.
+ * What the daemons tell each other about people beside the approval policy, and the file that keeps it.
  *
  * New passkeys: the party at whose console one was made offers it to all; the person uses it at the console of a second
  * party, which confirms it to all. So no party alone can pass off a passkey of its own as somebody else's.
  *
- * Suspensions: approvals of a person count for nobody whom any daemon has told so, such as after the loss of a phone. The
- * user of a party may overrule its peers there: otherwise a single one could suspend everybody.
+ * Suspensions, such as after the loss of a phone: suspensions.ts. Each change of them is in the audit log.
  */
 import { z } from 'zod';
 import type { ApprovalPolicy, Passkey } from '../../config/approval-policy.js';
@@ -14,16 +13,24 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { jsonIn, newerVersion } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
+import type { DaemonContext } from '../context.js';
 import { checkPersonalApproval, personalApprovalSchema } from './assertion.js';
+import {
+  type Followed,
+  personField,
+  type Suspension,
+  type SuspensionRecord,
+  Suspensions,
+  suspensionSchema,
+} from './suspensions.js';
+
+export { MAX_SUSPENDED, personField } from './suspensions.js';
 
 export const PEOPLE_FILE = 'people.json';
 const MAX_BYTES = 16 * 1024 * 1024;
 
 /** Most first uses of new passkeys that are known at a time, of each party. The oldest make room. */
 const MAX_USES = 100;
-
-/** Most people whom one party suspends. */
-export const MAX_SUSPENDED = 1_000;
 
 export const passkeyField: z.ZodType<Passkey> = z.strictObject({
   /** Credential id, base64url. */
@@ -32,8 +39,6 @@ export const passkeyField: z.ZodType<Passkey> = z.strictObject({
   /** SubjectPublicKeyInfo, DER in base64url. */
   key: z.string().regex(/^[\w-]{1,1024}$/),
 });
-
-export const personField = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'is not the name of a person');
 
 /** What a person proves with a new passkey: an approval of this id is the proof. 64 hex digits, also for people to compare. */
 export const enrolmentId = (person: string, { id, algorithm, key }: Passkey): string =>
@@ -47,16 +52,41 @@ export const firstUse = z.strictObject({
 });
 export type FirstUse = z.output<typeof firstUse>;
 
+/** By party, at whose console they were. */
+const usesField = z.record(z.string(), z.array(firstUse));
+
 /** The file in the state folder. */
 export const peopleSchema = z.strictObject({
-  version: z.literal(1),
-  /** By party, at whose console they were. */
-  uses: z.record(z.string(), z.array(firstUse)),
-  /** By party: whom it has suspended. */
-  suspended: z.record(z.string(), z.array(personField)),
-  /** Whom the user of this party trusts, whatever peers say. */
-  trusted: z.array(personField),
+  version: z.literal(2),
+  uses: usesField,
+  suspensions: z.array(suspensionSchema),
 });
+type PeopleFile = z.output<typeof peopleSchema>;
+
+/** Version 1 has whom each party has suspended, and for whom the operator has lifted that. */
+const firstVersion = z
+  .strictObject({
+    version: z.literal(1),
+    uses: usesField,
+    suspended: z.record(z.string(), z.array(personField)),
+    trusted: z.array(personField),
+  })
+  .transform(
+    ({ uses, suspended, trusted }): PeopleFile => ({
+      version: 2,
+      uses,
+      suspensions: Object.entries(suspended).flatMap(([by, people]) =>
+        people.map((person) => ({
+          person,
+          by,
+          times: people.filter((name) => name === person).length,
+          state: trusted.includes(person) ? 'lifted' : 'stands',
+        })),
+      ),
+    }),
+  );
+
+type PeopleContext = Pick<DaemonContext, 'self' | 'record' | 'sync'>;
 
 export interface Enrolment {
   readonly person: string;
@@ -68,22 +98,19 @@ export interface Enrolment {
 }
 
 export class People {
-  readonly #self: PartyName;
+  readonly #context: PeopleContext;
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
-  #uses = new Map<PartyName, readonly FirstUse[]>();
-  #suspended = new Map<PartyName, readonly string[]>();
-  #trusted = new Set<string>();
+  readonly #suspensions: Suspensions;
+  #uses: Map<PartyName, readonly FirstUse[]>;
 
   /** Throws `FILE` when the file in the state folder cannot be read. */
-  constructor(self: PartyName, folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
-    this.#self = self;
+  constructor(context: PeopleContext, folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
+    this.#context = context;
     this.#folder = folder;
     const bytes = folder.read(PEOPLE_FILE, MAX_BYTES, HINT);
-    if (bytes === undefined) return;
-    const { uses, suspended, trusted } = readFile(new TextDecoder().decode(bytes), folder.path);
-    this.#uses = new Map(Object.entries(uses));
-    this.#suspended = new Map(Object.entries(suspended));
-    this.#trusted = new Set(trusted);
+    const file = bytes && readFile(new TextDecoder().decode(bytes), folder.path);
+    this.#uses = new Map(Object.entries(file?.uses ?? {}));
+    this.#suspensions = new Suspensions(context.self, file?.suspensions ?? []);
   }
 
   /** New passkeys that no approval policy names yet. */
@@ -100,7 +127,7 @@ export class People {
 
   /** The first uses at the console of this party, for a peer that may not know them. */
   get usesHere(): readonly FirstUse[] {
-    return this.#uses.get(this.#self) ?? [];
+    return this.#uses.get(this.#context.self) ?? [];
   }
 
   /**
@@ -123,47 +150,54 @@ export class People {
 
   /** People whose approvals do not count for now. */
   get suspended(): ReadonlySet<string> {
-    const all = [...this.#suspended.values()].flat();
-    return new Set(all.filter((person) => !this.#trusted.has(person)));
+    return new Set(this.suspensions.map(({ person }) => person));
   }
 
-  /** Whom this party has suspended. */
+  /** The suspensions that stand. */
+  get suspensions(): readonly Suspension[] {
+    return this.#suspensions.standing;
+  }
+
+  /** Whom this party has suspended, as its greetings list them. */
   get suspendedHere(): readonly string[] {
-    return this.#suspended.get(this.#self) ?? [];
+    return this.#suspensions.list;
   }
 
-  /** The user of this party suspends a person, or lets the approvals count again, whatever peers say. */
-  suspend(person: string, isOn: boolean): void {
-    const others = this.suspendedHere.filter((name) => name !== person);
-    this.#suspended.set(this.#self, isOn ? [...others, person] : others);
-    if (isOn) this.#trusted.delete(person);
-    else this.#trusted.add(person);
-    this.#write();
+  /** The operator suspends a person, or lifts all suspensions of that person here, and later ones of the peers `ignored`. */
+  suspend(person: string, isOn: boolean, ignored: readonly PartyName[]): void {
+    this.#keep([isOn ? this.#suspensions.suspend(person) : this.#suspensions.lift(person, ignored)]);
   }
 
-  /** `party` has told whom it suspends. */
-  setSuspended(party: PartyName, people: readonly string[]): void {
-    if (String(this.#suspended.get(party) ?? []) === String(people)) return;
-    this.#suspended.set(party, people);
-    this.#write();
+  /** Takes the list in a greeting of `peer`; see {@link Suspensions.follow}. */
+  follow({ people }: ApprovalPolicy, peer: PartyName, list: readonly string[], room: number): Followed {
+    const followed = this.#suspensions.follow(peer, list, people.keys(), room);
+    if (followed.records.length > 0) this.#keep(followed.records);
+    return followed;
   }
 
-  /** Another file is in force: nobody is suspended any more, and passkeys that it names are new no longer. */
+  /** This file is in force. The passkeys that it names are not new, and whom it does not name is not suspended. */
   begin({ people }: ApprovalPolicy): void {
+    const count = (): number => [...this.#uses.values()].flat().length + this.#suspensions.all.length;
+    const before = count();
     const isNew = ({ person, passkey }: FirstUse): boolean =>
       !people.get(person)?.passkeys.some(({ id }) => id === passkey.id);
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.filter(isNew)]));
-    this.#suspended.clear();
-    this.#trusted.clear();
+    const records = this.#suspensions.keepOnly(people);
+    if (count() < before) this.#keep(records);
+  }
+
+  /** Puts the records on the disk, and then the file. */
+  #keep(records: readonly SuspensionRecord[]): void {
+    for (const record of records) this.#context.record(record);
+    this.#context.sync();
     this.#write();
   }
 
   #write(): void {
-    const file: z.output<typeof peopleSchema> = {
-      version: 1,
+    const file: PeopleFile = {
+      version: 2,
       uses: Object.fromEntries(Array.from(this.#uses, ([party, uses]) => [party, [...uses]])),
-      suspended: Object.fromEntries(Array.from(this.#suspended, ([party, people]) => [party, [...people]])),
-      trusted: [...this.#trusted],
+      suspensions: [...this.#suspensions.all],
     };
     this.#folder.replace(PEOPLE_FILE, new TextEncoder().encode(`${JSON.stringify(file)}\n`));
   }
@@ -171,11 +205,11 @@ export class People {
 
 const HINT = 'restore it; without it nobody is suspended, and new passkeys have to be offered again';
 
-function readFile(text: string, folder: string): z.output<typeof peopleSchema> {
+function readFile(text: string, folder: string): PeopleFile {
   const json = jsonIn(text);
-  const file = peopleSchema.safeParse(json);
+  const file = z.union([peopleSchema, firstVersion]).safeParse(json);
   if (file.success) return file.data;
   const path = `${folder}/${PEOPLE_FILE}`;
-  if (Number((json as { version?: unknown } | undefined)?.version) > 1) throw newerVersion(path);
+  if (Number((json as { version?: unknown } | undefined)?.version) > 2) throw newerVersion(path);
   throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
 }

@@ -18,12 +18,13 @@ import type { DaemonContext } from '../context.js';
 import { encodeRequest, MAX_APPROVALS, requestId } from '../control-messages.js';
 import type { ValidRequest } from '../validate-request.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
-import { checkPersonalApproval, type PersonalApproval } from './assertion.js';
+import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { enrolmentId, type FirstUse, People } from './people.js';
 import { INSTALL, type PolicyChange, PolicyFile } from './policy-file.js';
 import { type Judgement, judge } from './rules.js';
 import { Spending } from './spending.js';
+import type { Followed } from './suspensions.js';
 
 /** How often waiting requests are judged again, since rules know the time of day and what was signed in 24 hours. */
 const JUDGE_MILLIS = 60_000;
@@ -49,8 +50,14 @@ export interface CheckedApproval {
 
 /** What is known of an open request. */
 interface Open {
-  /** By person and console. */
+  /** Approvals, by person and console. */
   readonly given: Map<string, CheckedApproval>;
+  /** By person. They stand apart, so that no approval takes their place. */
+  readonly rejections: Map<string, CheckedApproval>;
+  /** Whether it changes the approval policy. */
+  readonly isChange: boolean;
+  /** The file that was in force when it came. */
+  readonly policy: ApprovalPolicy | undefined;
   /** With which it is read. */
   readonly tokens: readonly Token[] | undefined;
   /** Set from when this party has read it and decides by the policy. */
@@ -77,7 +84,9 @@ export class PolicyApprovals {
   constructor(context: PolicyContext, folder: StateFolder, waiting: ManualApprovals) {
     this.#context = context;
     this.file = new PolicyFile(context, folder);
-    this.people = new People(context.self, folder);
+    this.people = new People(context, folder);
+    // The file may have been changed while no daemon ran.
+    if (this.file.policy !== undefined) this.people.begin(this.file.policy);
     this.#spending = new Spending(folder);
     this.#waiting = waiting;
   }
@@ -99,20 +108,40 @@ export class PolicyApprovals {
     return policy;
   }
 
-  /** Suspends a person here and at all peers, or lets the approvals count again here. Throws `USAGE` for a stranger. */
-  suspend(person: string, isOn: boolean): void {
+  /**
+   * Suspends a person here and at all peers. Or lets the approvals count again here, also after later suspensions by the peers
+   * `ignored`. Throws `USAGE` for a stranger.
+   */
+  suspend(person: string, isOn: boolean, ignored: readonly PartyName[] = []): void {
     if (!this.#policy().people.has(person))
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
         hint: 'see whom it names: ecdsa-mpc approvals show',
       });
-    this.people.suspend(person, isOn);
-    this.#judgeAgain();
-    this.changed();
+    try {
+      this.people.suspend(person, isOn, ignored);
+    } finally {
+      // It holds until this daemon ends, also if the disk has failed.
+      this.#judgeAgain();
+      this.changed();
+    }
   }
 
-  /** From now on approvals of this request are taken, until the result is disposed. */
-  open(id: string): Disposable {
-    const open: Open = { given: new Map(), tokens: this.tokens };
+  /** Takes the list of whom `peer` suspends; see {@link People.follow}. */
+  follow(peer: PartyName, list: readonly string[], room: number): Followed {
+    const followed = this.people.follow(this.#policy(), peer, list, room);
+    if (followed.records.length > 0) this.#judgeAgain();
+    return followed;
+  }
+
+  /** From now on decisions of people on this request are taken, until the result is disposed. */
+  open(id: string, operation?: string): Disposable {
+    const open: Open = {
+      given: new Map(),
+      rejections: new Map(),
+      isChange: operation === 'approvals',
+      policy: this.file.policy,
+      tokens: this.tokens,
+    };
     this.#open.set(id, open);
     return {
       [Symbol.dispose]: () => {
@@ -126,9 +155,20 @@ export class PolicyApprovals {
     return this.#waiting.waiting;
   }
 
-  /** The approvals and rejections of a request that were checked here. */
+  /** The approvals of a request that were checked here. */
   given(id: string): readonly CheckedApproval[] {
     return [...(this.#open.get(id)?.given.values() ?? [])];
+  }
+
+  /** A rejection of a request that was checked here, and counts. */
+  rejection(id: string): CheckedApproval | undefined {
+    const open = this.#open.get(id);
+    return open && [...open.rejections.values()].find(({ approval }) => this.#mayReject(open, approval));
+  }
+
+  /** Whether the open request `id` changes the approval policy. */
+  isChange(id: string): boolean {
+    return this.#of(id).isChange;
   }
 
   /** Decides on an open request; see `Approval`. */
@@ -149,6 +189,7 @@ export class PolicyApprovals {
    */
   add(id: string, approval: PersonalApproval): boolean {
     const open = this.#of(id);
+    if (approval.decision === 'rejected') return this.#addRejection(id, open, approval);
     const isKnown = [...open.given.values()].some((each) => each.approval.signature === approval.signature);
     // The end may be in the log already while the session closes.
     const isOver = open.request !== undefined && !this.#context.audit.unfinished().has(id);
@@ -160,7 +201,7 @@ export class PolicyApprovals {
     const { person, decision } = approval;
     const name = `${person} ${checked.console}`;
     // As long as one counts, others of the same would only fill the log.
-    if (this.#counts(open.given.get(name), decision)) return false;
+    if (this.#counts(open.given.get(name))) return false;
     if (open.given.size >= MAX_APPROVALS && !open.given.has(name))
       throw uncounted(approval, `the request has ${MAX_APPROVALS} approvals already`);
     open.given.set(name, checked);
@@ -275,6 +316,10 @@ export class PolicyApprovals {
    * `DISAGREEMENT` unless all requests are still allowed.
    */
   confirm(requests: readonly ApprovalRequest[], isSigning = false): void {
+    for (const { id } of requests) {
+      const rejection = this.rejection(id);
+      if (rejection !== undefined) throw refused(`${rejection.approval.person} has rejected it`);
+    }
     if (!this.isInForce) return;
     const counts = requests.flatMap((request) => {
       if (this.#isMisread(this.#of(request.id))) throw refused(MISREAD);
@@ -340,9 +385,8 @@ export class PolicyApprovals {
     const by = 'policy';
     if (this.file.policy === undefined)
       return { decision: 'rejected', by, reason: `${this.#context.self} has no approval policy` };
-    const refusal = [...open.given.values()].find(({ approval }) => approval.decision === 'rejected');
-    if (refusal !== undefined)
-      return { decision: 'rejected', by, reason: `${refusal.approval.person} has rejected it` };
+    // The exchange ends it.
+    if (this.rejection(request.id) !== undefined) return undefined;
     if (this.#isMisread(open)) return { decision: 'rejected', by, reason: MISREAD };
     const judgement = this.judge(request);
     const { decision, rule } = judgement;
@@ -355,12 +399,32 @@ export class PolicyApprovals {
     return JSON.stringify(tokens) !== JSON.stringify(this.tokens);
   }
 
-  #counts(checked: CheckedApproval | undefined, decision: PersonalApproval['decision']): boolean {
-    return (
-      checked?.approval.decision === decision &&
-      checked.approval.policy === this.#policy().hash &&
-      checked.approval.until > this.#context.clock.now().getTime()
-    );
+  #counts(checked: CheckedApproval | undefined): boolean {
+    return checked !== undefined && isGivenUnder(this.#policy(), checked.approval, this.#context.clock.now());
+  }
+
+  /** Takes a rejection, whatever time it names and whoever decides at this party. Returns whether it is new. */
+  #addRejection(id: string, open: Open, approval: PersonalApproval): boolean {
+    const { self, emit, audit } = this.#context;
+    const { person, decision } = approval;
+    // The person may have been removed while the rejection was on its way.
+    const policy = open.policy?.hash === approval.policy ? open.policy : this.#policy();
+    const checked = { approval, console: checkRejection(policy, id, approval) };
+    if (!this.#mayReject(open, approval))
+      throw new MpcError(
+        'FORBIDDEN',
+        `${person} is suspended, and cannot reject a change of the approval policy`,
+      );
+    if (open.rejections.has(person)) return false;
+    open.rejections.set(person, checked);
+    emit({ event: 'approval', party: self, id, person, console: checked.console, decision });
+    if (audit.unfinished().has(id)) this.#record(id, checked);
+    return true;
+  }
+
+  /** A suspended person could otherwise keep every file out that does not name that person. */
+  #mayReject({ isChange }: Open, { person }: PersonalApproval): boolean {
+    return !isChange || !this.people.suspended.has(person);
   }
 
   /** Judges all requests that wait. */
@@ -388,7 +452,7 @@ export class PolicyApprovals {
 const MISREAD = 'the list of tokens has changed since it was read: ask again';
 
 const isGivenUnder = ({ hash }: ApprovalPolicy, approval: PersonalApproval, now: Date): boolean =>
-  approval.decision === 'approved' && approval.policy === hash && approval.until > now.getTime();
+  approval.policy === hash && approval.until > now.getTime();
 
 const notAnyMore = (why: string): MpcError =>
   new MpcError('DISAGREEMENT', `the approval policy does not allow it any more: ${why}`, {

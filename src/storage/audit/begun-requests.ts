@@ -3,6 +3,10 @@
  * knows the newest of them by their ids. Of all others it keeps one time: each request that was made until then counts as
  * begun. So it stays small, however many there are, and forgets nothing when a clock jumps.
  */
+import { type AuditEventOf, MAX_REJECTIONS } from './record.js';
+
+/** What a person has signed to reject a request. */
+export type Rejection = Omit<AuditEventOf<'approval'>, 'event' | 'id'>;
 
 /** So many are known by their ids: some 5 MB of memory. */
 export const MAX_BEGUN = 50_000;
@@ -18,10 +22,33 @@ export class BegunRequests {
   /** When each was made, milliseconds since 1970; by half of its id. */
   #made = new Map<string, number>();
   #forgotten = 0;
+  readonly #rejections = new Map<string, Rejection>();
 
   /** All that were made until then count as begun, milliseconds since 1970. */
   get forgotten(): number {
     return this.#forgotten;
+  }
+
+  /** The latest rejections of people, by the id of the request. They are the proof for an initiator that has missed them. */
+  get rejections(): ReadonlyMap<string, Rejection> {
+    return this.#rejections;
+  }
+
+  addRejection({ id, ...signed }: Rejection & { readonly id: string }): void {
+    // A record has further fields.
+    const { person, decision, until, policy, credential, authenticatorData, clientData, signature } = signed;
+    this.#rejections.set(id, {
+      person,
+      decision,
+      until,
+      policy,
+      credential,
+      authenticatorData,
+      clientData,
+      signature,
+    });
+    const [oldest] = this.#rejections.keys();
+    if (this.#rejections.size > MAX_REJECTIONS) this.#rejections.delete(oldest!);
   }
 
   has(id: string): boolean {

@@ -130,7 +130,7 @@ export class AuditLog implements Disposable {
    * Requests of `from` for which this party may have sent its share of the signature, or which a person has rejected. They
    * must never begin again.
    */
-  begun(from: PartyName): Pick<BegunRequests, 'has' | 'forgotten'> {
+  begun(from: PartyName): Pick<BegunRequests, 'has' | 'forgotten' | 'rejections'> {
     return this.#requests.begun(from);
   }
 

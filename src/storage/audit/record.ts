@@ -28,6 +28,9 @@ export const MAX_RECORD_BYTES = 1024 * 1024;
 /** Most signatures and approvals of one request. */
 const MAX_ITEMS = 64;
 
+/** So many rejections of people are kept for each initiator: as many as it can have requests open here. */
+export const MAX_REJECTIONS = 128;
+
 const MAX_REASON = 500;
 
 /**
@@ -156,6 +159,17 @@ export const recordSchema = z.discriminatedUnion('event', [
     from: party.optional(),
     approvals: z.array(z.strictObject(personalApproval)).max(MAX_ITEMS).optional(),
   }),
+  /**
+   * The party `by` has suspended a person, or has lifted that. When this party lifts it, the suspensions by all parties end here,
+   * and later ones of those `ignored` do not count.
+   */
+  record('suspension', {
+    person: personalApproval.person,
+    by: party,
+    suspended: z.boolean(),
+    ignored: parties.optional(),
+    reason: reason.optional(),
+  }),
   /** This party is about to send its shares of the signatures. From here on the request counts as used. */
   record('signing', {
     id,
@@ -211,6 +225,11 @@ export const recordSchema = z.discriminatedUnion('event', [
     from: party,
     forgotten: moment,
     requests: z.array(z.string().regex(/^[0-9a-f]{8,32} \d{1,15}$/)).max(500),
+    /** The latest rejections of people, which the initiator may have missed. */
+    rejections: z
+      .array(z.strictObject({ id, ...personalApproval }))
+      .max(MAX_REJECTIONS)
+      .optional(),
   }),
 ]);
 

@@ -125,9 +125,10 @@ export class RequestTracker {
       ],
     );
     const begun = [...this.#begun].flatMap(([from, each]) =>
-      each.lists().map((requests): AuditEvent => {
-        const { forgotten } = each;
-        return { event: 'begun', from, forgotten, requests };
+      each.lists().map((requests, at): AuditEvent => {
+        const record = { event: 'begun', from, forgotten: each.forgotten, requests } as const;
+        if (at > 0 || each.rejections.size === 0) return record;
+        return { ...record, rejections: Array.from(each.rejections, ([id, signed]) => ({ id, ...signed })) };
       }),
     );
     const policy = this.#approvalPolicy === undefined ? [] : [this.#approvalPolicy];
@@ -177,15 +178,20 @@ export class RequestTracker {
   take(event: AuditEvent): void {
     if (event.event === 'opened' || event.event === 'continued') this.#isRunning = true;
     if (event.event === 'closed') this.#isRunning = false;
-    if (event.event === 'begun') this.begun(event.from).addList(event.requests, event.forgotten);
+    if (event.event === 'begun') {
+      this.begun(event.from).addList(event.requests, event.forgotten);
+      for (const rejection of event.rejections ?? []) this.begun(event.from).addRejection(rejection);
+    }
     if (event.event === 'approval-policy') this.#approvalPolicy = event;
     if (!('id' in event)) return;
     const { id } = event;
     const open = this.#unfinished.get(id);
     if (event.event === 'requested' || event.event === 'carried') this.#open(event);
     else if (event.event === 'approval') {
-      if (event.decision === 'rejected' && open !== undefined) this.#neverAgain(open.request);
       open?.approvals.push(event);
+      if (event.decision !== 'rejected' || open === undefined) return;
+      this.#neverAgain(open.request);
+      this.begun(open.request.from).addRejection(event);
     } else if (event.event === 'signing') {
       for (const name of presignaturesOf(event)) this.#presignatures.add(name);
       if (open === undefined) return;

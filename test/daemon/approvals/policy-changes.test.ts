@@ -191,7 +191,7 @@ test('once the approvals of a change are too old, more than half of all parties 
   await inForce(daemons, text);
 });
 
-test('approvals of a suspended person count nowhere, until another file is in force', async () => {
+test('approvals of a suspended person count nowhere', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
@@ -204,16 +204,10 @@ test('approvals of a suspended person count nowhere, until another file is in fo
   await approveAt(alice, bob);
   await settled();
   const id = await waitingAt(alice);
+  assert.deepEqual(bob.context.policyApprovals.waiting, [id]);
   alice.daemon.exchange.decide(id, decisionAt(alice, 'cleo', id));
   await changed;
   await inForce(daemons, text);
-  assert.deepEqual([alice, bob].map(isSuspended), [false, false]);
-  // The user of a party has the last word there: a single peer could suspend everybody.
-  bob.context.policyApprovals.suspend('ann', true);
-  await until(() => isSuspended(alice), 'alice knows that ann is suspended again');
-  alice.context.policyApprovals.suspend('ann', false);
-  assert.deepEqual([alice, bob].map(isSuspended), [false, true]);
-  assert.throws(() => alice.context.policyApprovals.suspend('eve', true), { code: 'USAGE' });
 });
 
 test('a file that was changed by hand is in the audit log, and peers learn of it', async () => {

@@ -25,6 +25,7 @@ import {
   type AuditEvent,
   FORMAT_VERSION,
   MAX_RECORD_BYTES,
+  MAX_REJECTIONS,
   readRecord,
   recordLine,
   startOf,
@@ -265,6 +266,32 @@ test('reasons are made printable, and bounded', () => {
   assert.match(last.reason, /^a\?b\?\?“c” 😀 x+$/u);
   assert.equal(last.reason.length, 500);
   stateOf(folder);
+});
+
+test('the latest rejections of people are kept with their proofs, also in the next file', () => {
+  const folder = newFolder();
+  const longest = (bytes: number): string => Buffer.alloc(bytes).toString('base64url');
+  const rejection = {
+    ...({ person: 'ann', decision: 'rejected', until: 1, policy: sessionId(1) } as const),
+    ...{ credential: longest(1023), authenticatorData: longest(512) },
+    ...{ clientData: longest(1024), signature: longest(512) },
+  };
+  const numbers = Array.from({ length: MAX_REJECTIONS + 1 }, (_, n) => n + 1);
+  const events = numbers.flatMap((n): AuditEvent[] => [
+    asksToSign(n),
+    { event: 'approval', id: requestId(n), ...rejection },
+    { event: 'decided', id: requestId(n), decision: 'rejected', by: 'policy' },
+  ]);
+  writeLog(folder, 'alice', [opened('alice'), ...events]);
+  for (const fullBytes of [undefined, 1]) {
+    writeLog(folder, 'alice', [opened('alice')], fullBytes);
+    using log = AuditLog.open(folder, 'alice');
+    assert.deepEqual(
+      [...log.begun('alice').rejections],
+      numbers.slice(1).map((n) => [requestId(n), rejection]),
+    );
+  }
+  assert.equal(auditFiles(folder).length, 2);
 });
 
 test('the longest record fits into a line', () => {

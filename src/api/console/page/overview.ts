@@ -155,6 +155,10 @@ function sentence(record: AuditRecord): string {
       return `${record.person} has ${record.decision} it`;
     case 'approval-policy':
       return 'another approval policy is in force';
+    case 'suspension':
+      return record.suspended
+        ? `${record.by} has suspended ${record.person}`
+        : `${record.by} has lifted the suspension of ${record.person}${because(record)}`;
     case 'signing':
       return 'this party gives out its share of the signature';
     case 'done':

@@ -1,0 +1,351 @@
+// A person's rejection is final: no other quorum is asked, and nothing is signed, wherever and whenever it was given.
+import assert from 'node:assert/strict';
+import { after, type TestContext, test } from 'node:test';
+import { explain, giveApproval } from '#src/api/approvals.js';
+import { fromHex } from '#src/core/bytes.js';
+import { MpcError, type PartyName } from '#src/core/errors.js';
+import type { PersonalApproval } from '#src/daemon/approvals/assertion.js';
+import {
+  type ControlBody,
+  encodeControl,
+  encodeRequest,
+  MAX_APPROVALS,
+  requestId,
+  type Subject,
+} from '#src/daemon/control-messages.js';
+import { approvalRequest } from '#src/daemon/validate-request.js';
+import type { PartyEvent } from '#src/party/events.js';
+import type { Sharing } from '#src/protocol/key-share.js';
+import { Authenticator, PEOPLE, policyFile } from '../../support/approvals.js';
+import { TestClock } from '../../support/clock.js';
+import {
+  assertAgreement,
+  type DaemonSettings,
+  DaemonsWithKey,
+  failure,
+  hasRequests,
+  nobody,
+  recordsOf,
+  settled,
+  signContent,
+  type TestDaemon,
+  undecided,
+} from '../../support/daemons.js';
+import { approveAt, decisionAt, originOf, policyWith, TWO_PEOPLE, waitingAt } from '../../support/people.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const POLICY = policyWith(TWO_PEOPLE);
+const REJECTED = ['REJECTED', 'alice does not take part: cleo has rejected it'];
+
+async function started(settings: DaemonSettings = { policy: POLICY }) {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll(settings);
+  const [alice, bob, charlie] = [daemons.at('alice'), daemons.at('bob'), daemons.at('charlie')];
+  await until(() => alice.daemon.exchange.greetingOf('charlie'), 'the links');
+  return { daemons, sharing, alice, bob, charlie };
+}
+
+/** alice orders a signature, and names no quorum: bob is asked first, then charlie. */
+function order({ daemon }: TestDaemon, sharing: Sharing) {
+  const ids: string[] = [];
+  const without = (failed: ReadonlySet<PartyName>) =>
+    signContent(sharing, { quorum: ['alice', failed.has('bob') ? 'charlie' : 'bob'] });
+  const emit = (event: PartyEvent): void => void (event.event === 'request' && ids.push(event.id));
+  const outcome = daemon.ask(without(new Set()), { ...nobody(), emit, without });
+  const end = outcome.then(
+    () => ['signed'],
+    ({ code, message }: MpcError) => [code, message],
+  );
+  return { ids, end };
+}
+
+const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PersonalApproval> = {}) =>
+  decisionAt(daemon, 'cleo', id, { decision: 'rejected', ...more });
+
+const rejectAt = (daemon: TestDaemon, id: string, more?: Partial<PersonalApproval>) =>
+  giveApproval(daemon, { id, approval: rejectionAt(daemon, id, more) });
+
+const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>
+  daemon.receive(from, subject, encodeControl(subject, body));
+
+const tell = (from: PartyName, to: TestDaemon, id: string, ...approvals: PersonalApproval[]) =>
+  send(from, to, 'approvals', { id: fromHex(id)!, approvals });
+
+/** Nothing that this daemon posts leaves it. Returns the subjects. */
+function silence(context: TestContext, daemon: TestDaemon): () => string[] {
+  const { mock } = context.mock.method(daemon.context, 'post', () => {});
+  return () => mock.calls.map(({ arguments: [, subject] }) => String(subject));
+}
+
+/** bob gets a request that the daemon of alice does not know, as from a dishonest alice. */
+function askBob(bob: TestDaemon, content: ReturnType<typeof signContent>): string {
+  void send('alice', bob, 'request', { content });
+  return requestId('alice', encodeRequest(content));
+}
+
+for (const at of ['alice', 'bob'])
+  test(`no other quorum is asked after a rejection at the console of ${at}`, async () => {
+    const { daemons, sharing, alice, bob } = await started();
+    const { ids, end } = order(alice, sharing);
+    assert.equal(rejectAt(daemons.at(at), await waitingAt(bob)).decision, 'rejected');
+    assert.deepEqual([await end, ids.length, alice.daemon.initiator.failuresOf('bob')], [REJECTED, 1, 0]);
+    await hasRequests(bob, 0);
+    await assertAgreement(daemons);
+  });
+
+test('a participant that has approved sends the proof before it takes its approval back', async (context) => {
+  const { sharing, bob } = await started();
+  const id = askBob(bob, signContent(sharing));
+  await approveAt(bob, { ...bob, self: 'alice' });
+  await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
+  const posted = silence(context, bob);
+  rejectAt(bob, id);
+  assert.deepEqual([posted(), bob.daemon.participant.list()], [['approvals', 'answer'], []]);
+});
+
+test('a rejection that comes together with the answer of the participant is final', async () => {
+  const { sharing, alice, bob } = await started();
+  for (const isAnswerFirst of [true, false]) {
+    const { ids, end } = order(alice, sharing);
+    const id = await waitingAt(alice);
+    const messages = [
+      () => send('bob', alice, 'answer', { id: fromHex(id)!, approved: false, reason: '' }),
+      () => tell('bob', alice, id, rejectionAt(bob, id)),
+    ];
+    await Promise.all((isAnswerFirst ? messages : messages.toReversed()).map((arrive) => arrive()));
+    assert.deepEqual([await end, ids.length], [REJECTED, 1]);
+  }
+  assert.deepEqual(alice.faults, []);
+});
+
+test('a rejection that comes while the next request is read keeps that from being made', async () => {
+  const { sharing, alice, bob } = await started();
+  const { ids, end } = order(alice, sharing);
+  const id = await waitingAt(bob);
+  Object.assign(alice.context, {
+    emit: ({ event }: PartyEvent) => {
+      if (event === 'request-ended') queueMicrotask(() => void tell('bob', alice, id, rejectionAt(bob, id)));
+    },
+  });
+  bob.waiting.reject(id);
+  assert.deepEqual([await end, ids.length], [REJECTED, 1]);
+});
+
+test('the refusal of a party lets another quorum be asked, and a late rejection ends that request', async () => {
+  const { daemons, sharing, alice, bob, charlie } = await started();
+  for (const late of [
+    (id: string) => tell('bob', alice, id, rejectionAt(bob, id)),
+    (id: string) => rejectAt(alice, id),
+  ]) {
+    const { ids, end } = order(alice, sharing);
+    bob.waiting.reject(await waitingAt(bob));
+    await waitingAt(charlie);
+    await late(ids[0]!);
+    assert.deepEqual([await end, ids.length], [REJECTED, 2]);
+    await hasRequests(charlie, 0);
+    assert.throws(() => rejectAt(alice, ids[0]!), { message: 'there is no open request of that id' });
+  }
+  await assertAgreement(daemons);
+});
+
+test('the word of a peer that a person has rejected is not believed without the proof', async () => {
+  const { sharing, alice, bob, charlie } = await started();
+  const { ids, end } = order(alice, sharing);
+  const id = await waitingAt(bob);
+  await tell('bob', alice, id, { ...decisionAt(bob, 'cleo', id), decision: 'rejected' });
+  await tell('bob', alice, id, rejectionAt(bob, '00'.repeat(32)));
+  // charlie has no part in this request.
+  await tell('charlie', alice, id, rejectionAt(bob, id));
+  bob.waiting.reject(id, 'cleo has rejected it');
+  await approveAt(alice, charlie);
+  assert.deepEqual([await end, ids.length], [['signed'], 2]);
+});
+
+test('a rejection that was lost with its daemon arrives when that is back', async (context) => {
+  const { daemons, sharing, alice, bob } = await started();
+  const { end } = order(alice, sharing);
+  const id = await waitingAt(bob);
+  silence(context, bob);
+  rejectAt(bob, id);
+  bob.audit.sync();
+  const again = await daemons.restart('bob');
+  assert.deepEqual(await end, REJECTED);
+  assert.deepEqual(again.faults, []);
+});
+
+test('a party that is asked again for what a person has rejected answers with the proof', async (context) => {
+  const { sharing, bob } = await started();
+  const content = signContent(sharing);
+  askBob(bob, content);
+  rejectAt(bob, await waitingAt(bob));
+  const posted = silence(context, bob);
+  await send('alice', bob, 'request', { content });
+  assert.deepEqual(posted(), ['approvals', 'failed']);
+});
+
+test('a rejection that arrives after its party was replaced ends the request to the others', async (context) => {
+  const clock = new TestClock();
+  const { daemons, sharing } = await shared.make();
+  const alice = await daemons.start('alice', { policy: POLICY, clock });
+  const bob = await daemons.start('bob', { policy: POLICY });
+  const charlie = await daemons.start('charlie', { policy: POLICY });
+  const { ids, end } = order(alice, sharing);
+  const id = await waitingAt(bob);
+  silence(context, bob);
+  rejectAt(bob, id);
+  bob.audit.sync();
+  daemons.kill('bob');
+  await settled();
+  clock.pass(15_000);
+  await waitingAt(charlie);
+  await daemons.start('bob');
+  assert.deepEqual([await end, ids.length], [REJECTED, 2]);
+});
+
+test('a rejection counts whichever file and time it names', async () => {
+  const { sharing, alice, bob } = await started();
+  for (const more of [{ policy: '00'.repeat(32) }, { until: Date.now() - 1 }]) {
+    const { ids, end } = order(alice, sharing);
+    rejectAt(bob, await waitingAt(bob), more);
+    assert.deepEqual([await end, ids.length], [REJECTED, 1]);
+  }
+});
+
+test('a rejection counts that was on its way when its person was removed, and no later one', async () => {
+  const { sharing, alice, bob } = await started();
+  const { ids, end } = order(alice, sharing);
+  const id = await waitingAt(bob);
+  const { cleo: _cleo, ...people } = policyFile().people;
+  alice.context.policyApprovals.install(JSON.stringify({ ...JSON.parse(POLICY), people, groups: {} }));
+  assert.throws(() => rejectAt(alice, id), { message: /cleo is not named in the approval policy$/ });
+  rejectAt(bob, id);
+  assert.deepEqual([await end, ids.length], [REJECTED, 1]);
+});
+
+test('an initiator that does not decide by the approval policy honours and records a rejection', async () => {
+  const { daemons, sharing, alice, bob } = await started();
+  alice.context.policyApprovals.isInForce = false;
+  const { ids, end } = order(alice, sharing);
+  rejectAt(bob, await waitingAt(bob));
+  assert.deepEqual([await end, ids.length], [REJECTED, 1]);
+  assert.equal(recordsOf(daemons, 'alice', 'approval').length, 1);
+});
+
+test('a rejection ends a request that waits for the operator of a participant', async () => {
+  const { daemons, sharing, bob } = await started({ approval: undecided });
+  bob.context.policyApprovals.install(POLICY);
+  const id = askBob(bob, signContent(sharing));
+  await until(() => bob.daemon.participant.list()[0]?.valid, 'the request is read');
+  rejectAt(bob, id);
+  await settled();
+  const decided = recordsOf(daemons, 'bob', 'decided').map((line) => JSON.parse(line).reason);
+  assert.deepEqual([decided, bob.daemon.participant.list(), bob.faults], [['cleo has rejected it'], [], []]);
+});
+
+test('a request that is rejected before it is read cannot be asked for again', async () => {
+  const { daemons, sharing, bob } = await started();
+  const content = signContent(sharing);
+  rejectAt(bob, askBob(bob, content));
+  await settled();
+  askBob(bob, content);
+  await settled();
+  assert.deepEqual([bob.daemon.participant.list(), bob.faults], [[], []]);
+  assert.equal(recordsOf(daemons, 'bob', 'approval').length, 1);
+});
+
+test('a rejection that comes together with the last approval wins', async () => {
+  const { daemons, sharing, alice, bob } = await started();
+  const all = (id: string) => [
+    decisionAt(alice, 'ann', id),
+    decisionAt(bob, 'bea', id),
+    rejectionAt(bob, id),
+  ];
+  const asked = askBob(bob, signContent(sharing));
+  await waitingAt(bob);
+  await tell('alice', bob, asked, ...all(asked));
+  await settled();
+  assert.deepEqual(bob.daemon.participant.list(), []);
+  const { end } = order(alice, sharing);
+  const id = await waitingAt(bob);
+  await tell('bob', alice, id, ...all(id));
+  assert.deepEqual([await end, recordsOf(daemons, 'alice', 'signing')], [REJECTED, []]);
+});
+
+test('no approval takes the place of a rejection, and no share leaves after it', async () => {
+  const { sharing, bob } = await started({
+    policy: policyWith({ ...TWO_PEOPLE, approvals: 1, consoles: 1 }),
+  });
+  const id = askBob(bob, signContent(sharing));
+  await waitingAt(bob);
+  const { policyApprovals } = bob.context;
+  policyApprovals.add(id, rejectionAt(bob, id));
+  policyApprovals.add(id, decisionAt(bob, 'cleo', id));
+  assert.deepEqual([policyApprovals.waiting, explain(bob, { id }).decision], [[id], 'rejected']);
+  const request = approvalRequest(bob.daemon.participant.list()[0]!.valid!);
+  for (const isInForce of [true, false]) {
+    policyApprovals.isInForce = isInForce;
+    assert.throws(() => policyApprovals.confirm([request], true), { message: 'cleo has rejected it' });
+  }
+});
+
+test('a request that has no room for further approvals can be rejected', async () => {
+  const many = Array.from({ length: MAX_APPROVALS + 1 }, (_, n) => [`p${n}`, new Authenticator()] as const);
+  const people = Object.fromEntries(
+    [...many, ...Object.entries(PEOPLE)].map(([name, { passkey }]) => [name, { passkeys: [passkey] }]),
+  );
+  const { sharing, alice } = await started({ policy: JSON.stringify({ ...JSON.parse(POLICY), people }) });
+  const { end } = order(alice, sharing);
+  const id = await waitingAt(alice);
+  const { until: time, policy } = decisionAt(alice, 'ann', id);
+  const approve = ([person, phone]: (typeof many)[number]) =>
+    alice.context.policyApprovals.add(
+      id,
+      phone.approve(id, { person, decision: 'approved', until: time, policy }, { origin: originOf(alice) }),
+    );
+  for (const each of many.slice(1)) approve(each);
+  assert.throws(() => approve(many[0]!), { message: /the request has 64 approvals already$/ });
+  rejectAt(alice, id);
+  assert.deepEqual(await end, REJECTED);
+});
+
+test('a rejected request leaves its batch, and the others are signed', async () => {
+  const rule = { ...TWO_PEOPLE, approvals: 0, consoles: undefined };
+  const { daemons, sharing, alice, bob } = await started({ policy: policyWith(rule) });
+  const [first, second] = [order(alice, sharing), order(alice, sharing)];
+  const { during } = bob.context;
+  Object.assign(bob.context, {
+    during: (...asked: Parameters<typeof during>) => {
+      Object.assign(bob.context, { during });
+      rejectAt(bob, first.ids[0]!);
+      return during(...asked);
+    },
+  });
+  assert.deepEqual([await first.end, await second.end, first.ids.length], [REJECTED, ['signed'], 1]);
+  assert.equal(recordsOf(daemons, 'bob', 'signing').length, 1);
+  await assertAgreement(daemons);
+});
+
+for (const at of ['alice', 'bob'])
+  for (const moment of ['signing', 'done'])
+    test(`who rejects at ${at} after the record ${moment} is told that it is too late`, async () => {
+      const { daemons, sharing, alice, bob } = await started();
+      const daemon = daemons.at(at);
+      const append = daemon.audit.append.bind(daemon.audit);
+      const late = new Promise((resolve) => {
+        daemon.audit.append = (event) => {
+          append(event);
+          if (event.event === moment && 'id' in event)
+            resolve(Promise.resolve().then(() => rejectAt(daemon, event.id)));
+        };
+      });
+      const { end } = order(alice, sharing);
+      await approveAt(alice, bob);
+      const error = await failure(late);
+      assert.ok(error instanceof MpcError);
+      assert.match(error.message, /^it is too late: this party has given out its share/);
+      await end;
+      assert.deepEqual([alice.faults, bob.faults], [[], []]);
+    });
