@@ -111,6 +111,8 @@ class OwnRequest extends OpenRequest {
   readonly approved = new Set<PartyName>();
   readonly awaited = new Set<PartyName>();
   readonly peers: readonly PartyName[];
+  /** The timers that wait for lost peers: one for each, however often it is lost. */
+  readonly absences = new Map<PartyName, Disposable>();
 
   constructor(
     readonly request: ValidRequest,
@@ -246,7 +248,7 @@ export class Initiator {
       if (!own.isRejected) record(failureRecord(id, error));
       throw series.rejection ? error : this.#blame(own, error, series.failed);
     } finally {
-      expiry[Symbol.dispose]();
+      for (const timer of [expiry, ...own.absences.values()]) timer[Symbol.dispose]();
       for (const stop of stopListening) stop();
       this.#own.delete(id);
       this.#condition.changed();
@@ -319,7 +321,12 @@ export class Initiator {
       own.batch?.abort(error);
       own.queue?.leave(own);
       own.condition.changed();
-      this.#context.clock.after(ABSENT_MILLIS, () => this.#replace(own, peer, error));
+      if (own.absences.has(peer)) continue;
+      const timer = this.#context.clock.after(ABSENT_MILLIS, () => {
+        own.absences.delete(peer);
+        this.#replace(own, peer, error);
+      });
+      own.absences.set(peer, timer);
     }
   }
 
@@ -492,17 +499,24 @@ export class Initiator {
 
   /** Runs the request with others that wait for the same signers. Undefined when it has to be approved again. */
   async #runTogether(own: OwnRequest): Promise<Outcome | undefined> {
-    const { request, mode } = own;
-    const name = `${sessionKindOf(request)} ${mode}`;
-    const queue: Queue =
-      this.#queues.get(name) ?? new RequestQueue((oldest) => this.#serve(queue, oldest.request, mode));
-    this.#queues.set(name, queue);
+    const queue = this.#queueOf(own);
     own.queue = queue;
     try {
       return await queue.wait(own);
     } finally {
       own.queue = undefined;
     }
+  }
+
+  #queueOf({ request, mode }: OwnRequest): Queue {
+    const name = `${sessionKindOf(request)} ${mode}`;
+    const known = this.#queues.get(name);
+    if (known !== undefined) return known;
+    // Clients choose key, quorum and receivers, so there is no end of names.
+    for (const [other, { isUnused }] of this.#queues) if (isUnused) this.#queues.delete(other);
+    const queue: Queue = new RequestQueue((oldest) => this.#serve(queue, oldest.request, mode));
+    this.#queues.set(name, queue);
+    return queue;
   }
 
   /** Runs a session for what waits in the queue, as soon as there is room. There may be nothing left by then. */

@@ -206,10 +206,10 @@ export class People {
 const HINT = 'restore it; without it nobody is suspended, and new passkeys have to be offered again';
 
 function readFile(text: string, folder: string): PeopleFile {
-  const json = jsonIn(text);
+  const path = `${folder}/${PEOPLE_FILE}`;
+  const json = jsonIn(text, path);
   const file = z.union([peopleSchema, firstVersion]).safeParse(json);
   if (file.success) return file.data;
-  const path = `${folder}/${PEOPLE_FILE}`;
   if (Number((json as { version?: unknown } | undefined)?.version) > 2) throw newerVersion(path);
   throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
 }

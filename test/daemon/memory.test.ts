@@ -1,0 +1,57 @@
+// A daemon holds nothing of a request that has ended, whatever its peers and clients have done meanwhile.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { randomBytes } from '#src/core/bytes.js';
+import { MpcError } from '#src/core/errors.js';
+import { RequestQueue } from '#src/daemon/request-queue.js';
+import { TestClock } from '../support/clock.js';
+import { countHeld } from '../support/collected.js';
+import { DaemonsWithKey, failure, nobody, signContent } from '../support/daemons.js';
+import { itemOf } from '../support/stores.js';
+import { until } from '../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+
+test('a peer that is lost again and again sets one timer for a request, which ends with the request', async () => {
+  const { daemons, sharing } = await shared.make();
+  const timers = new Set<object>();
+  const clock = new (class extends TestClock {
+    override after(): Disposable {
+      const timer = { [Symbol.dispose]: () => void timers.delete(timer) };
+      timers.add(timer);
+      return timer;
+    }
+  })();
+  const { daemon } = await daemons.start('alice', { clock });
+  const idle = timers.size;
+  const end = new AbortController();
+  const asked = failure(daemon.ask(signContent(sharing), nobody(end.signal)));
+  await until(() => daemon.initiator.list().length === 1, 'the request');
+  const open = timers.size;
+  for (let i = 0; i < 10; i += 1) daemon.lost('bob', new MpcError('PEER_LEFT', 'bob has left'));
+  assert.equal(timers.size, open + 1);
+  end.abort(new MpcError('INTERRUPTED', 'given up'));
+  await asked;
+  assert.equal(timers.size, idle);
+});
+
+test('neither the messages nor the queues of signings that are done are held', async (context) => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll();
+  const queues: WeakRef<object>[] = [];
+  const { wait } = RequestQueue.prototype;
+  context.after(() => Object.assign(RequestQueue.prototype, { wait }));
+  // A mock would hold the queues.
+  RequestQueue.prototype.wait = function (item) {
+    queues.push(new WeakRef(this));
+    return wait.call(this, item);
+  };
+  const sign = async (receivers: string[]): Promise<WeakRef<object>> => {
+    const item = itemOf(randomBytes(20));
+    await daemons.at('alice').daemon.ask(signContent(sharing, { receivers, items: [item] }), nobody());
+    return new WeakRef(item.message);
+  };
+  const messages = [await sign(['alice']), await sign(['alice', 'bob'])];
+  await until(async () => (await countHeld([...messages, queues[0]!])) === 0, 'the end of both requests', 10);
+});
