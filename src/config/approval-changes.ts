@@ -1,6 +1,7 @@
 /** What differs between two approval policies, for people who decide on the change. */
 import type { Field } from '../content/kind.js';
 import { asciiJson } from '../core/untrusted.js';
+import type { Policy } from '../crypto/access/policy.js';
 import type { ApprovalPolicy } from './approval-policy.js';
 import { warningsOf } from './approval-warnings.js';
 
@@ -14,9 +15,13 @@ export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readon
 }
 
 /** What the authors of `after` may not have meant, as far as it did not hold before. */
-export function newWarnings(before: ApprovalPolicy, after: ApprovalPolicy): readonly string[] {
-  const known = new Set(warningsOf(before));
-  return [...warningsOf(after)].filter((warning) => !known.has(warning));
+export function newWarnings(
+  before: ApprovalPolicy,
+  after: ApprovalPolicy,
+  signers?: Policy,
+): readonly string[] {
+  const known = new Set(warningsOf(before, signers));
+  return [...warningsOf(after, signers)].filter((warning) => !known.has(warning));
 }
 
 /** The parts of a file by their names. */

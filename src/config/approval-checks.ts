@@ -1,10 +1,12 @@
 /** What the schema of the approval policy cannot say: names that must lead somewhere, and conditions that need others. */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { plainAddress } from '../content/addresses.js';
+import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum-assets.js';
 import { memoized } from '../core/memoized.js';
-import type { ApprovalPolicy, Passkey, Rule } from './approval-policy.js';
+import type { ApprovalPolicy, Passkey, PolicyTest, Rule } from './approval-policy.js';
 import { type Fault, show } from './json-file.js';
+import { checksumFault, tokenFaults } from './token-list.js';
 
 type Named = ReadonlyMap<string, readonly string[]>;
 
@@ -175,6 +177,8 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
   }
   if (rule.key !== undefined && (operation === 'keygen' || operation === 'approvals'))
     yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove it' };
+  if (rule.wildcards !== undefined && rule.names === undefined)
+    yield { what: `${field}.wildcards stands without names`, hint: 'add the names, such as "*.example.com"' };
   if (client !== undefined && from === undefined)
     yield {
       what: `${field}.client stands without from`,
@@ -203,9 +207,23 @@ export const LISTED = [
   'audience',
 ] as const;
 
+/** Those of them that are about addresses. */
+const ADDRESSES = ['to', 'contract'] as const;
+
 /** Conditions on what is signed. */
 const CONTENT_FIELDS = [
-  ...(['kind', 'chain', 'asset', 'function', 'amount', 'perDay', 'fee', 'days'] as const),
+  ...([
+    'kind',
+    'chain',
+    'asset',
+    'function',
+    'amount',
+    'perDay',
+    'fee',
+    'days',
+    'purposes',
+    'wildcards',
+  ] as const),
   ...LISTED,
 ] as const;
 
@@ -249,7 +267,7 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
     for (const text of rule[name] ?? [])
       if (text.startsWith('@') && !lists.has(text.slice(1)))
         yield { what: `${field}.${name} names ${show(text)}, which is not in lists`, hint: 'correct it' };
-  for (const name of ['to', 'contract'] as const) {
+  for (const name of ADDRESSES) {
     const other = itemsOf(rule[name] ?? [], lists).find((text) => plainAddress(text) === undefined);
     if (other !== undefined)
       yield { what: `${field}.${name} has ${show(other)}, which is no address`, hint: 'write it in full' };
@@ -257,6 +275,12 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
 }
 
 function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fault> {
+  for (const [index, { request }] of tests.entries())
+    if (request.name !== undefined && !['terms', 'reshare', 'import'].includes(request.operation))
+      yield {
+        what: `tests[${index}].request.name names the key anew, and ${request.operation} cannot`,
+        hint: 'use it in tests of terms, reshare and import only',
+      };
   for (const [index, { approvals }] of tests.entries())
     for (const [person, places] of Object.entries(approvals)) {
       const field = `tests[${index}].approvals.${person}`;
@@ -265,4 +289,31 @@ function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fau
       if (other !== undefined)
         yield { what: `${field} names ${show(other)}, which has no console`, hint: 'correct the name' };
     }
+}
+
+/** Addresses with a wrong checksum, wherever they stand. */
+export function* checksumFaults({ lists, tokens, rules, tests }: ApprovalPolicy): Generator<Fault> {
+  const namedBy = (fields: readonly (typeof LISTED)[number][]): ReadonlySet<string> =>
+    new Set(rules.flatMap((rule) => fields.flatMap((name) => rule[name] ?? [])));
+  const [named, namedForAddresses] = [namedBy(LISTED), namedBy(ADDRESSES)];
+  for (const [list, items] of lists) {
+    // Base58 has no prefix of its own: in a list of users or subjects, a text such as an id may look like it.
+    const isOfTexts = named.has(`@${list}`) && !namedForAddresses.has(`@${list}`);
+    for (const [index, item] of items.entries())
+      if (!(isOfTexts && /^[13]/.test(item)) && hasWrongChecksum(item))
+        yield checksumFault(`lists.${list}[${index}]`, item);
+  }
+  yield* tokenFaults(tokens);
+  for (const [index, rule] of rules.entries()) yield* addressFaults(rule, `rules[${index}]`);
+  for (const [index, { request }] of tests.entries())
+    yield* addressFaults(request, `tests[${index}].request`);
+}
+
+function* addressFaults(
+  fields: Pick<Rule | PolicyTest['request'], (typeof ADDRESSES)[number]>,
+  field: string,
+): Generator<Fault> {
+  for (const name of ADDRESSES)
+    for (const address of [fields[name] ?? []].flat())
+      if (hasWrongChecksum(address)) yield checksumFault(`${field}.${name}`, address);
 }

@@ -8,13 +8,14 @@ import { DIGITS } from '../content/amount.js';
 import { isKindName } from '../content/content.js';
 import { readObject } from '../content/json.js';
 import type { Token } from '../content/kind.js';
+import { isPurpose, PURPOSE_NAMES } from '../content/purposes.js';
 import { toHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
-import { faultsOf } from './approval-checks.js';
+import { checksumFaults, faultsOf } from './approval-checks.js';
 import { type FileWords, faultyFile, parseFields, parseJson, rule, within } from './json-file.js';
 import { tokenList, tokenSchema } from './token-list.js';
 
@@ -57,6 +58,11 @@ const keyName = textField(
   (text) => isKeyName(text) || /^[0-9a-f]{32}$/.test(text),
   'is neither the name nor the whole id of a key',
   'take one of `ecdsa-mpc keys`',
+);
+const purpose = textField(
+  isPurpose,
+  'is not a purpose of certificates',
+  `use ${PURPOSE_NAMES.join(', ')}, or an object identifier`,
 );
 const hexHash = textField(
   (text) => /^[0-9a-f]{64}$/.test(text),
@@ -144,8 +150,21 @@ const contentShape = {
   names: oneOf(text)
     .optional()
     .describe('names in a certificate; all must be among them. `*.example.com` stands for one label'),
+  wildcards: z
+    .boolean()
+    .optional()
+    .describe('whether `*.example.com` in `names` also allows a certificate for the wildcard itself'),
+  purposes: oneOf(purpose)
+    .optional()
+    .describe(
+      '[purposes](#certificates) of a certificate that is no CA; all must be among them. By default `serverAuth` and `clientAuth`',
+    ),
   ca: z.boolean().default(false).describe('whether certificates may make their holder a CA'),
-  days: z.int().min(0).optional().describe('for how many days a certificate or token may be valid'),
+  days: z
+    .int()
+    .min(0)
+    .optional()
+    .describe('for how many days a certificate or token may be valid, and in how many days it must end'),
   user: oneOf(text).optional().describe('of an SSH login'),
   host: oneOf(text).optional().describe('of an SSH login: name or fingerprint of the server'),
   namespace: oneOf(text).optional().describe('of an SSH signature, such as `git`'),
@@ -178,6 +197,12 @@ export const testRequestSchema = z.strictObject({
   from: partyName,
   client: personName.optional(),
   key: keyName.optional(),
+  /** What the request wants to call the key. */
+  name: textField(
+    isKeyName,
+    'is not a name for a key',
+    'use lower-case letters, digits and hyphens',
+  ).optional(),
   kind: kindName.optional(),
   chain: z.int().min(1).optional(),
   asset: text.optional(),
@@ -188,6 +213,7 @@ export const testRequestSchema = z.strictObject({
   contract: text.optional(),
   type: text.optional(),
   names: oneOf(text).optional(),
+  purposes: oneOf(purpose).optional(),
   ca: z.boolean().optional(),
   days: z.int().min(0).optional(),
   user: text.optional(),
@@ -296,6 +322,16 @@ const words: FileWords = {
  * the fix. Does not run the tests of the file: see `readApprovalPolicy` in daemon/approvals/rules.ts.
  */
 export function parseApprovalPolicy(content: string, shown: string): ApprovalPolicy {
+  const policy = parseAcceptedPolicy(content, shown);
+  for (const fault of checksumFaults(policy)) throw faultyFile(shown, fault);
+  return policy;
+}
+
+/**
+ * The same for a file that is or was in force. An earlier version may have accepted it, so its addresses may have wrong
+ * checksums.
+ */
+export function parseAcceptedPolicy(content: string, shown: string): ApprovalPolicy {
   const file = parseFields(approvalPolicySchema, readJson(content, shown), shown, words);
   const policy = {
     text: content,

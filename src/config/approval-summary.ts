@@ -26,6 +26,7 @@ function conditionsOf(rule: Rule): string[] {
   const conditions = Object.entries(rule)
     .filter(([field, value]) => !OTHERS.includes(field) && value !== undefined && value !== false)
     .map(([field, value]) => {
+      if (field === 'wildcards') return 'also for wildcards';
       if (field === 'ca') return 'also for a CA';
       const text = Array.isArray(value) ? value.join(' or ') : String(value);
       return `${field} ${LIMITS.includes(field) ? `up to ${text}` : text}`;

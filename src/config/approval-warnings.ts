@@ -1,18 +1,31 @@
 /** What an approval policy allows and its authors may not have meant. */
 import { unitsOf } from '../content/amount.js';
+import { TLS_PURPOSES } from '../content/purposes.js';
+import type { Policy, PolicyNode } from '../crypto/access/policy.js';
+import { isKeyName } from '../storage/keystore/terms.js';
 import { approversOf, consolesOf, itemsOf, LISTED } from './approval-checks.js';
 import type { ApprovalPolicy, Rule } from './approval-policy.js';
 
-/** Sentences for people, without full stops. Takes little time, also for a file that a peer proposes. */
-export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
+/**
+ * Sentences for people, without full stops. Takes little time, also for a file that a peer proposes. `signers` says who signs
+ * by the cluster file, if there is one at hand.
+ */
+export function* warningsOf(policy: ApprovalPolicy, signers?: Policy): Generator<string> {
   if (policy.people.size === 0) {
     yield 'people is empty: nobody can approve anything';
+    for (const rule of policy.rules)
+      for (const warning of warningsWithoutPeople(rule)) yield `"${rule.name}" ${warning}`;
     return;
   }
   yield* namesakes([...policy.people.keys()]);
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
-    for (const warning of warningsOfRule(rule, policy)) yield `"${rule.name}" ${warning}`;
+    const warnings = [
+      ...warningsOfRule(rule, policy, signers),
+      ...warningsWithoutPeople(rule),
+      ...warningsOfSideDoor(rule, policy),
+    ];
+    for (const warning of warnings) yield `"${rule.name}" ${warning}`;
     const wider = policy.rules.find((other) => other !== rule && isWithin(rule, other, people));
     if (wider !== undefined)
       yield `"${rule.name}" is of no use: "${wider.name}" allows all of it with no more approvals`;
@@ -31,13 +44,15 @@ function* namesakes(names: readonly string[]): Generator<string> {
   }
 }
 
-function* warningsOfRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+function* warningsOfRule(rule: Rule, policy: ApprovalPolicy, signers: Policy | undefined): Generator<string> {
   const { operation, approvals, amount, perDay, fee, kind } = rule;
   const people = approversOf(rule, policy).length;
   const consoles = consolesOf(rule);
   if (approvals > people) yield `can never be met: it needs ${approvals} people, and ${people} can approve`;
   else if (consoles > policy.consoles.size)
     yield `can never be met: it needs ${consoles} consoles, and there are ${policy.consoles.size}`;
+  else if (operation === 'sign' && consoles > fewestOf(signers))
+    yield `can never be met with a key that ${fewestOf(signers)} parties sign: it needs ${consoles} consoles, and a request stands only at those of its signers`;
   for (const field of LISTED)
     if (rule[field] !== undefined && itemsOf(rule[field], policy.lists).length === 0)
       yield `allows nothing: ${rule[field].join(', ')} is empty`;
@@ -47,14 +62,58 @@ function* warningsOfRule(rule: Rule, policy: ApprovalPolicy): Generator<string> 
     yield 'limits the amount and not the fee, which can cost as much: add fee';
   if (rule.asset !== undefined && rule.asset !== 'BTC' && rule.function === undefined)
     yield `also lets somebody take ${rule.asset} later, by approve and permit: add function`;
-  if (approvals === 0 && operation === 'sign') {
-    if (rule.asset === undefined && !hasContent(rule)) yield 'has everything signed, and no person sees it';
-    else if (rule.asset !== undefined && perDay === undefined)
-      yield 'pays without a person, as often as anybody asks: add perDay';
-  }
-  if (approvals === 0 && operation === 'terms')
-    yield 'lets keys be renamed without a person, and so come under the rules of another name';
-  if (approvals === 0 && operation === 'delete') yield 'has keys deleted, and no person sees it';
+}
+
+/** The size of the smallest quorum. Any key needs two parties. */
+function fewestOf(node: PolicyNode | undefined): number {
+  if (node === undefined) return 2;
+  if (node.kind === 'leaf') return 1;
+  const sizes = node.children.map(fewestOf).toSorted((a, b) => a - b);
+  return sizes.slice(0, node.threshold).reduce((sum, size) => sum + size, 0);
+}
+
+function* warningsWithoutPeople(rule: Rule): Generator<string> {
+  const { operation, approvals, asset, perDay } = rule;
+  if (approvals > 0) return;
+  if (operation === 'terms') yield 'has keys disabled, or their kinds changed, and no person sees it';
+  if (operation === 'reshare') yield 'has keys given to other holders, and no person sees it';
+  if (operation === 'delete') yield 'has keys deleted, and no person sees it';
+  if (operation !== 'sign' || perDay !== undefined) return;
+  if (asset !== undefined) yield 'pays without a person, as often as anybody asks: add perDay';
+  else if (!hasContent(rule)) yield 'has everything signed, and no person sees it';
+  else if (LIMITING.every((field) => rule[field] === undefined)) yield 'has no limit, and needs no person';
+}
+
+/** Conditions that limit what a signature is good for. A kind does not, nor does a contract: it may move any amount. */
+const LIMITING = ['names', 'days', 'user', 'host', 'namespace', 'issuer', 'subject', 'audience'] as const;
+
+/** What the people of a rule for each of these operations can do to a key, without those who approve its signatures. */
+const SIDE_DOORS: Partial<Record<Rule['operation'], string>> = {
+  terms: 'enable its key, or change what the key signs',
+  reshare: 'give its key to holders who ask nobody',
+  import: 'bring in a key that they know, under a name that the rule covers',
+  keygen: 'make a key for other holders, under a name that the rule covers',
+};
+
+function* warningsOfSideDoor(
+  { operation, key, approvals }: Rule,
+  { rules }: ApprovalPolicy,
+): Generator<string> {
+  const danger = SIDE_DOORS[operation];
+  if (danger === undefined) return;
+  const keys = key && new Set(key);
+  const [strictest] = rules
+    .filter((rule) => rule.operation === 'sign' && rule.approvals > approvals)
+    .filter((rule) => keys === undefined || rule.key === undefined || mayMeet(keys, rule.key))
+    .toSorted((a, b) => b.approvals - a.approvals);
+  if (strictest !== undefined) yield `needs fewer people than "${strictest.name}", and they can ${danger}`;
+}
+
+/** Whether two conditions may be about the same key. The file does not say which name an id has. */
+function mayMeet(some: ReadonlySet<string>, others: readonly string[]): boolean {
+  const forms = (keys: Iterable<string>): ReadonlySet<boolean> => new Set(Array.from(keys, isKeyName));
+  const [own, other] = [forms(some), forms(others)];
+  return others.some((key) => some.has(key)) || [...own].some((isName) => other.has(!isName));
 }
 
 /** Whether a rule says what may be signed. Recipients alone do not: they could be sent anything. */
@@ -97,6 +156,13 @@ function isWithin(narrow: Rule, wide: Rule, people: ReadonlyMap<Rule, ReadonlySe
     wide.perDay === undefined &&
     (wide.days === undefined || (narrow.days !== undefined && narrow.days <= wide.days)) &&
     (wide.ca || !narrow.ca) &&
+    (wide.names === undefined || wide.wildcards === true || !narrow.wildcards) &&
+    // Without purposes a rule allows those of TLS, and what is no certificate.
+    (wide.purposes === undefined
+      ? isSubset(narrow.purposes ?? [], TLS_PURPOSES)
+      : isSubset(narrow.purposes, wide.purposes)) &&
+    // A rule for delete that names its keys needs no people of a rule for approvals.
+    !(narrow.operation === 'delete' && narrow.key !== undefined && wide.key === undefined) &&
     (wide.hours === undefined || JSON.stringify(narrow.hours) === JSON.stringify(wide.hours)) &&
     wide.approvals <= narrow.approvals &&
     consolesOf(wide) <= consolesOf(narrow) &&

@@ -25,7 +25,7 @@ import {
   within,
 } from './json-file.js';
 import { parseKnownHosts } from './known-hosts.js';
-import { tokenList, tokenSchema } from './token-list.js';
+import { tokenFaults, tokenList, tokenSchema } from './token-list.js';
 
 export interface ClusterParty {
   readonly name: PartyName;
@@ -263,7 +263,7 @@ export function parseCluster(text: string, path: string, overrides: ClusterOverr
   const absolute = resolve(path);
   const shown = displayPath(absolute);
   const file = parseFields(clusterSchema, parseJson(text, shown), shown, words);
-  const fault = crossCheck(file);
+  const [fault = crossCheck(file)] = tokenFaults(file.tokens);
   if (fault !== undefined) throw faultyFile(shown, fault);
   const fromFile = (name: string): string => resolve(dirname(absolute), name);
   // Each party's file may list them in its own order.

@@ -3,9 +3,10 @@
  * unique, and no symbol is that of the chain's own coin, which a rule or an approver would take it for.
  */
 import { z } from 'zod';
+import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum-assets.js';
 import type { Token } from '../content/kind.js';
-import { rule } from './json-file.js';
+import { type Fault, rule, show } from './json-file.js';
 
 const address = z
   .string()
@@ -25,6 +26,18 @@ export const tokenSchema = z.strictObject({
 export const tokenList = z
   .array(tokenSchema)
   .refine(hasOwnNames, rule('name one thing twice', 'list each token once, by a symbol of its own'));
+
+/** The fault of an address with a wrong checksum, which stands at `field` of a file. */
+export const checksumFault = (field: string, address: string): Fault => ({
+  what: `${field} ${show(address)} has a wrong checksum`,
+  hint: 'a character is probably wrong: copy the address again from its source',
+});
+
+/** Tokens whose addresses have a wrong checksum. The schema lets them pass: an approval policy in force may have some. */
+export function* tokenFaults(tokens: readonly Token[]): Generator<Fault> {
+  for (const [index, { address }] of tokens.entries())
+    if (hasWrongChecksum(address)) yield checksumFault(`tokens[${index}].address`, address);
+}
 
 function hasOwnNames(tokens: readonly Token[]): boolean {
   const names = tokens.flatMap((token) =>

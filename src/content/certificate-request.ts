@@ -20,11 +20,16 @@ export const certificateRequest: Kind = {
         'the request is for another key than the one that signs it',
         'put the public key of this one in',
       );
-    const { names, ca, fields } = holderOf(asn1, content.subject, extensionsOf(asn1, content.attributes));
+    const { names, ca, purposes, usages, fields } = holderOf(
+      asn1,
+      content.subject,
+      extensionsOf(asn1, content.attributes),
+    );
     return {
       summary: `a request for a certificate ${ca ? 'of a CA, ' : ''}for ${namesText(names)}`,
       fields: [...fields, { name: 'key', value: `${keyText(key)} (the key that signs)` }],
-      facts: { names, ca },
+      // A request that names no purpose leaves the choice to the CA.
+      facts: { names, ca, purposes: [...purposes, ...usages] },
       digests: one(sha256(message), context),
     };
   },

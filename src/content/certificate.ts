@@ -1,6 +1,7 @@
 /** `certificate`: the TBSCertificate (RFC 5280 §4.1) that a CA signs with ECDSA and SHA-256. */
 import { toHex } from '../core/bytes.js';
 import { type Kind, one, refusal, sha256, timeText } from './kind.js';
+import { ANY_PURPOSE } from './purposes.js';
 import {
   exactly,
   holderOf,
@@ -36,7 +37,7 @@ export const certificate: Kind = {
         'the serial number is not positive, or too long',
         'make it positive, of at most 20 bytes without zeros before it',
       );
-    const { names, ca, fields } = holderOf(asn1, subject, extensions);
+    const { names, ca, purposes, usages, fields } = holderOf(asn1, subject, extensions);
     const from = content.validity.notBefore.getTime().getTime();
     const until = content.validity.notAfter.getTime().getTime();
     if (until < from) throw refusal('the certificate ends before it begins', 'correct its dates');
@@ -52,7 +53,13 @@ export const certificate: Kind = {
         ...nameFields('issuer', issuer),
         { name: 'serial number', value: toHex(serial) },
       ],
-      facts: { names, days, ca },
+      facts: {
+        names,
+        days,
+        expires: until / 1000,
+        ca,
+        purposes: [...(purposes.length > 0 ? purposes : [ANY_PURPOSE]), ...usages],
+      },
       digests: one(sha256(message), context),
     };
   },

@@ -1,7 +1,7 @@
 /** `ethereum-message`: a text for people, signed as wallets do it on `personal_sign` (EIP-191, version 0x45). */
 import { concatBytes } from '../core/bytes.js';
 import { visible } from '../core/untrusted.js';
-import { excerpt, type Kind, one } from './kind.js';
+import { excerpt, type Kind, one, refusal } from './kind.js';
 import { readText } from './text.js';
 
 export const ethereumMessage: Kind = {
@@ -9,6 +9,12 @@ export const ethereumMessage: Kind = {
   hash: 'Keccak-256',
   curves: ['secp256k1'],
   read: async (message, context) => {
+    // A hash that is also a readable text can be found by trying.
+    if (message.length === 32)
+      throw refusal(
+        'the message has 32 bytes: a Safe or another smart account could take it for the hash of an order',
+        'sign a longer or shorter text; sign orders as kind ethereum-typed-data',
+      );
     const { keccak_256 } = await import('@noble/hashes/sha3.js');
     const text = readText(message);
     const prefix = new TextEncoder().encode(`\x19Ethereum Signed Message:\n${message.length}`);

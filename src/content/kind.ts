@@ -70,16 +70,19 @@ export interface Facts {
   readonly days?: number | undefined;
   /** Whether the holder of a certificate may issue others. */
   readonly ca?: boolean | undefined;
+  /** What the holder of a certificate may use it for, or asks for: the names of purposes.ts, else object identifiers. */
+  readonly purposes?: readonly string[] | undefined;
   /** Of an SSH login. */
   readonly user?: string | undefined;
   /** Of an SSH login: the server's name in the list of known hosts, else its fingerprint. */
   readonly host?: string | undefined;
   /** Of an SSH signature: `git`, `file`, … */
   readonly namespace?: string | undefined;
-  /** Of a JWT: `iss`, `sub`, `aud`, and `exp` in seconds since 1970. */
+  /** Of a JWT: `iss`, `sub` and `aud`. */
   readonly issuer?: string | undefined;
   readonly subject?: string | undefined;
   readonly audience?: readonly string[] | undefined;
+  /** The end of a JWT or a certificate, in seconds since 1970. */
   readonly expires?: number | undefined;
 }
 

@@ -14,6 +14,7 @@ import type {
 import { equalBytes, toHex } from '../core/bytes.js';
 import { visible } from '../core/untrusted.js';
 import { type Context, excerpt, type Field, publicKeyOf, refusal } from './kind.js';
+import { CRL_PURPOSE, purposeName, purposeWords } from './purposes.js';
 
 /** The library for ASN.1 and X.509. */
 export type Asn1 = typeof import('@peculiar/asn1-schema') & typeof import('@peculiar/asn1-x509');
@@ -115,29 +116,21 @@ const EXTENSIONS = {
   '1.3.6.1.5.5.7.1.1': ['about the issuer', 'AuthorityInfoAccessSyntax'],
 } as const;
 
-const PURPOSES_ID = '2.5.29.37';
-/** By the identifiers that the extension lists. */
-const PURPOSES: Readonly<Record<string, string>> = {
-  '2.5.29.37.0': 'any',
-  '1.3.6.1.5.5.7.3.1': 'TLS server',
-  '1.3.6.1.5.5.7.3.2': 'TLS client',
-  '1.3.6.1.5.5.7.3.3': 'signing programs',
-  '1.3.6.1.5.5.7.3.4': 'email',
-  '1.3.6.1.5.5.7.3.8': 'time stamps',
-  '1.3.6.1.5.5.7.3.9': 'answers about revocation',
-};
-
 /** What a certificate says of its holder. */
 export interface Holder {
   /** See `Facts.names`. */
   readonly names: readonly string[];
   readonly ca: boolean;
+  /** Those of the extended key usage; see `Facts.purposes`. Empty where it names none. */
+  readonly purposes: readonly string[];
+  /** What the key usage adds to them. */
+  readonly usages: readonly string[];
   readonly fields: readonly Field[];
 }
 
 /** Throws `CONTENT` for what cannot be read, and for names of which programs would believe different ones. */
 export function holderOf(asn1: Asn1, subject: Name, extensions: Extensions | undefined): Holder {
-  const { alternatives, ca, fields } = readExtensions(asn1, extensions ?? []);
+  const { alternatives, ca, purposes, usages, fields } = readExtensions(asn1, extensions ?? []);
   const attributes = attributesOf(subject);
   checkOnePlace(attributes, alternatives);
   const names = new Set([
@@ -147,16 +140,18 @@ export function holderOf(asn1: Asn1, subject: Name, extensions: Extensions | und
       .map(([name, value]) => (name === 'CN' && !value.includes('=') ? value : `${name}=${value}`)),
   ]);
   if (names.size === 0) throw refusal('the certificate names nobody', 'add a name');
-  return { names: [...names], ca, fields: [...alternatives, ...nameFields('holder', subject), ...fields] };
+  const shown = [...alternatives, ...nameFields('holder', subject), ...fields];
+  return { names: [...names], ca, purposes, usages, fields: shown };
 }
 
-/** What the extensions say: alternative names, whether the holder is a CA, and the rest as fields. */
+/** What the extensions say: alternative names, whether the holder is a CA, purposes, and the rest as fields. */
 function readExtensions(asn1: Asn1, extensions: Iterable<Extension>) {
   const alternatives: Field[] = [];
   const fields: Field[] = [];
   const seen = new Set<string>();
   let ca = false;
   let usage: readonly string[] | undefined;
+  let purposes: readonly string[] = [];
   for (const { extnID, extnValue } of extensions) {
     if (!Object.hasOwn(EXTENSIONS, extnID) || seen.has(extnID))
       throw refusal(
@@ -171,10 +166,13 @@ function readExtensions(asn1: Asn1, extensions: Iterable<Extension>) {
     else if (value instanceof asn1.BasicConstraints) {
       ca = value.cA;
       fields.push({ name: 'may issue', value: issuingText(value) });
+    } else if (value instanceof asn1.ExtendedKeyUsage) {
+      purposes = Array.from(value, purposeName);
+      if (value.length > 0)
+        fields.push({ name: title, value: visible(jsonOf(asn1, value.map(purposeWords))) });
     } else {
       if (value instanceof asn1.KeyUsage) usage = usageOf(value);
-      const items = value instanceof asn1.ExtendedKeyUsage ? value.map((id) => PURPOSES[id] ?? id) : value;
-      fields.push({ name: title, value: visible(jsonOf(asn1, items)) });
+      fields.push({ name: title, value: visible(jsonOf(asn1, value)) });
     }
   }
   if (usage !== undefined && usage.includes('keyCertSign') !== ca)
@@ -182,8 +180,10 @@ function readExtensions(asn1: Asn1, extensions: Iterable<Extension>) {
       'key usage and basic constraints differ in whether the holder is a CA',
       'give a CA both cA and keyCertSign, and others neither',
     );
-  if (!seen.has(PURPOSES_ID)) fields.push({ name: 'purposes', value: 'any: none is named' });
-  return { alternatives, ca, fields };
+  // Some programs take an empty list for a missing one.
+  if (purposes.length === 0) fields.push({ name: 'purposes', value: 'any: none is named' });
+  const usages = usage?.includes('crlSign') ? [CRL_PURPOSE] : [];
+  return { alternatives, ca, purposes, usages, fields };
 }
 
 /** Throws `CONTENT` unless the last bit that counts is set, and none after it: some read those, too. */

@@ -1,11 +1,12 @@
 /** One attempt at requests that run together, at each participant: the operation, and what the audit log records of it. */
 import { toHex } from '../core/bytes.js';
-import { invariant } from '../core/errors.js';
+import { asMpcError, invariant } from '../core/errors.js';
 import type { EventSink, PartyEvent } from '../party/events.js';
 import type { Outcome, RunContext, ShareFacts } from '../party/operations/operation.js';
 import { printId } from '../protocol/key-share.js';
 import type { Presignature } from '../protocol/presign.js';
 import type { AuditEvent } from '../storage/audit/record.js';
+import type { Counted } from './approvals/spending.js';
 import type { DaemonContext } from './context.js';
 import { approvalRequest, signaturesOf, type ValidRequest } from './validate-request.js';
 
@@ -82,7 +83,8 @@ export async function runOperation(
       for (const entry of entries) entry.progress(stage, done, total);
       emit({ event: 'progress', party: self, step, stage, done, total });
     };
-    const outcome = await operation.run(
+    let counted: Counted | undefined;
+    const ran = operation.run(
       {
         keys,
         session: { progress, ...session },
@@ -95,7 +97,7 @@ export async function runOperation(
         beforeShares: async (shares) => {
           // An approval may have been taken back at this moment.
           signal.throwIfAborted();
-          policyApprovals.confirm(approved, true);
+          counted = policyApprovals.confirm(approved, true);
           for (const event of signingRecords(requests, shares)) record(event);
           released();
           await context.synced();
@@ -109,6 +111,12 @@ export async function runOperation(
       },
       requests.length === 1 ? first.content : operation.together!(requests.map(({ content }) => content)),
     );
+    const outcome = await ran.catch((cause: unknown) => {
+      // Every failure after a share has left is `UNDECIDED`. After a bug, nobody knows.
+      const error = asMpcError(cause);
+      if (error.code !== 'UNDECIDED' && error.code !== 'BUG') counted?.takeBack();
+      throw cause;
+    });
     const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
     return requests.map((request, i) => {
       const own = { ...outcome, signatures: signatures?.[i] };

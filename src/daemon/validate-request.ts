@@ -14,6 +14,7 @@ import type {
 import { operationOf, type Request } from '../party/operations/table.js';
 import type { AuditEvent } from '../storage/audit/record.js';
 import type { ApprovalRequest } from './approvals/approval-request.js';
+import { nameAfter } from './approvals/key-names.js';
 import { encodeRequest, MAX_REASON, requestId } from './control-messages.js';
 
 /** A request as it came. */
@@ -71,9 +72,22 @@ export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers }
   operation.together === undefined ? id : [key, quorum, receivers].join(' ');
 
 /** The request as an approver gets it. */
-export function approvalRequest({ id, from, operation, facts, messages }: ValidRequest): ApprovalRequest {
+export function approvalRequest(request: ValidRequest): ApprovalRequest {
+  const { id, from, content, operation, facts, participants, messages } = request;
   const { summary, client, key, quorum, receivers } = facts;
-  return { id, from, client, operation: operation.name, summary, key, quorum, receivers, messages };
+  return {
+    id,
+    from,
+    client,
+    operation: operation.name,
+    summary,
+    key,
+    name: nameAfter(content),
+    parties: participants.parties,
+    quorum,
+    receivers,
+    messages,
+  };
 }
 
 /** What the audit log records when somebody asks for something. */

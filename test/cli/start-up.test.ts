@@ -25,6 +25,7 @@ test('help loads nothing but the command line', async () => {
   assert.deepEqual(others.sort(), [
     'config/duration',
     'core/errors',
+    'core/json',
     'core/untrusted',
     'network/log',
     'network/throttle',
@@ -38,7 +39,14 @@ test('a party loads no protocol before its peers can connect, and all of it whil
   try {
     await party.prints(/"event":"listening"/);
     const [before = ''] = party.stdout().split(/^.*"event":"listening".*$/m);
-    assert.deepEqual(packagesIn(before), ['bigint-crypto-utils', 'cborg', 'commander', 'zod']);
+    // The checksums of addresses in cluster.json need Keccak.
+    assert.deepEqual(packagesIn(before), [
+      '@noble/hashes',
+      'bigint-crypto-utils',
+      'cborg',
+      'commander',
+      'zod',
+    ]);
     const loads = (folder: string): boolean =>
       modulesIn(before).some((name) => name.startsWith(`${folder}/`));
     for (const folder of ['crypto/access', 'protocol/session', 'network', 'party'])

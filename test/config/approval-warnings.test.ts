@@ -2,12 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/config/approval-policy.js';
 import { warningsOf } from '#src/config/approval-warnings.js';
+import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { Authenticator, type PolicyFile, policyFile } from '../support/approvals.js';
 
-function warnings(change: (file: PolicyFile) => void): string[] {
+function warnings(change: (file: PolicyFile) => void, signers?: Policy): string[] {
   const file = policyFile();
   change(file);
-  return [...warningsOf(parseApprovalPolicy(JSON.stringify(file), 'approvals.json'))];
+  return [...warningsOf(parseApprovalPolicy(JSON.stringify(file), 'approvals.json'), signers)];
 }
 /** Warnings with one more rule. */
 const ofRule = (fields: Record<string, unknown>): string[] =>
@@ -87,8 +88,11 @@ test('what is signed without a person has limits', () => {
     '"new" limits the amount and not the fee, which can cost as much: add fee',
   ]);
   assert.deepEqual(automatic({ ...small, perDay: '100', fee: undefined, function: 'permit' }), []);
-  assert.deepEqual(automatic({ operation: 'terms' }), [
-    '"new" lets keys be renamed without a person, and so come under the rules of another name',
+  assert.deepEqual(automatic({ operation: 'terms', key: 'other' }), [
+    '"new" has keys disabled, or their kinds changed, and no person sees it',
+  ]);
+  assert.deepEqual(automatic({ operation: 'reshare', key: 'other' }), [
+    '"new" has keys given to other holders, and no person sees it',
   ]);
   assert.deepEqual(automatic({ operation: 'delete' }), ['"new" has keys deleted, and no person sees it']);
   assert.deepEqual(automatic({ operation: 'refresh' }), []);
@@ -105,4 +109,80 @@ test('names that look alike', () => {
     warnings((file) => Object.assign(file, { people: {}, groups: { treasury: [] } })),
     ['people is empty: nobody can approve anything'],
   );
+});
+
+test('a rule without a limit and without people', () => {
+  const automatic = (fields: Record<string, unknown>) => ofRule({ approvals: 0, key: 'other', ...fields });
+  const warning = '"new" has no limit, and needs no person';
+  for (const wide of [
+    { kind: 'ethereum' },
+    { kind: 'bitcoin' },
+    { kind: 'digest' },
+    { kind: 'certificate' },
+    { kind: 'ethereum', to: '@payees' },
+    { contract: '@payees' },
+  ])
+    assert.deepEqual(automatic(wide), [warning], JSON.stringify(wide));
+  for (const limited of [
+    { kind: 'certificate', names: '*.example.com' },
+    { kind: 'ssh', namespace: 'git' },
+    { kind: 'ethereum', approvals: 1 },
+  ])
+    assert.deepEqual(automatic(limited), [], JSON.stringify(limited));
+  const rules = [{ name: 'new', operation: 'sign', kind: 'ethereum', approvals: 0 }];
+  assert.ok(warnings((file) => Object.assign(file, { people: {}, groups: {}, rules })).includes(warning));
+});
+
+test('operations on a key that need fewer people than its signatures', () => {
+  for (const operation of ['terms', 'reshare', 'import', 'keygen']) {
+    const [warning = '', ...more] = ofRule({ operation, approvals: 1 });
+    assert.match(warning, /^"new" needs fewer people than "payments to known payees", and they can /);
+    assert.deepEqual([more, ofRule({ operation, approvals: 2 })], [[], []]);
+  }
+  const withKey = (key: unknown) => ofRule({ operation: 'reshare', approvals: 1, key }).length;
+  // The id may be that of the key treasury.
+  assert.deepEqual(['other', ['other', 'treasury'], '00'.repeat(16)].map(withKey), [0, 1, 1]);
+  const ofAllKeys = warnings(({ rules }) => {
+    rules[0]!.key = undefined;
+    rules.push({ name: 'new', operation: 'terms', key: 'other', approvals: 1 });
+  });
+  assert.equal(ofAllKeys.length, 1);
+  assert.deepEqual(ofRule({ operation: 'refresh', approvals: 1 }), []);
+});
+
+test('more consoles than a signature has signers', () => {
+  const parties = ['alice', 'bob', 'charlie'];
+  const of = (signers: unknown, operation = 'sign') =>
+    warnings(
+      ({ rules }) => rules.push({ name: 'new', operation, key: 'other', approvals: 2, consoles: 3 }),
+      signers === undefined ? undefined : parsePolicy(signers, parties),
+    );
+  const warning =
+    '"new" can never be met with a key that 2 parties sign: it needs 3 consoles, and a request stands only at those of its signers';
+  for (const signers of [
+    undefined,
+    { threshold: 2, of: parties },
+    { and: ['alice', { or: ['bob', 'charlie'] }] },
+  ])
+    assert.deepEqual(of(signers), [warning]);
+  assert.deepEqual([of({ and: parties }), of(undefined, 'refresh')], [[], []]);
+});
+
+test('a rule that allows other certificates, or a deletion by name, is of use', () => {
+  const isUseless = (narrow: object, wide: object): boolean =>
+    warnings((file) => {
+      file.rules = Object.entries({ narrow, wide }).map(([name, fields]) => ({
+        name,
+        operation: 'sign',
+        approvals: 2,
+        ...fields,
+      }));
+    }).some((warning) => warning.startsWith('"narrow" is of no use'));
+  const names = '*.example.com';
+  assert.equal(isUseless({ purposes: 'serverAuth' }, {}), true);
+  assert.equal(isUseless({ purposes: 'codeSigning' }, {}), false);
+  assert.equal(isUseless({}, { purposes: 'codeSigning' }), false);
+  assert.equal(isUseless({ names }, { names, wildcards: true }), true);
+  assert.equal(isUseless({ names, wildcards: true }, { names }), false);
+  assert.equal(isUseless({ operation: 'delete', key: 'test' }, { operation: 'delete' }), false);
 });

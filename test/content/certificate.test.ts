@@ -98,7 +98,9 @@ test('a certificate is read whole, and with a signature on the digest openssl tr
   assert.deepEqual(reading.facts, {
     names: ['shop.example', '*.shop.example', '10.0.0.1', '::1', 'O=Example'],
     days: 30,
+    expires: content.validity.notAfter.getTime().getTime() / 1000,
     ca: false,
+    purposes: ['serverAuth', '1.2.3.4'],
   });
   const shown = describe(reading, 200);
   for (const line of [
@@ -135,7 +137,8 @@ test('a certificate of a CA says so first, and shows its limits', { skip }, asyn
   const authority = made('-x509', '-days', '3650', '-extensions', 'authority', '-subj', '/CN=Example CA');
   const reading = await readContent('certificate', bytes(contentOf(authority)), authority.context);
   assert.equal(reading.summary, 'a certificate of a CA, for "Example CA", for 3650 days');
-  assert.deepEqual(reading.facts, { names: ['Example CA'], days: 3650, ca: true });
+  const { expires: _expires, ...facts } = reading.facts;
+  assert.deepEqual(facts, { names: ['Example CA'], days: 3650, ca: true, purposes: ['any', 'cRLSign'] });
   const shown = new Map(reading.fields.map(({ name, value }) => [name, value]));
   assert.equal(shown.get('may issue'), 'certificates (levels of issuers below: 1)');
   assert.match(shown.get('revocation lists') ?? '', /http:\/\/ca\.example\/a\.crl/);
@@ -316,7 +319,7 @@ test('a request is for the key that signs it', { skip }, async () => {
   const { certificationRequestInfo: content } = AsnConvert.parse(request.der, CertificationRequest);
   const reading = await readContent('certificate-request', bytes(content), request.context);
   assert.equal(reading.summary, 'a request for a certificate for shop.example, O=Example');
-  assert.deepEqual(reading.facts, { names: ['shop.example', 'O=Example'], ca: false });
+  assert.deepEqual(reading.facts, { names: ['shop.example', 'O=Example'], ca: false, purposes: [] });
   const { signature } = AsnConvert.parse(request.der, CertificationRequest);
   const point = Buffer.from(createPublicKey(request.key).export({ type: 'spki', format: 'der' })).subarray(
     -65,

@@ -15,7 +15,9 @@ test('digests are those of wallets (EIP-191)', async () => {
     'a1de988600a42c4b4ab089b619297c17d53cffae5d5120d82d8a92d0bb3b78f2',
   );
   assert.equal(hello.summary, 'the message "Hello World" with its Ethereum account');
-  const readable = fc.string({ unit: 'grapheme' }).filter((text) => !/[^\P{Cc}\t\n]/u.test(text));
+  const readable = fc
+    .string({ unit: 'grapheme' })
+    .filter((text) => !/[^\P{Cc}\t\n]/u.test(text) && utf8(text).length !== 32);
   await fc.assert(
     fc.asyncProperty(readable, async (text) => {
       const { digests } = await readContent('ethereum-message', utf8(text), context);
@@ -25,6 +27,16 @@ test('digests are those of wallets (EIP-191)', async () => {
 });
 
 test('a message that nobody can read is refused', async () => {
-  await refused('ethereum-message', new Uint8Array(32).fill(0xa5), context, /not valid UTF-8/);
+  await refused('ethereum-message', new Uint8Array(33).fill(0xa5), context, /not valid UTF-8/);
   await refused('ethereum-message', utf8('a\u001b[2Jb'), context, /control character U\+001b/);
+});
+
+test('any 32 bytes are refused, also a readable text', async () => {
+  for (const message of [
+    utf8('approve the budget of next year.'),
+    utf8('\u00e4'.repeat(16)),
+    new Uint8Array(32),
+  ])
+    await refused('ethereum-message', message, context, /has 32 bytes/);
+  for (const length of [31, 33]) await readContent('ethereum-message', utf8('a'.repeat(length)), context);
 });

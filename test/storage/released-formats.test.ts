@@ -22,7 +22,8 @@ for (const [name, version, schema] of [
   ['backup', BACKUP_VERSION, backupSchema(curveByName('P-256'), 'hpke-p256')],
   ['bundle', bundleSchema.shape.version.value, bundleSchema],
   ['clients', clientsSchema.shape.version.value, clientsSchema],
-  ['approval-policy', 1, approvalPolicySchema],
+  // Its files say version 1: it has only gained fields that can be left out.
+  ['approval-policy', 2, approvalPolicySchema],
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
   ['people', peopleSchema.shape.version.value, peopleSchema],
   ['spending', spendingSchema.shape.version.value, spendingSchema],

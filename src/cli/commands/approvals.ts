@@ -2,7 +2,9 @@
 import { Command } from 'commander';
 import type { CommandName, CommandOrder, CommandResult } from '../../api/schemas.js';
 import type { ApprovalPolicy } from '../../config/approval-policy.js';
+import { MpcError } from '../../core/errors.js';
 import { folded, terminalSafe } from '../../core/untrusted.js';
+import type { Policy } from '../../crypto/access/policy.js';
 import { findDaemon, requireDaemon, runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -127,7 +129,7 @@ async function write(file: string, options: SharedOptions, run: Run): Promise<vo
     { loadCluster, partiesOf },
     { usualConsole },
     { firstDraft, nextDraft },
-    { parseApprovalPolicy },
+    { parseAcceptedPolicy },
     files,
   ] = await Promise.all([
     import('../../config/cluster.js'),
@@ -147,7 +149,7 @@ async function write(file: string, options: SharedOptions, run: Run): Promise<vo
   const text =
     known?.text === undefined
       ? firstDraft(consoles, cluster.tokens)
-      : nextDraft(parseApprovalPolicy(known.text, 'approvals.json'), confirmed);
+      : nextDraft(parseAcceptedPolicy(known.text, 'approvals.json'), confirmed);
   files.writeNewFile(file, text, files.PUBLIC);
   if (options.json) return printJson({ event: 'approvals-draft', file });
   printLine(`made ${file}`);
@@ -163,12 +165,23 @@ async function checkFile(file: string, options: SharedOptions): Promise<void> {
   ]);
   const policy = await soundFile(file);
   const { hash, previous, tests } = policy;
-  const warnings = [...warningsOf(policy)];
+  const warnings = [...warningsOf(policy, await signersOf(options))];
   if (options.json)
     return printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
   printLine(`hash ${hash}, ${tests.length === 1 ? '1 test holds' : `${tests.length} tests hold`}`);
   for (const line of summaryOf(policy)) printFolded(line);
   for (const warning of warnings) printFolded(warning, 'warning: ');
+}
+
+/** Who signs by the cluster file. A file can be checked without one. */
+async function signersOf({ config }: SharedOptions): Promise<Policy | undefined> {
+  const { loadCluster } = await import('../../config/cluster.js');
+  try {
+    return loadCluster(config).policy;
+  } catch (error) {
+    if (error instanceof MpcError) return undefined;
+    throw error;
+  }
 }
 
 /** The approval policy in a file, if it is sound and its tests hold. */

@@ -13,6 +13,10 @@ export interface ApprovalRequest {
   readonly summary: string;
   /** Of a stored key, hex. */
   readonly key?: string | undefined;
+  /** The name that the key has afterwards, where the request can change that; `null`: none. */
+  readonly name?: string | null | undefined;
+  /** All who take part. */
+  readonly parties?: readonly PartyName[] | undefined;
   readonly quorum?: readonly PartyName[] | undefined;
   readonly receivers?: readonly PartyName[] | undefined;
   /** The messages to sign, as this party has read them. */

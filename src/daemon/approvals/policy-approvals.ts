@@ -19,11 +19,12 @@ import { encodeRequest, MAX_APPROVALS, requestId } from '../control-messages.js'
 import type { ValidRequest } from '../validate-request.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
 import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
+import { type KeyNames, namesOf } from './key-names.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { enrolmentId, type FirstUse, People } from './people.js';
 import { INSTALL, type PolicyChange, PolicyFile } from './policy-file.js';
 import { type Judgement, judge } from './rules.js';
-import { Spending } from './spending.js';
+import { type Counted, NOTHING_COUNTED, Spending } from './spending.js';
 import type { Followed } from './suspensions.js';
 
 /** How often waiting requests are judged again, since rules know the time of day and what was signed in 24 hours. */
@@ -238,7 +239,7 @@ export class PolicyApprovals {
   }
 
   warnings(text: string): readonly string[] {
-    return newWarnings(this.#policy(), this.file.next(text));
+    return newWarnings(this.#policy(), this.file.next(text), this.#context.cluster.policy);
   }
 
   /** Puts in force what an approved request wants. A peer that was faster may have sent it already. */
@@ -281,7 +282,7 @@ export class PolicyApprovals {
     if (then.decision !== 'approved')
       throw refused(`the change of the approval policy is not approved: ${whyNot(then)}`);
     // Reading it takes longer than all that comes before.
-    const policy = this.file.next(content.text);
+    const policy = this.file.missed(content.text);
     const now = this.#context.clock.now();
     const isAsGood =
       given.every(({ until }) => until > now.getTime()) &&
@@ -295,17 +296,14 @@ export class PolicyApprovals {
 
   /** How a request stands. Throws `CONFIG` when no approval policy is installed. */
   judge(request: ApprovalRequest): Judgement {
-    const { store, clock } = this.#context;
     const policy = this.#policy();
-    const now = clock.now();
+    const now = this.#context.clock.now();
     const given = this.given(request.id)
       .filter(({ approval }) => isGivenUnder(policy, approval, now))
       .map(({ approval: { person }, console }) => ({ person, console }));
-    const keyId = request.key === undefined ? undefined : fromHex(request.key);
-    const keyName = (keyId && store.key(keyId)?.terms.name) ?? undefined;
-    return judge(policy, { ...request, keyName }, given, {
+    return judge(policy, { ...request, ...this.#namesOf(request) }, given, {
       now,
-      spent: (rule) => this.#spending.spent(rule, now),
+      spent: (rule) => this.#spending.spent(policy, rule, now),
       suspended: this.people.suspended,
     });
   }
@@ -315,20 +313,22 @@ export class PolicyApprovals {
    * shares of signatures leave (`isSigning`), the amounts are counted for the limits per day, all or none. Throws
    * `DISAGREEMENT` unless all requests are still allowed.
    */
-  confirm(requests: readonly ApprovalRequest[], isSigning = false): void {
+  confirm(requests: readonly ApprovalRequest[], isSigning = false): Counted {
     for (const { id } of requests) {
       const rejection = this.rejection(id);
       if (rejection !== undefined) throw refused(`${rejection.approval.person} has rejected it`);
     }
-    if (!this.isInForce) return;
+    if (!this.isInForce) return NOTHING_COUNTED;
     const counts = requests.flatMap((request) => {
       if (this.#isMisread(this.#of(request.id))) throw refused(MISREAD);
       const judgement = this.judge(request);
       if (judgement.decision !== 'approved') throw notAnyMore(whyNot(judgement));
       return judgement.count ?? [];
     });
-    if (isSigning && !this.#spending.count(counts, this.#context.clock.now()))
-      throw notAnyMore('it would exceed a limit per day');
+    const [policy, now] = [this.#policy(), this.#context.clock.now()];
+    // Also before the session: then the requests that fit can run again without the others.
+    if (!this.#spending.allows(policy, counts, now)) throw notAnyMore('it would exceed a limit per day');
+    return isSigning ? this.#spending.count(policy, counts, now) : NOTHING_COUNTED;
   }
 
   [Symbol.dispose](): void {
@@ -341,6 +341,11 @@ export class PolicyApprovals {
     this.#holders.clear();
     this.#judgeAgain();
     this.changed();
+  }
+
+  #namesOf({ key, name }: ApprovalRequest): KeyNames {
+    const keyId = key === undefined ? undefined : fromHex(key);
+    return namesOf(keyId && this.#context.store.key(keyId)?.terms, name);
   }
 
   /** Notes that `sender` holds the change that the request `id` has made. */

@@ -4,16 +4,25 @@
  *
  * Each change by a request is kept beside it, as `approvals-HASH.change` after the file that it has replaced, with the
  * approvals that prove it: for daemons that were away.
+ *
+ * A new file must have no flaws (see `flawsOf`). A file that is in force, here or at the others, only causes warnings by them:
+ * an earlier version may have accepted it, and no upgrade may stop a daemon.
  */
 import { z } from 'zod';
-import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../config/approval-policy.js';
+import {
+  APPROVALS_FILE,
+  type ApprovalPolicy,
+  MAX_POLICY_BYTES,
+  parseAcceptedPolicy,
+} from '../../config/approval-policy.js';
 import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { DaemonContext } from '../context.js';
 import { CONTROL_SCHEMAS, type ControlBody } from '../control-messages.js';
-import { readApprovalPolicy } from './rules.js';
+import { checkFlawless, flawsOf, readApprovalPolicy } from './rules.js';
 
 const MAX_CHANGE_BYTES = 1024 * 1024;
 
@@ -22,7 +31,13 @@ export type PolicyChange = ControlBody<'policy-change'>;
 /** A file `approvals-HASH.change`. */
 export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({ version: z.literal(1) });
 
+/** Most warnings about one file, and their length. */
+const MAX_WARNINGS = 10;
+const MAX_WARNING = 500;
+
 const REMOVE = 'remove it: the other parties have it, too';
+
+const NEW = 'the new approval policy';
 
 const changeFile = (previous: string): string => `approvals-${previous}.change`;
 
@@ -32,10 +47,11 @@ export class PolicyFile {
   /** Hash of the last file that is in the audit log. */
   #recorded: string | undefined;
   #policy: ApprovalPolicy | undefined;
+  #warnings: readonly string[] = [];
   /** The last file that was proposed. One request needs it several times, and its tests can take a second. */
   #proposed: ApprovalPolicy | undefined;
 
-  /** Reads the file in the state folder, if there is one. Throws what {@link read} throws. */
+  /** Reads the file in the state folder, if there is one. Throws `CONFIG` or `FILE` when it cannot be used. */
   constructor(
     context: Pick<DaemonContext, 'self' | 'audit' | 'record' | 'sync' | 'emit'>,
     folder: Pick<SecretFolder, 'read' | 'replace'>,
@@ -43,11 +59,17 @@ export class PolicyFile {
     this.#context = context;
     this.#folder = folder;
     this.#recorded = context.audit.approvalPolicy;
-    this.read();
+    const text = this.#stored();
+    if (text !== undefined) this.#take(parseAcceptedPolicy(text, APPROVALS_FILE));
   }
 
   get policy(): ApprovalPolicy | undefined {
     return this.#policy;
+  }
+
+  /** The flaws of the file in force, each with its remedy. */
+  get warnings(): readonly string[] {
+    return this.#warnings;
   }
 
   /**
@@ -55,14 +77,14 @@ export class PolicyFile {
    * the last one stays in force.
    */
   read(): boolean {
-    const bytes = this.#folder.read(APPROVALS_FILE, MAX_POLICY_BYTES, 'see docs/approvals.md');
+    const text = this.#stored();
     // If it was removed, the last one stays in force until this daemon ends.
-    if (bytes === undefined) return false;
-    const policy = readApprovalPolicy(new TextDecoder().decode(bytes), APPROVALS_FILE);
-    if (policy.hash === this.#policy?.hash) return false;
-    this.#record(policy);
-    this.#use(policy);
-    return true;
+    if (text === undefined) return false;
+    if (text !== this.#policy?.text) {
+      this.#take(readApprovalPolicy(text, APPROVALS_FILE));
+      return true;
+    }
+    return false;
   }
 
   /** Puts a file in force that the user of this party has chosen. Throws `CONFIG` when there is something wrong with it. */
@@ -76,15 +98,30 @@ export class PolicyFile {
 
   /** The file that `text` is, if it can follow the one in force, or is that one. Throws `CONFIG` or `DISAGREEMENT`. */
   next(text: string): ApprovalPolicy {
-    const { self } = this.#context;
-    if (this.#policy === undefined)
-      throw new MpcError('CONFIG', `${self} has no approval policy that could be changed`, { hint: INSTALL });
-    if (text === this.#policy.text) return this.#policy;
-    if (text !== this.#proposed?.text) this.#proposed = readApprovalPolicy(text, 'the new approval policy');
-    if (this.#proposed.previous === this.#policy.hash) return this.#proposed;
-    throw refused(
-      `the new approval policy does not follow ${this.#policy.hash}, which is in force at ${self}`,
-    );
+    if (text === this.#policy?.text) return this.#policy;
+    if (text === this.#proposed?.text) return this.#following(this.#proposed);
+    const policy = this.#parsed(text);
+    checkFlawless(policy, NEW);
+    this.#proposed = policy;
+    return this.#following(policy);
+  }
+
+  /** The same for a file that people have approved while this party was away. It may have flaws. */
+  missed(text: string): ApprovalPolicy {
+    return this.#following(this.#parsed(text));
+  }
+
+  #parsed(text: string): ApprovalPolicy {
+    if (this.#policy !== undefined) return parseAcceptedPolicy(text, NEW);
+    throw new MpcError('CONFIG', `${this.#context.self} has no approval policy that could be changed`, {
+      hint: INSTALL,
+    });
+  }
+
+  #following(policy: ApprovalPolicy): ApprovalPolicy {
+    const hash = this.#policy?.hash;
+    if (policy.previous === hash) return policy;
+    throw refused(`${NEW} does not follow ${hash}, which is in force at ${this.#context.self}`);
   }
 
   /** Puts a file in force that the request `id` has brought, and that was found to be approved. */
@@ -125,9 +162,23 @@ export class PolicyFile {
     }
   }
 
+  #stored(): string | undefined {
+    const bytes = this.#folder.read(APPROVALS_FILE, MAX_POLICY_BYTES, 'see docs/approvals.md');
+    return bytes && new TextDecoder().decode(bytes);
+  }
+
+  /** Puts the file of the state folder in force. */
+  #take(policy: ApprovalPolicy): void {
+    this.#record(policy);
+    this.#use(policy);
+  }
+
   #use(policy: ApprovalPolicy, request?: string): void {
-    const { self, emit } = this.#context;
     this.#policy = policy;
+    this.#warnings = [...flawsOf(policy)]
+      .slice(0, MAX_WARNINGS)
+      .map(({ what, hint }) => printable(`${what}: ${hint}`, MAX_WARNING));
+    const { self, emit } = this.#context;
     emit({ event: 'approval-policy', party: self, hash: policy.hash, request });
   }
 

@@ -3,7 +3,7 @@
  * person, and that enough of them stand before each request that the approval policy has approved. Whether the request
  * itself fitted the rule cannot be checked any more: the log has no messages, only their hashes.
  */
-import { type ApprovalPolicy, parseApprovalPolicy } from '../../config/approval-policy.js';
+import { type ApprovalPolicy, parseAcceptedPolicy } from '../../config/approval-policy.js';
 import { asMpcError, type PartyName } from '../../core/errors.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 import { checkPersonalApproval, type PersonalApproval } from './assertion.js';
@@ -90,7 +90,7 @@ export class RecordedApprovals {
     approvals = [],
   }: AuditRecord & { event: 'approval-policy' }) {
     const before = this.#policy;
-    const policy = parseApprovalPolicy(text, 'the approval policy');
+    const policy = parseAcceptedPolicy(text, 'the approval policy');
     this.#policy = policy;
     this.#policies.set(policy.hash, policy);
     if (policy.hash !== hash) return `has an approval policy of another hash than ${hash}`;

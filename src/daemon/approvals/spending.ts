@@ -1,35 +1,110 @@
 /**
- * What this daemon has co-signed in the last 24 hours by each rule with a limit per day. It is written to the state folder
- * before a share of a signature leaves, and survives restarts. A signature that fails afterwards stays counted: the others
- * may have got it.
+ * What this daemon has co-signed in the last 24 hours by each rule with a limit per day. An amount is written to the state
+ * folder before a share of its signature leaves, and survives restarts. It is taken back only when the signing has failed and
+ * no share has left: otherwise somebody may have the signature.
  */
+import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { sumOf, unitsOf } from '../../content/amount.js';
-import { MpcError } from '../../core/errors.js';
+import type { ApprovalPolicy, Rule } from '../../config/approval-policy.js';
+import { DIGITS, decimal, sumOf, unitsOf } from '../../content/amount.js';
+import { invariant, MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
 import { jsonIn, newerVersion } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { Count } from './rules.js';
 
 export const SPENDING_FILE = 'spending.json';
 const MAX_BYTES = 16 * 1024 * 1024;
+const VERSION = 2;
 
 const DAY_MILLIS = 24 * 60 * 60 * 1000;
 /** Amounts of so many milliseconds are one entry, which counts until all of it is 24 hours old. */
 const SLOT_MILLIS = 10 * 60 * 1000;
 
-/** The file in the state folder. */
-export const spendingSchema = z.strictObject({
-  version: z.literal(1),
-  entries: z.array(
-    z.strictObject({
-      rule: z.string(),
-      /** When the entry ends: milliseconds since 1970. */
-      until: z.int(),
-      amount: z.string().regex(/^\d+(\.\d+)?$/),
-    }),
-  ),
+const entrySchema = z.strictObject({
+  /** The title of the rule. */
+  rule: z.string(),
+  /** See `Account`. Entries from version 1 have neither. */
+  asset: z.string().optional(),
+  conditions: z.string().optional(),
+  /** When the entry ends: milliseconds since 1970. */
+  until: z.int(),
+  amount: z.string().regex(/^\d+(\.\d+)?$/),
 });
-type Entry = Readonly<z.output<typeof spendingSchema>['entries'][number]>;
+type Entry = Readonly<z.output<typeof entrySchema>>;
+
+/** The file in the state folder. */
+export const spendingSchema = z.strictObject({ version: z.literal(VERSION), entries: z.array(entrySchema) });
+const firstSchema = z.strictObject({
+  version: z.literal(1),
+  entries: z.array(entrySchema.omit({ asset: true, conditions: true })),
+});
+
+/** A rule, as entries know it. */
+interface Account {
+  readonly rule: string;
+  /** `BTC`, or the chain and then its coin or the address of a token: a token stays the same under another symbol. */
+  readonly asset: string;
+  /** A hash of all of the rule but its title. It shows that a rule has got another title. */
+  readonly conditions: string;
+  readonly hasLimit: boolean;
+}
+
+/** The rules that name an asset, by their titles. */
+const accountsOf = memoized(({ rules, tokens }: ApprovalPolicy): ReadonlyMap<string, Account> => {
+  const describe = ({ name, ...conditions }: Rule): Account => {
+    const { chain, asset = '', perDay } = conditions;
+    const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
+    return {
+      rule: name,
+      asset: chain === undefined ? asset : `${chain} ${token?.address.toLowerCase() ?? asset}`,
+      conditions: createHash('sha256').update(JSON.stringify(conditions)).digest('hex').slice(0, 16),
+      hasLimit: perDay !== undefined,
+    };
+  };
+  return new Map(rules.filter(({ asset }) => asset !== undefined).map((rule) => [rule.name, describe(rule)]));
+});
+
+function accountOf(policy: ApprovalPolicy, rule: string): Account {
+  const account = accountsOf(policy).get(rule);
+  invariant(account !== undefined, 'a sum was asked of a rule without an asset');
+  return account;
+}
+
+/** Whether the rule that has made `entry` is still in the file, under its title. */
+function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
+  const accounts = accountsOf(policy);
+  const titled = accounts.get(entry.rule);
+  if (titled === undefined) return false;
+  if (entry.asset === undefined) return titled.hasLimit;
+  if (titled.asset !== entry.asset) return false;
+  const isSame = ({ conditions }: Account): boolean => conditions === entry.conditions;
+  // Other conditions mean that the rule was edited, unless it stands under another title.
+  return isSame(titled) || ![...accounts.values()].some(isSame);
+}
+
+/** An entry counts for its rule. If that rule is gone or renamed, it counts for every rule that may be about its asset. */
+function spentIn(entries: readonly Entry[], policy: ApprovalPolicy, rule: string): string {
+  const { asset } = accountOf(policy, rule);
+  const counts = (entry: Entry): boolean =>
+    (entry.asset ?? asset) === asset && (entry.rule === rule || !hasRule(entry, policy));
+  return sumOf(entries.filter(counts).map(({ amount }) => amount));
+}
+
+/** `entries` with the amount of `entry` added (`sign` 1) or taken away (−1). */
+function changed(entries: readonly Entry[], entry: Entry, sign: bigint): readonly Entry[] {
+  const isSame = ({ rule, asset, conditions, until }: Entry): boolean =>
+    rule === entry.rule && asset === entry.asset && conditions === entry.conditions && until === entry.until;
+  const units = unitsOf(entries.find(isSame)?.amount ?? '0') + sign * unitsOf(entry.amount);
+  const others = entries.filter((each) => !isSame(each));
+  return units > 0n ? [...others, { ...entry, amount: decimal(units, DIGITS) }] : others;
+}
+
+/** Amounts that have been counted. */
+export interface Counted {
+  /** Takes them back, because no share has left. If that cannot be written, they stay counted. Call it at most once. */
+  readonly takeBack: () => void;
+}
 
 export class Spending {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
@@ -42,29 +117,45 @@ export class Spending {
     this.#entries = bytes === undefined ? [] : entriesIn(new TextDecoder().decode(bytes), folder.path);
   }
 
-  /** What was signed by `rule` in the 24 hours before `now`, as a decimal number. */
-  spent(rule: string, now: Date): string {
-    return spentIn(this.#since(now), rule);
+  /** What counts for `rule` of the 24 hours before `now`, as a decimal number. */
+  spent(policy: ApprovalPolicy, rule: string, now: Date): string {
+    return spentIn(this.#since(now), policy, rule);
   }
 
-  /**
-   * Counts amounts, durably, if the limits of their rules allow all of them. Returns whether they do. Throws `FILE` when they
-   * cannot be written; then nothing is counted, and nothing must be signed.
-   */
-  count(counts: readonly Count[], now: Date): boolean {
-    if (counts.length === 0) return true;
+  /** Whether the limits of their rules allow all of these amounts together. */
+  allows(policy: ApprovalPolicy, counts: readonly Count[], now: Date): boolean {
+    return [...new Map(counts.map(({ rule, perDay }) => [rule, perDay]))].every(([rule, perDay]) => {
+      const amounts = counts.filter((count) => count.rule === rule).map(({ amount }) => amount);
+      return unitsOf(sumOf([this.spent(policy, rule, now), ...amounts])) <= unitsOf(perDay);
+    });
+  }
+
+  /** Counts amounts, durably. Throws `FILE` when they cannot be written; then nothing is counted, and nothing must be signed. */
+  count(policy: ApprovalPolicy, counts: readonly Count[], now: Date): Counted {
+    if (counts.length === 0) return NOTHING_COUNTED;
     const until = (Math.floor(now.getTime() / SLOT_MILLIS) + 1) * SLOT_MILLIS;
-    let entries = this.#since(now);
-    for (const { rule, amount, perDay } of counts) {
-      if (unitsOf(sumOf([spentIn(entries, rule), amount])) > unitsOf(perDay)) return false;
-      const isSame = (entry: Entry): boolean => entry.rule === rule && entry.until === until;
-      const sum = sumOf([amount, ...entries.filter(isSame).map((entry) => entry.amount)]);
-      entries = [...entries.filter((entry) => !isSame(entry)), { rule, until, amount: sum }];
-    }
-    const text = `${JSON.stringify({ version: 1, entries })}\n`;
+    const added = counts.map(({ rule, amount }): Entry => {
+      const { asset, conditions } = accountOf(policy, rule);
+      return { rule, asset, conditions, until, amount };
+    });
+    const change = (entries: readonly Entry[], sign: bigint): void =>
+      this.#write(added.reduce((all, entry) => changed(all, entry, sign), entries));
+    change(this.#since(now), 1n);
+    return {
+      takeBack: () => {
+        try {
+          change(this.#entries, -1n);
+        } catch (error) {
+          if (!(error instanceof MpcError)) throw error;
+        }
+      },
+    };
+  }
+
+  #write(entries: readonly Entry[]): void {
+    const text = `${JSON.stringify({ version: VERSION, entries })}\n`;
     this.#folder.replace(SPENDING_FILE, new TextEncoder().encode(text));
     this.#entries = entries;
-    return true;
   }
 
   /** Entries of the future count, too: the clock may have been set back. */
@@ -73,16 +164,15 @@ export class Spending {
   }
 }
 
-const spentIn = (entries: readonly Entry[], rule: string): string =>
-  sumOf(entries.flatMap((entry) => (entry.rule === rule ? [entry.amount] : [])));
+export const NOTHING_COUNTED: Counted = { takeBack: () => {} };
 
 const HINT = 'restore it; without it the limits per day begin anew';
 
 function entriesIn(text: string, folder: string): readonly Entry[] {
   const json = jsonIn(text);
-  const file = spendingSchema.safeParse(json);
+  const file = z.union([spendingSchema, firstSchema]).safeParse(json);
   if (file.success) return file.data.entries;
   const path = `${folder}/${SPENDING_FILE}`;
-  if (Number((json as { version?: unknown } | undefined)?.version) > 1) throw newerVersion(path);
+  if (Number((json as { version?: unknown } | undefined)?.version) > VERSION) throw newerVersion(path);
   throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
 }

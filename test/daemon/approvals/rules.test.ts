@@ -137,10 +137,8 @@ test('conditions on certificates, logins and tokens', () => {
   const web = { kind: 'certificate', names: ['*.example.com', 'O=Example'], days: 90 };
   const certificate = { names: ['www.example.com', 'O=Example'], days: 90, ca: false };
   assert.deepEqual(judgeFacts(web, 'certificate', certificate), ['approved']);
-  assert.deepEqual(judgeFacts(web, 'certificate', { ...certificate, names: ['*.example.com'] }), [
-    'approved',
-  ]);
   for (const name of [
+    '*.example.com',
     'example.com',
     'a.b.example.com',
     '.example.com',
@@ -473,4 +471,18 @@ test('the spellings of a time zone share one clock', (context) => {
   const made = context.mock.method(Intl, 'DateTimeFormat');
   assert.deepEqual(judged(policy), ['approved']);
   assert.equal(made.mock.callCount(), 1);
+});
+
+test('a rule refuses at once if the request stands at too few consoles', () => {
+  const policy = rules({ approvals: 3, consoles: 3 });
+  const among = (...parties: string[]) => judged(policy, request({ parties }));
+  assert.equal(among('alice', 'bob', 'charlie')[0], 'waiting');
+  for (const parties of [
+    ['alice', 'bob'],
+    ['alice', 'bob', 'dave'],
+  ])
+    assert.deepEqual(among(...parties), [
+      'rejected',
+      'it needs 3 consoles, and the request stands at 2 only',
+    ]);
 });

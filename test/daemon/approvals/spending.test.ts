@@ -3,52 +3,135 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { type ApprovalPolicy, parseApprovalPolicy } from '#src/config/approval-policy.js';
+import { MpcError } from '#src/core/errors.js';
 import { SPENDING_FILE, Spending } from '#src/daemon/approvals/spending.js';
 import { folderInMemory, folderOnDisk } from '#src/storage/files/folder.js';
+import { policyFile } from '../../support/approvals.js';
 
 const path = mkdtempSync(join(tmpdir(), 'mpc-spending-'));
 after(() => rmSync(path, { recursive: true }));
 
 const at = (time: string): Date => new Date(`2026-03-${time}Z`);
-const payment = (amount: string) => ({ rule: 'payments', amount, perDay: '1000' });
+const NOW = at('02T10:00');
+const payment = (amount: string, rule = 'payments') => ({ rule, amount, perDay: '1000' });
 
-test('an amount is counted if the limit allows it, and also after a restart', () => {
+const ETH = { operation: 'sign', chain: 1, asset: 'ETH', perDay: '1000', approvals: 0 };
+const RULES: Readonly<Record<string, object | undefined>> = {
+  payments: { ...ETH, key: 'shop' },
+  others: { ...ETH, key: 'office' },
+  base: { ...ETH, chain: 8453 },
+  dollars: { ...ETH, asset: 'USDC' },
+  bitcoin: { ...ETH, chain: undefined, asset: 'BTC' },
+};
+
+/** A file with {@link RULES}, of which `changed` replaces or removes some. */
+function policyOf(changed: typeof RULES = {}, more: object = {}): ApprovalPolicy {
+  const rules = Object.entries({ ...RULES, ...changed }).flatMap(([name, rule]) =>
+    rule ? [{ name, ...rule }] : [],
+  );
+  return parseApprovalPolicy(JSON.stringify({ ...policyFile(), rules, ...more }), 'it');
+}
+const policy = policyOf();
+
+/** The rules with a limit for which something counts, with their sums. */
+const sums = (spending: Spending, file: ApprovalPolicy): string[] =>
+  file.rules
+    .filter(({ perDay }) => perDay !== undefined)
+    .map(({ name }) => `${name} ${spending.spent(file, name, NOW)}`)
+    .filter((line) => !line.endsWith(' 0'));
+
+test('an amount counts for its rule, also after a restart', () => {
   const folder = folderOnDisk(path);
   const spending = new Spending(folder);
-  assert.equal(spending.spent('payments', at('02T10:00')), '0');
-  assert.equal(spending.count([payment('600.5')], at('02T10:00')), true);
-  assert.equal(spending.count([payment('399.5')], at('02T10:01')), true);
-  assert.equal(spending.count([payment('0.000000000000000001')], at('02T10:02')), false);
-  assert.equal(spending.count([{ ...payment('1'), rule: 'others' }], at('02T10:02')), true);
-  assert.equal(new Spending(folder).spent('payments', at('02T10:02')), '1000');
-  assert.equal(new Spending(folder).count([payment('1')], at('02T10:02')), false);
+  assert.deepEqual(sums(spending, policy), []);
+  spending.count(policy, [payment('600.5')], NOW);
+  spending.count(policy, [payment('399.5'), payment('1', 'others')], at('02T10:01'));
+  for (const each of [spending, new Spending(folder)]) {
+    assert.deepEqual(sums(each, policy), ['payments 1000', 'others 1']);
+    assert.equal(each.allows(policy, [payment('0.000000000000000001')], NOW), false);
+    assert.equal(each.allows(policy, [payment('999', 'others')], NOW), true);
+  }
 });
 
 test('an amount counts for 24 hours at least, and then no longer', () => {
   const spending = new Spending(folderInMemory());
-  spending.count([payment('700')], at('02T10:09:59'));
-  spending.count([payment('300')], at('02T10:10'));
-  assert.equal(spending.spent('payments', at('03T10:09:59')), '1000');
-  assert.equal(spending.spent('payments', at('03T10:10')), '300');
-  assert.equal(spending.spent('payments', at('03T10:20')), '0');
+  spending.count(policy, [payment('700')], at('02T10:09:59'));
+  spending.count(policy, [payment('300')], at('02T10:10'));
+  assert.equal(spending.spent(policy, 'payments', at('03T10:09:59')), '1000');
+  assert.equal(spending.spent(policy, 'payments', at('03T10:10')), '300');
+  assert.equal(spending.spent(policy, 'payments', at('03T10:20')), '0');
   // A clock that was set back.
-  assert.equal(spending.spent('payments', at('01T10:00')), '1000');
+  assert.equal(spending.spent(policy, 'payments', at('01T10:00')), '1000');
 });
 
-test('what cannot be written is not counted', () => {
+test('amounts of a rule that is gone or renamed count for every rule of that chain and asset', () => {
+  const spending = new Spending(folderInMemory());
+  spending.count(policy, [payment('7')], NOW);
+  const { payments, others, base } = RULES;
+  const after = (changed: typeof RULES) => sums(spending, policyOf(changed));
+  assert.deepEqual(after({ payments: undefined }), ['others 7']);
+  assert.deepEqual(after({ payments: undefined, Payments: payments }), ['others 7', 'Payments 7']);
+  // Its title goes to another rule.
+  assert.deepEqual(after({ payments: others, others: payments }), ['payments 7', 'others 7']);
+  assert.deepEqual(after({ payments: base }), ['others 7']);
+});
+
+test('a rule that is edited keeps its amounts, and so does a token under another symbol', () => {
+  const spending = new Spending(folderInMemory());
+  spending.count(policy, [payment('7'), payment('8', 'dollars')], NOW);
+  const tokens = policyFile().tokens.map((token) => ({ ...token, symbol: 'USD' }));
+  const edited = policyOf(
+    { payments: { ...RULES.payments, perDay: '9' }, dollars: { ...ETH, asset: 'USD' } },
+    { tokens },
+  );
+  assert.deepEqual(sums(spending, edited), ['payments 7', 'dollars 8']);
+});
+
+test('a file of version 1 opens, and its amounts count for every rule if their own is gone', () => {
   const folder = folderInMemory();
-  const full = {
+  const entries = [{ rule: 'payments', until: NOW.getTime(), amount: '7' }];
+  folder.replace(SPENDING_FILE, new TextEncoder().encode(JSON.stringify({ version: 1, entries })));
+  new Spending(folder).count(policy, [payment('1', 'base')], NOW);
+  const spending = new Spending(folder);
+  assert.deepEqual(sums(spending, policy), ['payments 7', 'base 1']);
+  for (const payments of [undefined, { ...ETH, perDay: undefined }])
+    assert.deepEqual(sums(spending, policyOf({ payments })), [
+      'others 7',
+      'base 8',
+      'dollars 7',
+      'bitcoin 7',
+    ]);
+});
+
+test('what is taken back counts no more, and the rest stays', () => {
+  const folder = folderInMemory();
+  const spending = new Spending(folder);
+  const first = spending.count(policy, [payment('1'), payment('2', 'others')], NOW);
+  spending.count(policy, [payment('4')], NOW);
+  first.takeBack();
+  assert.deepEqual(sums(new Spending(folder), policy), ['payments 4']);
+});
+
+test('what cannot be written is not counted, nor taken back', () => {
+  const folder = folderInMemory();
+  let isFull = false;
+  const spending = new Spending({
     ...folder,
-    replace: () => {
-      throw new Error('the disk is full');
+    replace: (name, bytes) => {
+      if (isFull) throw new MpcError('FILE', 'the disk is full');
+      folder.replace(name, bytes);
     },
-  };
-  const spending = new Spending(full);
-  assert.throws(() => spending.count([payment('1')], at('02T10:00')), /disk is full/);
-  assert.equal(spending.spent('payments', at('02T10:00')), '0');
+  });
+  const counted = spending.count(policy, [payment('1')], NOW);
+  isFull = true;
+  assert.throws(() => spending.count(policy, [payment('2')], NOW), /disk is full/);
+  counted.takeBack();
+  assert.deepEqual(sums(spending, policy), ['payments 1']);
 });
 
 test('a file that cannot be read is no empty one', () => {
+  new Spending(folderOnDisk(path)).count(policy, [payment('1')], NOW);
   const file = join(path, SPENDING_FILE);
   const sound = readFileSync(file, 'utf8');
   const refused = (text: string, message: RegExp): void => {
@@ -58,13 +141,12 @@ test('a file that cannot be read is no empty one', () => {
   };
   refused('', /spending\.json is damaged$/);
   refused(sound.slice(0, -10), /is damaged$/);
-  refused(sound.replace('"version":1', '"version":2'), /newer version/);
+  refused(sound.replace('"version":2', '"version":3'), /newer version/);
 });
 
-test('amounts are counted together, or none of them', () => {
+test('amounts are judged together', () => {
   const spending = new Spending(folderInMemory());
-  assert.equal(spending.count([payment('600'), payment('401')], at('02T10:00')), false);
-  assert.equal(spending.spent('payments', at('02T10:00')), '0');
-  assert.equal(spending.count([payment('600'), payment('400')], at('02T10:00')), true);
-  assert.equal(spending.count([payment('1')], at('02T10:00')), false);
+  assert.equal(spending.allows(policy, [payment('600'), payment('401')], NOW), false);
+  assert.equal(spending.allows(policy, [payment('600'), payment('400'), payment('1', 'others')], NOW), true);
+  assert.equal(spending.allows(policy, [payment('1'), payment('1001', 'others')], NOW), false);
 });

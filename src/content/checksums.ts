@@ -1,0 +1,59 @@
+/**
+ * The checksums of addresses, which find mistakes in typing: EIP-55 on Ethereum; Base58Check, Bech32 (BIP-173) and Bech32m
+ * (BIP-350) on Bitcoin. Files are checked while a party starts, so this loads none of the libraries for wallets.
+ */
+import { keccak_256 } from '@noble/hashes/sha3.js';
+import { bytesToBigint, toHex } from '../core/bytes.js';
+import { plainAddress } from './addresses.js';
+import { sha256 } from './kind.js';
+
+/** Whether `text` has the form of an address and a checksum that does not fit. False for all other texts. */
+export function hasWrongChecksum(text: string): boolean {
+  if (/^0x[0-9a-fA-F]{40}$/.test(text)) return !isEip55(text.slice(2));
+  if (/^bc1[0-9a-z]{11,87}$/i.test(text)) return !isBech32(text);
+  return plainAddress(text) !== undefined && !isBase58Check(text);
+}
+
+const hasOneCase = (text: string): boolean => text === text.toLowerCase() || text === text.toUpperCase();
+
+/** An address in one case has no checksum. Otherwise a letter is a capital where the hash has a digit from 8. */
+function isEip55(digits: string): boolean {
+  if (hasOneCase(digits)) return true;
+  const lower = digits.toLowerCase();
+  const hash = toHex(keccak_256(new TextEncoder().encode(lower)));
+  return (
+    digits === lower.replace(/[a-f]/g, (letter, at) => (hash[at]! >= '8' ? letter.toUpperCase() : letter))
+  );
+}
+
+const BECH32_DIGITS = 'qpzry9x8gf2tvdw0s3jn54khce6mua7l';
+const BECH32_GENERATOR = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3];
+/** `bc`, expanded as the checksum covers it. */
+const BECH32_PREFIX = [3, 3, 0, 2, 3];
+const BECH32 = 1;
+const BECH32M = 0x2bc830a3;
+
+/** Version 0 of SegWit uses Bech32, and later versions use Bech32m. */
+function isBech32(address: string): boolean {
+  const digits = Array.from(address.slice(3).toLowerCase(), (digit) => BECH32_DIGITS.indexOf(digit));
+  if (!hasOneCase(address) || digits.includes(-1)) return false;
+  let sum = 1;
+  for (const digit of [...BECH32_PREFIX, ...digits]) {
+    const top = sum >> 25;
+    sum = ((sum & 0x1ffffff) << 5) ^ digit;
+    for (const [bit, value] of BECH32_GENERATOR.entries()) if ((top >> bit) & 1) sum ^= value;
+  }
+  return sum === (digits[0] === 0 ? BECH32 : BECH32M);
+}
+
+const BASE58_DIGITS = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
+
+/** An address has 21 bytes, and then the first 4 of their double SHA-256. Each zero byte at the start is written as `1`. */
+function isBase58Check(address: string): boolean {
+  const value = [...address].reduce((sum, digit) => sum * 58n + BigInt(BASE58_DIGITS.indexOf(digit)), 0n);
+  const digits = value.toString(16);
+  const zeros = /^1*/.exec(address)![0].length;
+  if (zeros + Math.ceil(digits.length / 2) !== 25) return false;
+  const bytes = Buffer.from(digits.padStart(50, '0'), 'hex');
+  return bytesToBigint(sha256(sha256(bytes.subarray(0, 21))).subarray(0, 4)) === (value & 0xffffffffn);
+}

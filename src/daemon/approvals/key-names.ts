@@ -1,0 +1,63 @@
+/**
+ * The names of keys, as rules judge them. A rule that names a key holds for whichever key has that name. So a key that takes
+ * or gives up such a name comes under other rules, and the people who can change the rules must agree.
+ */
+import type { ApprovalPolicy, Rule } from '../../config/approval-policy.js';
+import type { Request } from '../../party/operations/table.js';
+import type { KeyTerms } from '../../storage/keystore/terms.js';
+
+type Name = KeyTerms['name'];
+
+/** The name that the key of a request has afterwards; `null`: none. `undefined`: the request leaves names as they are. */
+export function nameAfter(request: Request): Name | undefined {
+  switch (request.operation) {
+    case 'terms':
+    case 'import':
+      return request.name;
+    case 'reshare':
+      return request.terms.name;
+    case 'delete':
+      return null;
+    // A new key has no other name that it could leave, and completing a pending key keeps its name.
+    case 'keygen':
+    case 'sign':
+    case 'refresh':
+    case 'approvals':
+      return undefined;
+    default:
+      return request satisfies never;
+  }
+}
+
+export interface KeyNames {
+  /** The name by which rules judge the key. */
+  readonly keyName: string | undefined;
+  /** The names that the key takes or gives up. */
+  readonly names: readonly string[];
+}
+
+/**
+ * How this party sees the names in a request. `stored` are its terms of the key, and `after` is that of {@link nameAfter}.
+ *
+ * A party that does not hold the key yet takes the name from the request. A false name does not get past the holders: a
+ * resharing needs enough of them to sign, and each compares the name with its own.
+ */
+export function namesOf(stored: Pick<KeyTerms, 'name'> | undefined, after: Name | undefined): KeyNames {
+  if (stored === undefined) return { keyName: after ?? undefined, names: [] };
+  const { name } = stored;
+  const names = after === undefined || after === name ? [] : [name, after].filter((each) => each !== null);
+  return { keyName: name ?? undefined, names };
+}
+
+/**
+ * Those of `names` that need the people of a rule for `approvals`, beside the people of `rule`. A rule for `delete` that names
+ * its keys needs nobody else: its authors have agreed that these keys go, and their names with them.
+ */
+export function guardedNames(
+  { rules }: ApprovalPolicy,
+  rule: Rule,
+  names: readonly string[] = [],
+): readonly string[] {
+  if (rule.operation === 'delete' && rule.key !== undefined) return [];
+  return names.filter((name) => rules.some(({ key }) => key?.includes(name)));
+}

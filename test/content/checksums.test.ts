@@ -1,0 +1,67 @@
+/** The checksums of addresses, against the examples of their specifications and against libraries for wallets. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Address } from '@scure/btc-signer';
+import fc from 'fast-check';
+import { bytesToHex, getAddress } from 'viem';
+import { hasWrongChecksum } from '#src/content/checksums.js';
+
+const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length });
+const replaced = (text: string, at: number, by: string): string =>
+  text.slice(0, at) + by + text.slice(at + 1);
+
+test('EIP-55: a letter in the wrong case is found, and an address in one case has no checksum', () => {
+  assert.equal(hasWrongChecksum('0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed'), false);
+  assert.equal(hasWrongChecksum('0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAeD'), true);
+  assert.equal(hasWrongChecksum('0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAec'), true);
+  fc.assert(
+    fc.property(bytes(20), (raw) => {
+      const address = getAddress(bytesToHex(raw));
+      for (const sound of [address, address.toLowerCase(), `0x${address.slice(2).toUpperCase()}`])
+        assert.equal(hasWrongChecksum(sound), false, sound);
+    }),
+  );
+});
+
+test('Bech32: version 0 has its checksum, and later versions have that of Bech32m', () => {
+  for (const sound of [
+    'BC1QW508D6QEJXTDG4Y5R3ZARVARY0C5XW7KV8F3T4',
+    'bc1p0xlxvlhemja6c4dqv22uapctqupfhlxm9h8z3k2e72q4k9hcz7vqzk5jj0',
+  ])
+    assert.equal(hasWrongChecksum(sound), false, sound);
+  for (const wrong of [
+    'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t5',
+    // The checksum of the other version, twice; mixed case; a letter that is no digit.
+    'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kemeawh',
+    'bc1p0xlxvlhemja6c4dqv22uapctqupfhlxm9h8z3k2e72q4k9hcz7vqh2y7hd',
+    'bc1qW508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4',
+    'bc1qw5o8d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4',
+  ])
+    assert.equal(hasWrongChecksum(wrong), true, wrong);
+});
+
+test('every address of Bitcoin passes, and none with one other character', () => {
+  const scripts = fc.oneof(
+    fc.record({ type: fc.constantFrom('pkh', 'sh', 'wpkh'), hash: bytes(20) }),
+    fc.record({ type: fc.constant('wsh'), hash: bytes(32) }),
+  );
+  fc.assert(
+    fc.property(scripts, fc.nat(), (script, place) => {
+      const address = Address().encode(script as Parameters<ReturnType<typeof Address>['encode']>[0]);
+      assert.equal(hasWrongChecksum(address), false, address);
+      const at = 4 + (place % (address.length - 4));
+      assert.equal(hasWrongChecksum(replaced(address, at, address[at] === 'q' ? 'p' : 'q')), true, address);
+    }),
+  );
+});
+
+test('Base58Check: zeros at the start count', () => {
+  assert.equal(hasWrongChecksum('1111111111111111111114oLvT2'), false);
+  assert.equal(hasWrongChecksum('11111111111111111111114oLvT2'), true);
+  assert.equal(hasWrongChecksum('11A1zP1eP5QGefi2DMPTfTL5SLmv7DivfNa'), true);
+});
+
+test('a text that is no address has no wrong checksum', () => {
+  for (const text of ['', 'deploy', '0x1234', '*.example.com', '10.0.0.1', 'bc1'])
+    assert.equal(hasWrongChecksum(text), false, text);
+});

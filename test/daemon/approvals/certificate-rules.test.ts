@@ -1,0 +1,206 @@
+/** A rule for certificates allows no more than it reads: real certificates, through their reader and the judge. */
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { test } from 'node:test';
+import { Attributes, CertificationRequestInfo } from '@peculiar/asn1-csr';
+import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
+import * as x509 from '@peculiar/asn1-x509';
+import { parseApprovalPolicy } from '#src/config/approval-policy.js';
+import { readContent } from '#src/content/content.js';
+import { bytesToBigint } from '#src/core/bytes.js';
+import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
+import { policyFile } from '../../support/approvals.js';
+import { keyOn } from '../../support/content.js';
+import { policyWith } from '../../support/people.js';
+
+const NOW = new Date('2026-03-02T12:00:00Z');
+const DAY = 86_400_000;
+const [SERVER, CLIENT, CODE, OCSP] = ['1', '2', '3', '9'].map((last) => `1.3.6.1.5.5.7.3.${last}`) as [
+  string,
+  string,
+  string,
+  string,
+];
+
+const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const secret = bytesToBigint(Buffer.from(privateKey.export({ format: 'jwk' }).d!, 'base64url'));
+const keyInfo = AsnConvert.parse(
+  publicKey.export({ type: 'spki', format: 'der' }),
+  x509.SubjectPublicKeyInfo,
+);
+
+interface Wanted {
+  readonly kind?: 'certificate' | 'certificate-request';
+  readonly name?: string;
+  /** `null`: no extended key usage. */
+  readonly purposes?: readonly string[] | null;
+  readonly usage?: number;
+  readonly ca?: boolean;
+  /** Milliseconds from now. */
+  readonly begins?: number;
+  readonly days?: number;
+}
+
+function derOf({
+  kind,
+  name = 'a.example.com',
+  purposes = [SERVER],
+  usage,
+  ca,
+  begins = 0,
+  days = 90,
+}: Wanted): ArrayBuffer {
+  const value = new x509.AttributeValue({ utf8String: name });
+  const subject = new x509.Name([
+    new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue({ type: '2.5.4.3', value })]),
+  ]);
+  const values = {
+    [x509.id_ce_basicConstraints]: new x509.BasicConstraints({ cA: ca ?? false }),
+    [x509.id_ce_extKeyUsage]: purposes && new x509.ExtendedKeyUsage([...purposes]),
+    [x509.id_ce_keyUsage]: usage && new x509.KeyUsage(usage),
+  };
+  const extensions = new x509.Extensions(
+    Object.entries(values).flatMap(([extnID, each]) =>
+      each ? [new x509.Extension({ extnID, extnValue: new OctetString(AsnConvert.serialize(each)) })] : [],
+    ),
+  );
+  if (kind === 'certificate-request') {
+    const asked = new x509.Attribute({
+      type: '1.2.840.113549.1.9.14',
+      values: [AsnConvert.serialize(extensions)],
+    });
+    const attributes = new Attributes([asked]);
+    return AsnConvert.serialize(
+      new CertificationRequestInfo({ subject, subjectPKInfo: keyInfo, attributes }),
+    );
+  }
+  const from = NOW.getTime() + begins;
+  return AsnConvert.serialize(
+    new x509.TBSCertificate({
+      version: 2,
+      serialNumber: Uint8Array.of(1).buffer,
+      signature: new x509.AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.2' }),
+      issuer: subject,
+      subject,
+      validity: new x509.Validity({ notBefore: new Date(from), notAfter: new Date(from + days * DAY) }),
+      subjectPublicKeyInfo: keyInfo,
+      extensions,
+    }),
+  );
+}
+
+/** `approved`, or why a rule with these conditions refuses. */
+async function said(conditions: object, wanted: Wanted): Promise<string> {
+  const { kind = 'certificate' } = wanted;
+  const { facts } = await readContent(kind, new Uint8Array(derOf(wanted)), { key: keyOn('P-256', secret) });
+  const policy = parseApprovalPolicy(
+    policyWith({ name: 'it', operation: 'sign', approvals: 0, ...conditions }),
+    'it',
+  );
+  const request = { from: 'alice', operation: 'sign', messages: [{ kind, facts }] };
+  const { decision, verdicts } = judge(policy, request, [], { now: NOW, spent: () => '0' });
+  return verdicts[0]!.reasons.join('; ') || decision;
+}
+
+const SERVERS = { kind: 'certificate', names: '*.example.com', days: 90 };
+const notTls = (purpose: string): string => `the purpose ${purpose} is not serverAuth, clientAuth`;
+
+test('a rule without purposes allows certificates for TLS only, whatever else it says', async () => {
+  for (const rule of [SERVERS, {}, { ca: true }]) {
+    assert.equal(await said(rule, { purposes: [SERVER, CLIENT] }), 'approved');
+    assert.equal(await said(rule, { purposes: [SERVER, OCSP] }), notTls('OCSPSigning'));
+    assert.equal(await said(rule, { purposes: [CODE] }), notTls('codeSigning'));
+    assert.equal(await said(rule, { purposes: ['1.2.3.4'] }), notTls('1.2.3.4'));
+  }
+});
+
+test('a certificate that names no purpose has the purpose any', async () => {
+  for (const purposes of [null, [], ['2.5.29.37.0']]) {
+    assert.equal(await said(SERVERS, { purposes }), notTls('any'));
+    assert.equal(await said({ purposes: 'any' }, { purposes }), 'approved');
+  }
+  assert.equal(await said({ purposes: 'any' }, { purposes: [SERVER, CLIENT] }), 'approved');
+  assert.equal(await said({ purposes: 'any' }, { purposes: [OCSP] }), 'the purpose OCSPSigning is not any');
+});
+
+test('a rule with purposes allows these, by name or identifier, and no others', async () => {
+  for (const purposes of ['codeSigning', CODE])
+    assert.equal(await said({ purposes }, { purposes: [CODE] }), 'approved');
+  assert.equal(await said({ purposes: '1.2.3.4' }, { purposes: ['1.2.3.4'] }), 'approved');
+  assert.equal(
+    await said({ purposes: 'serverAuth' }, { purposes: [CLIENT] }),
+    'the purpose clientAuth is not serverAuth',
+  );
+  await assert.rejects(
+    said({ purposes: 'server' }, {}),
+    /rules\[0\]\.purposes\[0\] "server" is not a purpose/,
+  );
+  await assert.rejects(said({ operation: 'terms', purposes: 'any' }, {}), /purposes is about what is signed/);
+});
+
+test('a certificate that signs revocation lists needs that purpose', async () => {
+  const usage = x509.KeyUsageFlags.digitalSignature | x509.KeyUsageFlags.cRLSign;
+  assert.equal(await said(SERVERS, { usage }), notTls('cRLSign'));
+  assert.equal(await said({ purposes: ['serverAuth', 'cRLSign'] }, { usage }), 'approved');
+});
+
+test('purposes do not restrict a CA', async () => {
+  for (const purposes of [null, [CODE]]) {
+    assert.equal(await said({ ca: true }, { ca: true, purposes }), 'approved');
+    assert.equal(await said({}, { ca: true, purposes }), 'the certificate makes its holder a CA');
+  }
+});
+
+test('a request for a certificate is judged by the purposes that it asks for', async () => {
+  const kind = 'certificate-request';
+  assert.equal(await said({}, { kind }), 'approved');
+  assert.equal(await said({}, { kind, purposes: null }), 'approved');
+  assert.equal(await said({}, { kind, purposes: [OCSP] }), notTls('OCSPSigning'));
+  assert.equal(await said({ purposes: 'serverAuth' }, { kind, purposes: null }), 'there is no purpose');
+});
+
+test('days is the larger of the lifetime and the time left', async () => {
+  assert.equal(
+    await said(SERVERS, { begins: 3650 * DAY }),
+    'it is valid for 3740 days from now, and 90 are allowed',
+  );
+  assert.equal(
+    await said(SERVERS, { begins: 3_600_000 }),
+    'it is valid for 91 days from now, and 90 are allowed',
+  );
+  assert.equal(
+    await said(SERVERS, { begins: -30 * DAY, days: 91 }),
+    'it is valid for 91 days, and 90 are allowed',
+  );
+  assert.equal(await said(SERVERS, { begins: 60 * DAY, days: 30 }), 'approved');
+  // The clock of its author is a minute ahead.
+  assert.equal(await said(SERVERS, { begins: 60_000 }), 'approved');
+});
+
+test('a wildcard in names allows the wildcard itself only where the rule says so', async () => {
+  for (const kind of ['certificate', 'certificate-request'] as const) {
+    const wildcard = { kind, name: '*.example.com' };
+    const rule = { names: '*.example.com' };
+    assert.equal(
+      await said(rule, wildcard),
+      'the name *.example.com is a wildcard, and the rule allows none',
+    );
+    assert.equal(await said({ ...rule, wildcards: true }, wildcard), 'approved');
+    assert.match(
+      await said({ ...rule, wildcards: true }, { kind, name: '*.a.example.com' }),
+      /is not \*\.example\.com$/,
+    );
+  }
+  await assert.rejects(said({ wildcards: true }, {}), /wildcards stands without names/);
+});
+
+test('tests of the file can name purposes', () => {
+  const rules = [{ name: 'servers', operation: 'sign', approvals: 0, ...SERVERS }];
+  const request = { operation: 'sign', from: 'alice', kind: 'certificate', names: 'a.example.com', days: 1 };
+  const tests = [
+    { name: 'a server', request: { ...request, purposes: SERVER }, expect: 'approved' },
+    { name: 'a responder', request: { ...request, purposes: 'OCSPSigning' }, expect: 'rejected' },
+    { name: 'without purposes', request, expect: 'approved' },
+  ];
+  assert.equal(readApprovalPolicy(JSON.stringify({ ...policyFile(), rules, tests }), 'it').tests.length, 3);
+});

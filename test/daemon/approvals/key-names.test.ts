@@ -1,0 +1,227 @@
+/** A key takes or gives up a name that a rule mentions only with the people of a rule for approvals. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { explain } from '#src/api/approvals.js';
+import { parseApprovalPolicy } from '#src/config/approval-policy.js';
+import { Secret } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import { nameAfter, namesOf } from '#src/daemon/approvals/key-names.js';
+import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
+import { type OperationName, type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
+import { isKeyName } from '#src/storage/keystore/terms.js';
+import { policyFile } from '../../support/approvals.js';
+import { type Daemons, DaemonsWithKey, failure, nobody } from '../../support/daemons.js';
+import { decisionAt, policyWith, waitingAt } from '../../support/people.js';
+import { until } from '../../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2);
+after(() => shared[Symbol.dispose]());
+
+type Rule = Record<string, unknown>;
+const TREASURY = { name: 'treasury', operation: 'sign', key: 'treasury', approvals: 3 };
+const REHEARSALS = { name: 'rehearsals', operation: 'sign', key: 'rehearsal', approvals: 1 };
+const CHANGES = { name: 'changes', operation: 'approvals', approvals: 2 };
+const side = (operation: string, more: Rule = {}): Rule => ({
+  name: 'side',
+  operation,
+  approvals: 1,
+  ...more,
+});
+const NEEDS = 'needs the people of a rule for approvals, too: the key takes or gives up the name';
+
+/** How `rules` judge a request that gives the key `from` the name `to`. `given` are `person@console`. */
+function judged(rules: readonly Rule[], from: string | null, to: string | null, ...given: string[]) {
+  const policy = parseApprovalPolicy(policyWith(...rules), 'it');
+  const { operation } = policy.rules[0]!;
+  const request = {
+    from: 'alice',
+    operation,
+    key: '00'.repeat(16),
+    ...namesOf({ name: from }, to),
+    messages: [],
+  };
+  const approvals = given.map((each) => ({ person: each.split('@')[0]!, console: each.split('@')[1]! }));
+  return judge(policy, request, approvals, { now: new Date(), spent: () => '0' });
+}
+
+test('a name that a rule mentions is taken or given up only with the people for approvals', () => {
+  for (const operation of ['terms', 'reshare', 'import']) {
+    const rules = [side(operation), TREASURY, REHEARSALS, CHANGES];
+    const decisions = (from: string | null, to: string | null) =>
+      [[], ['ann@alice'], ['ann@alice', 'bea@bob']]
+        .map((given) => judged(rules, from, to, ...given).decision)
+        .join(' ');
+    for (const [from, to] of [
+      ['treasury', 'rehearsal'],
+      ['treasury', 'other'],
+      ['other', 'rehearsal'],
+      ['treasury', null],
+      [null, 'rehearsal'],
+    ] as const)
+      assert.equal(decisions(from, to), 'waiting waiting approved', `${operation} ${from} ${to}`);
+    for (const [from, to] of [
+      ['treasury', 'treasury'],
+      ['one', 'other'],
+      [null, 'other'],
+      [null, null],
+    ] as const)
+      assert.equal(decisions(from, to), 'waiting approved approved', `${operation} ${from} ${to}`);
+  }
+});
+
+test('the people for approvals do not replace the rule for the operation', () => {
+  const given = ['ann@alice', 'bea@bob'];
+  const decision = (rule: Rule) => judged([rule, TREASURY, CHANGES], 'treasury', 'other', ...given).decision;
+  assert.equal(decision(side('terms', { of: 'cleo' })), 'waiting');
+  assert.equal(decision(side('terms', { key: 'other' })), 'rejected');
+  assert.equal(decision(side('terms', { approvals: 4 })), 'rejected');
+  assert.equal(
+    judged([side('terms', { approvals: 4 }), TREASURY, CHANGES], 'treasury', 'other').decision,
+    'rejected',
+  );
+});
+
+test('the verdict names who is missing, and refuses where no rule for approvals can agree', () => {
+  const rules = [side('terms', { of: 'ann' }), TREASURY, REHEARSALS];
+  const { verdicts, people } = judged([...rules, CHANGES], 'treasury', 'rehearsal', 'ann@alice');
+  assert.deepEqual(verdicts[0]?.reasons, [
+    `${NEEDS} treasury and the name rehearsal`,
+    '"changes" waits for 1 more: bea, cleo, waits for an approval at another console than that of alice',
+  ]);
+  assert.deepEqual(people, ['bea', 'cleo']);
+  const all = ['ann@alice', 'bea@bob', 'cleo@charlie'];
+  for (const [changes, why] of [
+    [[], 'there is no rule for approvals'],
+    [[{ ...CHANGES, from: 'bob' }], '"changes" refuses: the party that asks alice is not bob'],
+  ] as const) {
+    const refused = judged([...rules, ...changes], 'treasury', 'other', ...all);
+    assert.deepEqual(
+      [refused.decision, refused.verdicts[0]?.reasons],
+      ['rejected', [`${NEEDS} treasury`, why]],
+    );
+  }
+});
+
+test('a deletion gives up the name, unless its rule names the key', () => {
+  const decision = (more: Rule, name: string) =>
+    judged([side('delete', more), TREASURY, CHANGES], name, null, 'ann@alice').decision;
+  assert.equal(decision({}, 'treasury'), 'waiting');
+  assert.equal(decision({}, 'other'), 'approved');
+  assert.equal(decision({ key: 'treasury' }, 'treasury'), 'approved');
+  // A rule for terms that names the key is about more than its name.
+  assert.equal(
+    judged([side('terms', { key: 'one' }), CHANGES], 'one', 'other', 'ann@alice').decision,
+    'waiting',
+  );
+});
+
+test('tests of the file can give a key another name', () => {
+  const example = (request: object, expect: string) => ({
+    name: 'it',
+    request: { from: 'alice', key: 'treasury', ...request },
+    approvals: { ann: 'alice' },
+    expect,
+  });
+  const rules = [side('terms'), { ...side('delete'), name: 'deletion' }, TREASURY, CHANGES];
+  const read = (...tests: object[]) =>
+    readApprovalPolicy(JSON.stringify({ ...policyFile(), rules, tests }), 'it');
+  read(
+    example({ operation: 'terms' }, 'approved'),
+    example({ operation: 'terms', name: 'other' }, 'waiting'),
+    example({ operation: 'delete' }, 'waiting'),
+  );
+  assert.throws(
+    () => read(example({ operation: 'sign', name: 'other' }, 'rejected')),
+    /tests\[0\]\.request\.name/,
+  );
+});
+
+/** Daemons whose key is called `treasury`. */
+async function start(...rules: Rule[]) {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy: policyWith(...rules) });
+  const call = (self: PartyName, name: string): void => {
+    const { keystore } = daemons.at(self);
+    keystore.changeTerms(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, name });
+  };
+  for (const self of PARTIES) call(self, 'treasury');
+  const nameAt = (self: PartyName) => daemons.at(self).keystore.key(sharing.keyId)?.terms.name;
+  return { daemons, sharing, call, nameAt };
+}
+
+const contentOf = <N extends OperationName>(daemons: Daemons, name: N, order: OrderOf<N>): Request =>
+  operationOf(name).requestOf(order, { ...daemons.at('alice').context, client: undefined });
+const askFor = <N extends OperationName>(daemons: Daemons, name: N, order: OrderOf<N>) =>
+  daemons.at('alice').daemon.ask(contentOf(daemons, name, order), nobody());
+
+test('one person cannot rename a key past its rule, and explain and the audit log say so', async () => {
+  const { daemons, nameAt } = await start(side('terms'), TREASURY, REHEARSALS, CHANGES);
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const renamed = askFor(daemons, 'terms', { key: 'treasury', name: 'rehearsal' });
+  const id = await waitingAt(bob);
+  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
+  await until(() => bob.context.policyApprovals.given(id).length === 1, 'bob has the approval of ann');
+  for (const at of [alice, bob]) {
+    const { decision, verdicts } = explain(at, { id });
+    assert.deepEqual(
+      [decision, verdicts[0]?.reasons[0]],
+      ['waiting', `${NEEDS} treasury and the name rehearsal`],
+    );
+  }
+  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  await renamed;
+  assert.equal(nameAt('alice'), 'rehearsal');
+});
+
+test('a daemon lets no deletion free a name without the people for approvals', async () => {
+  const { daemons } = await start(side('delete', { approvals: 0 }), TREASURY);
+  assert.match(
+    (await failure(askFor(daemons, 'delete', { key: 'treasury' }))).message,
+    new RegExp(`${NEEDS} treasury`),
+  );
+});
+
+test('a rule that names a key holds at a new holder', async () => {
+  const { daemons, nameAt } = await start(side('reshare', { key: 'treasury', approvals: 0 }));
+  const reshare = (of: string[]) =>
+    askFor(daemons, 'reshare', { key: 'treasury', policy: { threshold: 2, of } });
+  await reshare(['alice', 'bob']);
+  await until(() => nameAt('charlie') === undefined, 'charlie has left');
+  await reshare(PARTIES);
+  assert.equal(nameAt('charlie'), 'treasury');
+});
+
+test('a holder judges a resharing by its own name for the key, whatever the request says', async () => {
+  const rules = [side('reshare', { key: 'rehearsal', approvals: 0 }), TREASURY];
+  const { daemons, call, nameAt } = await start(...rules);
+  call('alice', 'rehearsal');
+  // bob brings no share, so nothing but the rules compares his terms.
+  call('charlie', 'rehearsal');
+  const order = { key: 'rehearsal', lost: ['bob'] };
+  assert.match(
+    (await failure(askFor(daemons, 'reshare', order))).message,
+    /^bob .*the key treasury is not rehearsal/,
+  );
+  for (const self of PARTIES)
+    daemons.at(self).context.policyApprovals.install(policyWith(side('reshare', { approvals: 0 }), TREASURY));
+  assert.match(
+    (await failure(askFor(daemons, 'reshare', order))).message,
+    new RegExp(`^bob .*${NEEDS} treasury`),
+  );
+  assert.equal(nameAt('bob'), 'treasury');
+});
+
+test('an import is judged by the name that it gives, and no name passes for an id', async () => {
+  const { daemons, sharing } = await start(side('import', { key: 'legacy', approvals: 0 }));
+  using privateKey = Secret.own(new Uint8Array(32).fill(1));
+  const content = (name: string) => contentOf(daemons, 'import', { privateKey, curve: 'P-256', name });
+  const ask = (name: string) => daemons.at('alice').daemon.ask(content(name), { ...nobody(), privateKey });
+  assert.equal(nameAfter(content('other')), 'other');
+  assert.match((await failure(ask('other'))).message, /the key other is not legacy/);
+  await ask('legacy');
+  const id = `a${Buffer.from(sharing.keyId).toString('hex').slice(1)}`;
+  assert.equal(isKeyName(id), false);
+  for (const request of [content(id), contentOf(daemons, 'terms', { key: 'treasury', name: id })])
+    assert.equal(operationOf(request.operation).request.safeParse(request).success, false);
+});
