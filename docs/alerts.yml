@@ -20,6 +20,11 @@ groups:
         expr: >
           increase(ecdsa_mpc_requests_ended_total{result=~"failed|undecided"}[15m]) > 0
           or (ecdsa_mpc_requests_ended_total{result=~"failed|undecided"} unless ecdsa_mpc_requests_ended_total offset 15m)
+      # The peer has cheated in an oblivious transfer, or is broken. Find out which, and remove it from the key if you cannot.
+      - alert: PeerFailsCheck
+        expr: >
+          increase(ecdsa_mpc_void_setups_total[1d]) > 0
+          or (ecdsa_mpc_void_setups_total unless ecdsa_mpc_void_setups_total offset 1d)
       # Somebody has removed records, or put an earlier copy of the disk in place.
       - alert: AuditLogShorter
         expr: ecdsa_mpc_audit_records < max_over_time(ecdsa_mpc_audit_records[7d])

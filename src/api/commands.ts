@@ -87,6 +87,11 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     await daemon.certificates.forget(stored, signal);
     return { event: 'forgotten', party: self, keyId: printId(stored.keyId) };
   },
+  async erase({ context: { self, store }, daemon }, { key }, { signal }) {
+    const stored = chooseKey(store, key);
+    await daemon.deletions.erase(stored, 'operator', signal);
+    return { event: 'erased', party: self, keyId: printId(stored.keyId) };
+  },
   console({ context: { self }, consoleLink }) {
     if (consoleLink === undefined)
       throw new MpcError('USAGE', 'this daemon serves no console', {

@@ -14,6 +14,7 @@ export class Metrics {
   readonly #requests: Counter<'operation' | 'asker'>;
   readonly #decisions: Counter<'decision'>;
   readonly #ended: Counter<'operation' | 'result'>;
+  readonly #void: Counter<'peer'>;
   readonly #took: Histogram<'operation'>;
 
   readonly #measure: () => Measured;
@@ -41,6 +42,12 @@ export class Metrics {
       name: `${PREFIX}requests_ended_total`,
       help: 'Requests that have ended, by operation and result',
       labelNames: ['operation', 'result'],
+    });
+    this.#void = new Counter({
+      registers,
+      name: `${PREFIX}void_setups_total`,
+      help: 'Set-ups that a failed check of oblivious transfers has made void, by the peer at fault',
+      labelNames: ['peer'],
     });
     this.#took = new Histogram({
       registers,
@@ -140,6 +147,7 @@ export class Metrics {
       this.#decisions.inc({ decision: event.decision });
     else if (event.event === 'request-ended')
       this.#ended.inc({ operation: event.operation, result: resultOf(event) });
+    else if (event.event === 'setup-void') this.#void.inc({ peer: event.peer });
   }
 
   took(operation: string, millis: number): void {

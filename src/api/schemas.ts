@@ -414,6 +414,11 @@ export const COMMANDS = {
       previous: z.string().optional(),
     }),
   },
+  /** Erases this party's share of a deleted key whose days of waiting are over by this party's clock. */
+  erase: {
+    order: z.strictObject({ key: keyField }),
+    result: z.strictObject({ event: z.literal('erased'), party, keyId: z.string() }),
+  },
   /** Erases this party's share of a key that others hold now. */
   forget: {
     order: z.strictObject({ key: keyField }),

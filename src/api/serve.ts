@@ -17,7 +17,6 @@ import { checkKeys } from '../daemon/check-keys.js';
 import type { DaemonContext } from '../daemon/context.js';
 import { encodeControl } from '../daemon/control-messages.js';
 import { Daemon } from '../daemon/daemon.js';
-import { Deletions } from '../daemon/deletions.js';
 import { KeyLocks } from '../daemon/key-lock.js';
 import { PresignaturePool } from '../daemon/presignature-pool.js';
 import { Recorder } from '../daemon/recorder.js';
@@ -122,7 +121,6 @@ class Service implements ServiceControl {
   #reloaded = Promise.resolve();
   readonly #daemon: Daemon;
   readonly #metrics = new Metrics(() => this.#measure());
-  readonly #deletions: Deletions;
   readonly #renewal: Renewal;
   readonly #approvals: ManualApprovals;
   readonly #notifier: Notifier;
@@ -167,7 +165,7 @@ class Service implements ServiceControl {
       },
       settings,
       store,
-      keys: new KeyRing(store, (keyId) => this.#daemon.keyChanged(keyId)),
+      keys: new KeyRing(store, { audit, record, sync, emit }, (keyId) => this.#daemon.keyChanged(keyId)),
       audit,
       record,
       synced: () => recorder.synced(),
@@ -222,9 +220,6 @@ class Service implements ServiceControl {
       logger,
       fatal,
     });
-    this.#deletions = new Deletions(this.#context, ({ message }) =>
-      logger.warn({ reason: message }, 'the share of a deleted key is not erased yet'),
-    );
     this.#renewal = new Renewal({
       party,
       renewed: () => this.#tellRenewed(),
@@ -453,7 +448,6 @@ class Service implements ServiceControl {
     await this.#context.synced().catch(() => {});
     await setImmediate();
     this.#renewal[Symbol.dispose]();
-    this.#deletions[Symbol.dispose]();
     await Promise.all([
       this.#control?.close(),
       this.#monitor?.close(),

@@ -8,6 +8,7 @@ import type { OperationName, OrderOf } from '../party/operations/table.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { partyOptions } from './party-command.js';
 import { stateFolder, withStore } from './store.js';
+import { programVersion } from './version.js';
 
 /** Reads the cluster file, and the settings of its party `self`, each time that the result is called. */
 export async function filesOf(options: SharedOptions, self: PartyName): Promise<() => ServeFiles> {
@@ -74,7 +75,11 @@ export async function runOperation<N extends OperationName>(
       import('../api/describe.js'),
     ]);
     const party = partyOptions({ self, cluster, emit }, options, context);
-    return describeOutcome(self, name, await runOneShot(name, order, { ...party, store }));
+    return describeOutcome(
+      self,
+      name,
+      await runOneShot(name, order, { ...party, store, version: programVersion() }),
+    );
   });
 }
 

@@ -14,14 +14,14 @@ export interface StoreOptions extends CommandContext {
   readonly self: PartyName;
   /** Make the folder when there is none, and say so. For commands that begin something. */
   readonly create?: boolean;
-  /** A daemon erases the shares of deleted keys by itself, and records it. */
-  readonly isDaemon?: boolean;
+  /** Whether the user is told of deleted keys whose shares can be erased. Default: yes. */
+  readonly tellsDue?: boolean;
 }
 
 /** Opens the state folder of a party of the cluster file, runs `body` with both, and closes it. */
 export async function withStore<T>(
   options: SharedOptions,
-  { self, create = false, isDaemon = false, signal }: StoreOptions,
+  { self, create = false, tellsDue = true, signal }: StoreOptions,
   body: (keystore: Keystore, cluster: ClusterConfig) => Promise<T>,
 ): Promise<T> {
   const [
@@ -55,10 +55,10 @@ export async function withStore<T>(
   });
   using keystore = await Keystore.open({ folder, party: self, passphrase, create });
   if (isNew) process.stderr.write(`made the state folder ${terminalSafe(displayPath(folder))}\n`);
-  const due = isDaemon ? [] : keystore.list().filter(({ terms }) => isDue(terms, new Date()));
-  for (const key of due) {
-    keystore.eraseKey(key.keyId);
-    process.stderr.write(`deleted the key ${nameOf(key)}, since its days of waiting are over\n`);
-  }
+  const due = tellsDue ? keystore.list().filter(({ terms }) => isDue(terms, new Date())) : [];
+  for (const name of due.map(nameOf))
+    process.stderr.write(
+      `the days of the deleted key ${name} are over; if the date is right, run \`ecdsa-mpc keys erase ${name}\`\n`,
+    );
   return await body(keystore, cluster);
 }

@@ -179,6 +179,7 @@ export class Narrator {
       case 'approval-policy-differs':
       case 'request-ended':
       case 'key-erased':
+      case 'setup-void':
       case 'reloaded':
       case 'renewed':
       case 'stopping':
@@ -276,6 +277,11 @@ function daemonLines(event: DaemonEvent): string[] {
       ];
     case 'key-erased':
       return [`✓ Key ${event.name ?? event.keyId} deleted: this party has erased its share`];
+    case 'setup-void':
+      return [
+        `✗ ${event.peer} has failed a check with the key ${event.keyId}: the set-up is void`,
+        ...(event.erased ? [] : ['  It could not be erased: repair the disk, and refresh the key']),
+      ];
     case 'reloaded':
       return [
         event.reason === undefined

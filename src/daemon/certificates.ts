@@ -8,8 +8,8 @@ import { Condition } from '../core/condition.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { TransportLogger } from '../network/log.js';
 import { inForce } from '../party/key-ring.js';
-import { isExpected } from '../party/operations/reshare.js';
-import { printId } from '../protocol/key-share.js';
+import { expectedAs } from '../party/operations/reshare.js';
+import { printId, type Sharing } from '../protocol/key-share.js';
 import { verifyCertificate } from '../protocol/share-proof.js';
 import type { ListedKey, StoredKey } from '../storage/keystore/keystore.js';
 import type { DaemonContext } from './context.js';
@@ -28,11 +28,22 @@ const ANSWER_MILLIS = 10_000;
 const isOpen = ({ sharings, successors }: ListedKey): boolean =>
   successors.length > 0 || sharings.some(({ confirmed, origin }) => !confirmed && origin !== 'backup');
 
+/**
+ * Whether `told` gives the key to others, after all that this party has seen confirmed. The party has no record of its own to
+ * compare it with. So only one counts whose shid is recomputed: proofs are bound to the shid alone.
+ */
+const hasLeft = ({ sharings }: StoredKey, { history, parties, epoch }: Sharing, self: PartyName): boolean =>
+  history !== undefined &&
+  !parties.includes(self) &&
+  sharings.every(({ confirmed, sharing }) => !confirmed || sharing.epoch < epoch);
+
 export class Certificates {
   readonly #context: CertificatesContext;
   readonly #logger: TransportLogger;
   /** Questions that are open: key ids in hex, after the name of the peer. Nobody else can make this party verify anything. */
   readonly #asked = new Set<string>();
+  /** By key id in hex: peers that have asked about a key of this party, and the shid that was certified here then. */
+  readonly #askers = new Map<string, Map<PartyName, string | undefined>>();
   /** Keys whose user agrees that others hold them now. */
   readonly #forgotten = new Set<string>();
   readonly #condition = new Condition();
@@ -49,37 +60,75 @@ export class Certificates {
 
   /** Asks all peers about this key, if something of it waits for its confirmation: an operation on it has ended. */
   ended(key: string | undefined): void {
-    const stored = key === undefined ? undefined : this.#context.store.key(fromHex(key)!);
+    const [stored] = key === undefined ? [] : this.#context.store.list([fromHex(key)!]);
     if (stored !== undefined && isOpen(stored)) for (const peer of this.#peersUp()) this.#ask(peer, stored);
   }
 
   /** `from` asks for the certificate of a sharing of the epoch `above`, or a higher one. */
   asked(from: PartyName, { key, above }: ControlBody<'unconfirmed'>): void {
     const { store, post } = this.#context;
-    const certified = store.certified(key);
-    if (certified !== undefined && certified.sharing.epoch >= above) post(from, 'certificate', certified);
+    try {
+      const certified = store.certified(key);
+      if (certified !== undefined && certified.sharing.epoch >= above) post(from, 'certificate', certified);
+      if (store.key(key) === undefined) return;
+      const askers = this.#askers.get(toHex(key)) ?? new Map();
+      this.#askers.set(toHex(key), askers.set(from, certified && printId(certified.sharing.shid)));
+    } catch (error) {
+      this.#tellDamage(from, error);
+    }
+  }
+
+  /** Another sharing of the key may be in force. A peer that was cut off may have asked for its certificate too early. */
+  changed(keyId: Uint8Array): void {
+    const askers = this.#askers.get(toHex(keyId));
+    const certified = askers && this.#context.store.certified(keyId);
+    if (askers === undefined || certified === undefined) return;
+    for (const [peer, known] of askers) {
+      if (known === printId(certified.sharing.shid)) continue;
+      askers.delete(peer);
+      this.#context.post(peer, 'certificate', certified);
+    }
   }
 
   /** `from` proves that all parties of a sharing have stored their shares. */
-  async received(from: PartyName, { sharing, certificate }: ControlBody<'certificate'>): Promise<void> {
-    const { store, self } = this.#context;
-    const { keyId, parties } = sharing;
-    const stored = store.key(keyId);
-    if (!this.#asked.delete(questionOf(from, keyId)) || stored === undefined) return;
-    const isForgotten = !parties.includes(self) && this.#forgotten.has(toHex(keyId));
-    if (!isForgotten && !isExpected(stored, sharing, self)) return;
-    if (!verifyCertificate(sharing, certificate)) {
-      this.#logger.warn(
-        { peer: from, reason: 'not all parties have proved their shares' },
-        'a false certificate',
-      );
-      return;
+  async received(from: PartyName, told: ControlBody<'certificate'>): Promise<void> {
+    const { keyId } = told.sharing;
+    if (!this.#asked.has(questionOf(from, keyId))) return;
+    try {
+      if (this.#actionFor(from, told) === undefined) return;
+      // The key may have changed while this party waited for it.
+      await this.#alone(keyId, () => this.#actionFor(from, told)?.());
+      this.#condition.changed();
+    } catch (error) {
+      this.#tellDamage(from, error);
     }
-    await this.#alone(keyId, () => {
-      if (!parties.includes(self)) store.addSuccessor(sharing);
-      this.#context.keys.confirm(sharing, certificate);
-    });
-    this.#condition.changed();
+  }
+
+  /** What this party does because of a certificate. Undefined: it is no news here, or it is false. */
+  #actionFor(
+    from: PartyName,
+    { sharing: told, certificate }: ControlBody<'certificate'>,
+  ): (() => void) | undefined {
+    const { store, self, keys } = this.#context;
+    const stored = store.key(told.keyId);
+    if (stored === undefined) return undefined;
+    const isForgotten = this.#forgotten.has(toHex(told.keyId)) && hasLeft(stored, told, self);
+    const sharing = isForgotten ? told : expectedAs(stored, told, self);
+    if (sharing === undefined || sharing === store.certified(told.keyId)?.sharing) return undefined;
+    this.#asked.delete(questionOf(from, told.keyId));
+    if (verifyCertificate(sharing, certificate))
+      return () => (isForgotten ? keys.forget({ sharing, certificate }) : keys.confirm(sharing, certificate));
+    this.#logger.warn(
+      { peer: from, reason: 'not all parties have proved their shares' },
+      'a false certificate',
+    );
+    return undefined;
+  }
+
+  /** A damaged key must not let a message of a peer end the daemon, which serves other keys, too. */
+  #tellDamage(peer: PartyName, error: unknown): void {
+    if (!(error instanceof MpcError && error.code === 'FILE')) throw error;
+    this.#logger.warn({ peer, reason: `${error.message}: ${error.hint}` }, 'a key cannot be used');
   }
 
   /**
@@ -118,11 +167,13 @@ export class Certificates {
   #ask(peer: PartyName, key: ListedKey): void {
     const { keyId } = key;
     const { confirmed, sharing } = inForce(key);
+    // What waits for its confirmation may have the same epoch as the sharing in force.
+    const above = sharing.epoch + (confirmed && !isOpen(key) ? 1 : 0);
     this.#asked.add(questionOf(peer, keyId));
-    this.#context.post(peer, 'unconfirmed', { key: keyId, above: sharing.epoch + (confirmed ? 1 : 0) });
+    this.#context.post(peer, 'unconfirmed', { key: keyId, above });
   }
 
-  /** Runs `act` when nothing else uses the key. If others want it alone, the next link that comes up asks again. */
+  /** Runs `act` when nothing else uses the key. If others want it alone, this party asks again when they have ended. */
   async #alone(keyId: Uint8Array, act: () => void): Promise<void> {
     const { locks, self, signal } = this.#context;
     const lock = locks.of(printId(keyId));

@@ -13,7 +13,8 @@ import { ApprovalExchange } from './approvals/exchange.js';
 import { BackupCoverage } from './backup-coverage.js';
 import { Certificates } from './certificates.js';
 import type { DaemonContext } from './context.js';
-import { type ControlMessage, decodeControl } from './control-messages.js';
+import { type ControlBody, type ControlMessage, decodeControl } from './control-messages.js';
+import { Deletions } from './deletions.js';
 import { type Caller, Initiator } from './initiator.js';
 import { type FailureListener, Participant } from './participant.js';
 import { PoolRefiller } from './pool-refiller.js';
@@ -35,6 +36,7 @@ export class Daemon implements Disposable {
   readonly exchange: ApprovalExchange;
   readonly coverage: BackupCoverage;
   readonly certificates: Certificates;
+  readonly deletions: Deletions;
   readonly #options: DaemonOptions;
   readonly #refiller: PoolRefiller;
 
@@ -48,6 +50,9 @@ export class Daemon implements Disposable {
     const { initiator, participant } = this;
     this.exchange = new ApprovalExchange({ context, initiator, participant, version, console, logger });
     this.certificates = new Certificates(context, logger);
+    this.deletions = new Deletions(context, (error) =>
+      logger.warn({ reason: withHint(error) }, 'the share of a deleted key is not erased yet'),
+    );
     const unfilled = (error: MpcError): void =>
       logger.warn({ reason: withHint(error) }, 'no presignatures made');
     this.#refiller = new PoolRefiller(context, { unfilled, failed, isBusy: () => initiator.isBusy });
@@ -55,11 +60,15 @@ export class Daemon implements Disposable {
 
   /** Carries out a request of this party's user; see {@link Initiator.ask}. */
   async ask(content: Request, caller: Caller): Promise<Outcome> {
+    let isDone = false;
     try {
-      return await this.initiator.ask(content, caller);
+      const outcome = await this.initiator.ask(content, caller);
+      isDone = true;
+      return outcome;
     } finally {
+      // A request may have failed because a peer has got a certificate that this party lacks.
       const { exclusive, facts } = operationOf(content.operation);
-      if (exclusive) this.certificates.ended(facts(content).key);
+      if (exclusive || !isDone) this.certificates.ended(facts(content).key);
       this.#refiller.look();
     }
   }
@@ -69,6 +78,8 @@ export class Daemon implements Disposable {
     const { pool, store } = this.#options.context;
     pool.keyChanged(keyId, store.key(keyId));
     this.coverage.changed(keyId);
+    this.certificates.changed(keyId);
+    this.deletions.changed(keyId);
   }
 
   /** The link to `peer` is up. */
@@ -130,6 +141,7 @@ export class Daemon implements Disposable {
   [Symbol.dispose](): void {
     this.#refiller[Symbol.dispose]();
     this.participant[Symbol.dispose]();
+    this.deletions[Symbol.dispose]();
     this.#options.context.pool[Symbol.dispose]();
   }
 
@@ -150,8 +162,7 @@ export class Daemon implements Disposable {
       case 'begin':
         // This party may be just about to finish its parts of the presignatures that the message names.
         if (!this.#options.context.pool.holds(from, body.presignatures)) await this.#refiller.made(from);
-        await this.participant.begin(from, body);
-        return this.#refiller.look();
+        return await this.#takePart(from, body);
       case 'end':
         return this.certificates.ended(this.participant.end(from, toHex(body.id), body));
       case 'ended':
@@ -173,6 +184,17 @@ export class Daemon implements Disposable {
         await this.#refiller.help(from, body);
         return this.#refiller.look();
     }
+  }
+
+  async #takePart(from: PartyName, begin: ControlBody<'begin'>): Promise<void> {
+    const id = toHex(begin.requests[0]!.id);
+    const open = begin.exclusive
+      ? this.participant.list().find(({ request }) => request.id === id)
+      : undefined;
+    await this.participant.begin(from, begin);
+    // Its initiator may have cut off this party alone, and need not ever end the request.
+    if (open?.isApproved) this.certificates.ended(open.request.facts.key);
+    this.#refiller.look();
   }
 
   /**

@@ -15,6 +15,7 @@ import { type BackupMaker, backupText, type MadeBackup } from './backup.js';
 import type { Clock } from './clock.js';
 import type { CeremonyDone, EventSink, PartyEvent, StepMillis, StepName } from './events.js';
 import { STEPS } from './events.js';
+import { NO_LOG } from './key-log.js';
 import { KeyRing } from './key-ring.js';
 import { makeKey, setUpKey } from './operations/keygen.js';
 import type { RunContext } from './operations/operation.js';
@@ -45,7 +46,7 @@ export async function ceremony(
   input: CeremonyInput,
 ): Promise<CeremonyResult> {
   using store = Keystore.inMemory(input.self);
-  return await new Ceremony(session, input, new KeyRing(store)).run();
+  return await new Ceremony(session, input, new KeyRing(store, NO_LOG)).run();
 }
 
 class Ceremony {

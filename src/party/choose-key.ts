@@ -4,7 +4,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import { displayPath } from '../storage/files/files.js';
 import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
-import { nameOf } from '../storage/keystore/terms.js';
+import { isDue, nameOf } from '../storage/keystore/terms.js';
 import { isPending, newestOf } from './key-ring.js';
 
 /** Fewest digits of a key id that name a key. */
@@ -72,6 +72,19 @@ const UNUSED = {
   archived: 'is archived',
   'pending-deletion': 'is to be deleted',
 } as const;
+
+/** Throws `USAGE` unless the key is deleted, and its days of waiting are over. */
+export function checkDue(key: StoredKey, now: Date): void {
+  if (isDue(key.terms, now)) return;
+  const [name, { deletedAt }] = [nameOf(key), key.terms];
+  if (deletedAt === null)
+    throw new MpcError('USAGE', `the key ${name} is not to be deleted`, {
+      hint: `nothing was erased; all of its parties have to agree first: ecdsa-mpc keys delete ${name}`,
+    });
+  throw new MpcError('USAGE', `the deletion of the key ${name} waits until ${deletedAt}`, {
+    hint: 'nothing was erased; run this command after that time',
+  });
+}
 
 /** Throws `CONFIG` unless the parties of the key are parties of the cluster. */
 export function checkParties({ path, parties }: ClusterConfig, { keyId, parties: own }: Sharing): void {

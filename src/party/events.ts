@@ -314,6 +314,15 @@ export type DaemonEvent =
       readonly keyId: string;
       readonly name?: string | undefined;
     }
+  /** A check of oblivious transfers has failed: `peer` has cheated, or is broken. The set-up is never used again. */
+  | {
+      readonly event: 'setup-void';
+      readonly party: PartyName;
+      readonly keyId: string;
+      readonly peer: PartyName;
+      /** False: the disk has refused to erase it. */
+      readonly erased: boolean;
+    }
   /** SIGHUP: settings and cluster file were read again and are in force, or why everything stays as it is. */
   | {
       readonly event: 'reloaded';

@@ -26,6 +26,7 @@ import {
 } from '../protocol/setup.js';
 import type { Certificate } from '../protocol/share-proof.js';
 import type {
+  CertifiedSharing,
   Keystore,
   ListedSharing,
   NewSetup,
@@ -35,7 +36,9 @@ import type {
 } from '../storage/keystore/keystore.js';
 import type { KeyTerms } from '../storage/keystore/terms.js';
 import type { Clock } from './clock.js';
+import { ShareEraser } from './erasure.js';
 import type { EventSink, PartyEvent } from './events.js';
+import type { KeyLog } from './key-log.js';
 import { openSession, type SessionContext } from './session.js';
 
 /** What belongs to one operation. Nothing here outlives it: other operations may use what it has loaded. */
@@ -72,15 +75,21 @@ export interface WorkAhead extends Disposable {
 /** A process has one key ring for a key store, and several operations may use it at once. */
 export class KeyRing {
   readonly store: Keystore;
+  readonly #log: KeyLog;
+  readonly #eraser: ShareEraser;
   readonly #changed: (keyId: Uint8Array) => void;
   /** Keys of which this party may be confirming a sharing at this moment. */
   readonly #confirming = new Set<string>();
   /** Set-ups in use, by identifier. */
   readonly #loaded = new Map<string, { readonly setup: PairwiseSetup; users: number }>();
+  /** Void set-ups that could not be erased, by identifier. The audit log tells later processes. */
+  readonly #void = new Set<string>();
 
   /** `changed` is told of a key whose sharings or terms may have become others. */
-  constructor(store: Keystore, changed: (keyId: Uint8Array) => void = () => {}) {
+  constructor(store: Keystore, log: KeyLog, changed: (keyId: Uint8Array) => void = () => {}) {
     this.store = store;
+    this.#log = log;
+    this.#eraser = new ShareEraser(store, log);
     this.#changed = changed;
   }
 
@@ -95,10 +104,16 @@ export class KeyRing {
     return key;
   }
 
-  /** All parties have confirmed this sharing: what it replaces is erased. */
-  confirm({ keyId, shid }: Sharing, certificate?: Certificate): void {
-    this.store.confirmSharing(keyId, shid, certificate);
-    this.#changed(keyId);
+  /** All parties have confirmed this sharing, which this party has stored or noted: what it replaces is erased. */
+  confirm(sharing: Sharing, certificate?: Certificate): void {
+    this.#eraser.replaced(sharing, certificate, false);
+    this.#changed(sharing.keyId);
+  }
+
+  /** The same for a sharing that the running operation has made. */
+  confirmMade(sharing: Sharing, certificate?: Certificate): void {
+    this.#eraser.replaced(sharing, certificate, true);
+    this.#changed(sharing.keyId);
   }
 
   changeTerms(keyId: Uint8Array, terms: KeyTerms): void {
@@ -106,9 +121,15 @@ export class KeyRing {
     this.#changed(keyId);
   }
 
-  /** Erases this party's shares of the key, which nothing may be using. */
-  erase(keyId: Uint8Array): void {
-    this.store.eraseKey(keyId);
+  /** Erases this party's shares of a key that has other holders, on the command of its operator. */
+  forget(certified: CertifiedSharing): void {
+    this.#eraser.forgotten(certified);
+    this.#changed(certified.sharing.keyId);
+  }
+
+  /** Erases this party's shares of a deleted key, which nothing may be using. `by`: who says that its days are over. */
+  erase(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
+    this.#eraser.deleted(keyId, by);
     this.#changed(keyId);
   }
 
@@ -127,7 +148,7 @@ export class KeyRing {
         parties: info.sharing.parties,
         confirmed: info.confirmed,
         pending: isPending(info),
-        setups: usableSetups(session, info, parties).map(({ id }) => id),
+        setups: this.#usableSetups(session, info, parties).map(({ id }) => id),
         loadShare: () => this.store.loadShare(keyId, info.sharing.shid),
       }),
     );
@@ -224,7 +245,7 @@ export class KeyRing {
   ): WorkAhead | undefined {
     if (!session.multiplication.worksAhead) return undefined;
     const info = this.stored(keyId).sharings.find(({ confirmed }) => confirmed);
-    const [usable] = info === undefined ? [] : usableSetups(session, info, parties);
+    const [usable] = info === undefined ? [] : this.#usableSetups(session, info, parties);
     if (info === undefined || usable === undefined) return undefined;
     const { id } = usable;
     const setup = this.#use(session, info.sharing, id);
@@ -266,12 +287,45 @@ export class KeyRing {
     { keyId, shid }: Sharing,
     id: Uint8Array,
   ): PairwiseSetup {
+    // Another operation may have voided it since the participants chose it.
+    if (this.#void.has(printId(id)))
+      throw new MpcError('NOT_ALONE', `the set-up of the key ${printId(keyId)} has become void`, {
+        hint: 'start again: the next use of the key makes a new one',
+      });
     using stored = this.store.loadSetup(keyId, shid, id);
     const state = multiplication.restore(stored.state);
     // A failed check voids the set-up. It is erased from the store before the failure has any other effect.
-    state.beforeVoid = () => this.store.eraseSetup(keyId, shid, id);
+    state.beforeVoid = (peer) => this.#retire(keyId, shid, id, peer);
     const seeds = new Map([...stored.seeds].map(([peer, seed]) => [peer, seed.clone()]));
     return pairwiseSetup({ sid: id, parties: stored.info.parties, seeds, multiplication: state });
+  }
+
+  /** A check of `peer` has failed, which tells it something of the set-up. Throws when the set-up cannot be erased. */
+  #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
+    const [key, setup] = [printId(keyId), printId(id)];
+    this.#void.add(setup);
+    try {
+      this.store.eraseSetup(keyId, shid, id);
+      this.#void.delete(setup);
+    } finally {
+      const erased = !this.#void.has(setup);
+      this.#log.emit({ event: 'setup-void', party: this.self, keyId: key, peer, erased });
+      this.#log.record({ event: 'setup-void', key, setup, peer, erased });
+      this.#log.sync();
+    }
+  }
+
+  /** The set-ups that `parties` can use under the present configuration, newest first. */
+  #usableSetups(
+    { multiplication: { name }, cluster: { security } }: Pick<SessionContext, 'multiplication' | 'cluster'>,
+    { setups }: SharingInfo,
+    parties: readonly PartyName[],
+  ): readonly SetupInfo[] {
+    const isVoid = (id: string): boolean =>
+      name === 'ot' && (this.#void.has(id) || this.#log.audit.isVoid(id));
+    return setups.filter(
+      (setup) => serves(setup, { multiplication: name, security, parties }) && !isVoid(printId(setup.id)),
+    );
   }
 }
 
@@ -296,14 +350,6 @@ export function toStore(
     [Symbol.dispose]: () => state.dispose(),
   };
 }
-
-/** The set-ups that `parties` can use under the present configuration, newest first. */
-const usableSetups = (
-  { multiplication: { name }, cluster: { security } }: Pick<SessionContext, 'multiplication' | 'cluster'>,
-  { setups }: SharingInfo,
-  parties: readonly PartyName[],
-): readonly SetupInfo[] =>
-  setups.filter((setup) => serves(setup, { multiplication: name, security, parties }));
 
 /** Whether a set-up is of the wanted kind, and among the wanted parties or more. */
 export const serves = (

@@ -9,6 +9,7 @@ import { formatPolicy } from '../crypto/access/policy.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { systemClock } from './clock.js';
 import type { PartyEvent } from './events.js';
+import { CommandLog } from './key-log.js';
 import { KeyRing } from './key-ring.js';
 import type { Outcome, Participants, RequestFacts } from './operations/operation.js';
 import { type OperationName, type OrderOf, operationOf } from './operations/table.js';
@@ -18,6 +19,8 @@ import { withOtherQuorum } from './quorum.js';
 export interface OneShotOptions extends PartyOptions {
   /** Of this party. It stays open, and the caller's. */
   readonly store: Keystore;
+  /** Of this program. */
+  readonly version: string;
 }
 
 /**
@@ -54,6 +57,7 @@ export async function runOneShot<N extends OperationName>(
     return { sharing };
   }
   const backupTarget = operation.backupTarget?.(order);
+  using log = new CommandLog(store, options.version, emit);
   const ended = withParty(options, async (party) => {
     party.prepareSetups(hasSetup ? 0 : 1);
     await party.connect(parties.filter((peer) => peer !== self));
@@ -68,7 +72,7 @@ export async function runOneShot<N extends OperationName>(
           name: ONE_SHOT,
           emit,
           clock: systemClock,
-          keys: new KeyRing(store),
+          keys: new KeyRing(store, log),
           backupTarget: backupTarget && (() => backupTarget),
         },
         request,

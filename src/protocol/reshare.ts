@@ -33,6 +33,16 @@ export interface ReshareSteps {
 /** Most sharings of one key that a participant tells of. */
 const MAX_KNOWN = 16;
 
+/**
+ * What a participant tells of the sharings that it knows: the newest that is confirmed, and then the highest epochs. A peer can
+ * cut off any number of attempts. Each participant checks those of which it does not tell by itself.
+ */
+function mostTelling(known: readonly KnownSharing[]): KnownSharing[] {
+  const sorted = known.toSorted((a, b) => b.sharing.epoch - a.sharing.epoch);
+  const inForce = sorted.filter(({ confirmed }) => confirmed).slice(0, 1);
+  return [...new Set([...inForce, ...sorted])].slice(0, MAX_KNOWN);
+}
+
 const step = 'reshare';
 
 const roundsOf = memoized((curve: Curve) => ({
@@ -80,16 +90,17 @@ export async function reshare(
   const rounds = roundsOf(curve);
 
   // Which sharings there are, and who holds the one in force.
-  const own = known.slice(0, MAX_KNOWN);
+  const own = mostTelling(known);
   const told = await run.broadcast(rounds.known, { sharings: own });
   const ofThisKey = ({ sharing }: KnownSharing): boolean => Buffer.compare(sharing.keyId, keyId) === 0;
   await run.check('sharings of the key', (peer) => ofPeer(told, peer).sharings.every(ofThisKey));
-  const all = [...own, ...[...told.values()].flatMap(({ sharings }) => sharings)];
+  const all = [...known, ...[...told.values()].flatMap(({ sharings }) => sharings)];
   checkSuccession(succession, run.parties, all);
   const epochs = peerMap(run.parties, (party) =>
     Math.max(0, ...(told.get(party)?.sharings ?? own).map(({ sharing }) => sharing.epoch)),
   );
-  const epoch = await nextEpoch(run, old.epoch, epochs);
+  const [inForce] = held === undefined ? [] : own.filter(({ confirmed }) => confirmed);
+  const epoch = await nextEpoch(run, old.epoch, epochs, inForce?.sharing.epoch);
   await confirmShare(run, rounds.old, 'holding', held ?? { sharing: old }, holders);
 
   // The old holders share the key among the new ones.

@@ -79,7 +79,15 @@ export const recordOf = (sharing: Sharing): Uint8Array =>
     history: sharing.history ?? null,
   });
 
-/** The sharing of a record. Throws {@link UndecodableError} unless it is sound: its public shares belong to its key. */
+/** Whether two sharings are the same in every field. Equal shids do not show that: see {@link sharingOfRecord}. */
+export const isSameSharing = (a: Sharing, b: Sharing): boolean =>
+  equalBytes(a.shid, b.shid) && equalBytes(recordOf(a), recordOf(b));
+
+/**
+ * The sharing of a record. Throws {@link UndecodableError} unless it is sound: its public shares belong to its key. Without a
+ * history the shid cannot be recomputed, so a peer can put any shid beside any other fields. Act on such a record only if it
+ * {@link isSameSharing} as one that this party has stored.
+ */
 export function sharingOfRecord(record: Uint8Array): Sharing {
   const fields = decodeAs(recordSchema, record, RECORD_MAX_BYTES);
   const { policy, epoch, shid, history } = fields;

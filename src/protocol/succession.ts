@@ -7,6 +7,7 @@ import { formatPolicy, isSatisfied, type Policy } from '../crypto/access/policy.
 import { printId, type Sharing } from './key-share.js';
 import type { PeerMap, Run } from './session/run.js';
 import { ofPeer } from './session/run.js';
+import { isSameSharing } from './stored-sharing.js';
 
 /** A sharing of which a participant tells the others. */
 export interface KnownSharing {
@@ -27,16 +28,37 @@ export interface Succession {
   readonly lost: readonly PartyName[];
 }
 
-/** Most epochs that a participant may be ahead. Otherwise one could use them up. */
-const MAX_AHEAD = 1000;
+/**
+ * The highest epoch of a sharing that follows one of `epoch`. Nobody can check the attempts of which a peer tells, so a peer can
+ * reach it each time. In the upper half the steps are so small that it cannot use the epochs up.
+ */
+const limitAfter = (epoch: number): number => epoch + (epoch < 2 ** 31 ? 1000 : 1);
 
 /**
- * The epoch of a new sharing: above every one that a participant knows of, as far as anybody may be ahead. Names those who are
- * further: somebody lies, since nobody gets there by following this rule.
+ * The epoch of a sharing that follows one of `epoch`: above every one that a participant knows of, or at the limit. Names those who
+ * are beyond it: somebody lies, since nobody gets there by following this rule. `confirmed` is the highest epoch that this party
+ * itself has seen confirmed.
  */
-export async function nextEpoch(run: Run, epoch: number, known: PeerMap<number>): Promise<number> {
-  await run.check('epoch', (peer) => ofPeer(known, peer) <= epoch + MAX_AHEAD);
-  return Math.min(1 + Math.max(epoch, ...known.values()), epoch + MAX_AHEAD);
+export async function nextEpoch(
+  run: Run,
+  epoch: number,
+  known: PeerMap<number>,
+  confirmed = epoch,
+): Promise<number> {
+  const limit = limitAfter(epoch);
+  await run.check('epoch', (peer) => ofPeer(known, peer) <= limit);
+  const next = Math.min(1 + Math.max(epoch, ...known.values()), limit);
+  // What is confirmed erases the lower epochs. So they must not be the later ones.
+  if (next < ofPeer(known, run.self))
+    throw new MpcError('DISAGREEMENT', `${run.self} knows of a later epoch than ${next}`, {
+      hint: `ask at ${run.self}`,
+    });
+  // Otherwise attempts that build on attempts would bring this party beyond the limit of the sharing in force.
+  if (next > limitAfter(confirmed))
+    throw new MpcError('DISAGREEMENT', `${run.self} has not seen epoch ${epoch} confirmed`, {
+      hint: 'ask again: daemons hand the proof on',
+    });
+  return next;
 }
 
 /**
@@ -67,7 +89,7 @@ export function checkSuccession(
   for (const { sharing } of known) {
     const { epoch, parties, policy } = sharing;
     if (epoch < old.epoch) continue;
-    const present = printId(sharing.shid) === printId(old.shid) ? holders : participants;
+    const present = isSameSharing(sharing, old) ? holders : participants;
     const absent = parties.filter((party) => !present.includes(party) && !lost.includes(party));
     if (isSatisfied(policy, new Set(absent)))
       throw refused(

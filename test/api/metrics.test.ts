@@ -55,6 +55,7 @@ const TYPES = {
   requests_total: 'counter',
   decisions_total: 'counter',
   requests_ended_total: 'counter',
+  void_setups_total: 'counter',
   operation_seconds: 'histogram',
   info: 'gauge',
   started_timestamp_seconds: 'gauge',
@@ -176,4 +177,10 @@ test('events are counted by their kinds', async () => {
       ...['2.5 2', '5 2', '10 2', '30 2', '60 2', '+Inf 2'],
     ],
   );
+});
+
+test('a void set-up counts for the peer whose check has failed', async () => {
+  const metrics = new Metrics(() => STATUS);
+  metrics.count({ event: 'setup-void', party: 'alice', keyId: KEY, peer: 'bob', erased: true });
+  assert.ok(samplesIn(await metrics.text()).includes('void_setups_total{peer="bob"} 1'));
 });

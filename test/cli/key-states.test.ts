@@ -39,7 +39,7 @@ test('a disabled key says how it is enabled; lists leave an archived one out', a
   assert.doesNotMatch(await keys(), /State:/);
 });
 
-test('a deleted key shows when; the first command after that time erases its share', async () => {
+test('a deleted key shows when; after that time the operator erases its share, and no other command does', async () => {
   const refused = await processes.run('alice', 'keys', 'delete', 'treasury', '--days=6');
   assert.match(refused.stderr, /write a number of days from 7 to 365/);
   for (const { stdout } of await together('keys', 'delete', 'treasury', '--days=7'))
@@ -49,12 +49,23 @@ test('a deleted key shows when; the first command after that time erases its sha
     await keys(),
     new RegExp(`\nState: +to be deleted on ${week}.*enable treasury\` cancels that`),
   );
+  assert.match(unfolded(await processes.run('alice', 'keys', 'erase', 'treasury')), /waits until 20/);
   {
     using store = await openKeystore(processes.stateOf('alice'));
     const [{ keyId, terms }] = store.keys() as [ReturnType<typeof store.keys>[0]];
     store.changeTerms(keyId, { ...terms, deletedAt: new Date().toISOString() });
   }
   const { stdout, stderr } = await processes.run('alice', 'keys');
-  assert.equal(stderr, 'deleted the key treasury, since its days of waiting are over\n');
-  assert.match(stdout, /^no keys yet/);
+  assert.match(
+    stderr,
+    /^the days of the deleted key treasury are over; .*`ecdsa-mpc keys erase treasury`\n$/,
+  );
+  assert.match(stdout, /\nState: +to be deleted/);
+  assert.match(await keys('erase', 'treasury'), /^✓ Erased/);
+  assert.match(await keys(), /^no keys yet/);
+  const log = await processes.run('alice', 'audit', 'show');
+  assert.match(
+    log.stdout,
+    /opened .*\n.* erased key=\w+ epoch=0 sharing=\w+ why=deleted by=operator\n.* closed\n$/,
+  );
 });

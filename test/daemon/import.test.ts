@@ -25,7 +25,7 @@ import {
   signContent,
 } from '../support/daemons.js';
 import { failing } from '../support/failing-store.js';
-import { type Intercept, valuesOf } from '../support/memory-network.js';
+import { errorAt, type Intercept, valuesOf } from '../support/memory-network.js';
 import { Searched, soughtOf } from '../support/secret-search.js';
 import { assertSignature } from '../support/signatures.js';
 import { type CommandOptions, type Home, Homes } from '../support/stores.js';
@@ -148,6 +148,23 @@ describe('an import cut off is done again', () => {
       const context = { ...work, keys: keys.ring, clock: systemClock, name: `attempt ${number}`, privateKey };
       return (await importKey.run(context, content)).sharing!;
     }, options);
+
+  test('but a key that is complete gets no other chain code because a party denies its share', async () => {
+    const homes = new Homes(PARTIES, kind);
+    made.push({ [Symbol.dispose]: () => homes.dispose() });
+    const { x } = newKey();
+    const content: ImportRequest = {
+      ...{ operation: 'import', nonce: randomBytes(16), client: null, importer: 'alice' },
+      ...{ curve: 'P-256', publicKey: curve.multiplyBase(x).toBytes(), policy },
+      ...{ name: 'old', kinds: ['bytes'], chainCode: null },
+    };
+    const [{ keyId }] = valuesOf(await attempt(homes, 1, content, x)) as [Sharing];
+    await homes.command(async ({ keystore }) => keystore.eraseKey(keyId), { parties: ['bob'] });
+    assert.match(
+      errorAt(await attempt(homes, 2, content, x), 'alice').message,
+      /^alice has the key \w+ already$/,
+    );
+  });
 
   for (const [victim, when, method] of [
     ['alice', 'before', 'addSharing'],

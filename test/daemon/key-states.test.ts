@@ -4,7 +4,6 @@ import { after, test } from 'node:test';
 import { safeEncode } from 'zod';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { Deletions } from '#src/daemon/deletions.js';
 import { deletion } from '#src/party/operations/delete.js';
 import { operationOf, type Request } from '#src/party/operations/table.js';
 import { terms } from '#src/party/operations/terms.js';
@@ -96,38 +95,35 @@ test('a party at which the key is disabled refuses requests of others, and makes
   await until(() => failures.some((reason) => /is disabled at bob/.test(reason)), 'the refusal of bob');
 });
 
-test('a deleted key waits; then each party erases its share by itself, and records it', async () => {
+test('a deleted key waits; one clock erases nothing, and the operator does so when the days are over', async () => {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
-  await daemons.startAll({ clock });
+  const warnings: string[] = [];
+  await daemons.start('alice', { clock, warned: (reason) => warnings.push(reason) });
+  for (const self of ['bob', 'charlie']) await daemons.start(self);
+  const { daemon, keystore, context, events } = daemons.at('alice');
+  const erase = () => daemon.deletions.erase(keystore.key(sharing.keyId)!, 'operator', context.signal);
+  assert.match((await failure(erase())).message, /is not to be deleted/);
   const started = clock.now().getTime();
   await remove(daemons);
-  for (const self of PARTIES) {
-    const { state, deletedAt } = termsAt(daemons, self, sharing)!;
-    assert.deepEqual([state, Date.parse(deletedAt!) - started], ['pending-deletion', 30 * 24 * HOUR]);
-  }
+  const { state, deletedAt } = termsAt(daemons, 'alice', sharing)!;
+  assert.deepEqual([state, Date.parse(deletedAt!) - started], ['pending-deletion', 30 * 24 * HOUR]);
   assert.match((await failure(ask(daemons, 'alice', sharing))).message, /is to be deleted at alice: to have/);
-  const failed = assert.ifError;
-  // Charlie's daemon starts later.
-  using _alice = new Deletions(daemons.at('alice').context, failed);
-  using _bob = new Deletions(daemons.at('bob').context, failed);
   clock.pass(30 * 24 * HOUR - 1);
+  assert.match((await failure(erase())).message, /waits until 20/);
+  clock.pass(HOUR);
+  await settled();
+  assert.match(warnings.join(), /are over by the clock of this machine.*ecdsa-mpc keys erase/);
+  // Nothing is erased that an operation is using.
+  const using = context.locks.of(printId(sharing.keyId)).join();
+  const erased = erase();
   await settled();
   assert.ok(termsAt(daemons, 'alice', sharing));
-  // Nothing is erased that an operation is using.
-  const using = daemons.at('bob').context.locks.of(printId(sharing.keyId)).join();
-  clock.pass(HOUR);
-  await until(() => termsAt(daemons, 'alice', sharing) === undefined, 'alice erases her share');
-  assert.ok(termsAt(daemons, 'bob', sharing));
   using[Symbol.dispose]();
-  await until(() => termsAt(daemons, 'bob', sharing) === undefined, 'bob erases his share');
-  assert.ok(termsAt(daemons, 'charlie', sharing));
-  using _charlie = new Deletions(daemons.at('charlie').context, failed);
-  await until(() => termsAt(daemons, 'charlie', sharing) === undefined, 'charlie erases his share');
-  for (const self of PARTIES) {
-    assert.equal(recordsOf(daemons, self, 'erased').length, 1);
-    assert.ok(daemons.at(self).events.some(({ event }) => event === 'key-erased'));
-  }
+  await erased;
+  assert.equal(termsAt(daemons, 'alice', sharing), undefined);
+  assert.match(recordsOf(daemons, 'alice', 'erased').join(), /"why":"deleted","by":"operator"/);
+  assert.ok(events.some(({ event }) => event === 'key-erased'));
   await assertAgreement(daemons);
 });
 
@@ -142,7 +138,6 @@ test('a deletion is cancelled by a change that enables the key, and by no other'
   });
   assert.throws(() => operationOf('reshare').requestOf({}, daemons.at('alice').context), /is to be deleted/);
   await setState(daemons, 'enabled');
-  using _deletions = new Deletions(daemons.at('alice').context, assert.ifError);
   clock.pass(8 * 24 * HOUR);
   await settled();
   const { state, deletedAt } = termsAt(daemons, 'alice', sharing)!;

@@ -7,6 +7,7 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import { allOf, parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { systemClock } from '#src/party/clock.js';
+import { NO_LOG } from '#src/party/key-log.js';
 import { KeyRing } from '#src/party/key-ring.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { newNonce } from '#src/party/operations/fields.js';
@@ -72,7 +73,7 @@ const at = <T>(
 ) =>
   runParties(parties, (party) => {
     const { self } = party;
-    const keys = new KeyRing(storeOf(self, held));
+    const keys = new KeyRing(storeOf(self, held), NO_LOG);
     return act(
       { session: homes.session(self, party), keys, name: 'test', emit: () => {}, clock: systemClock },
       self,

@@ -23,7 +23,11 @@ const [sharing] = valuesOf(await homes.command(({ keys, work }) => keys.generate
 const key = sharing!.keyId;
 
 /** Signs texts from now on; the party has counted `changes` until now. */
-async function change({ self, keystore, keys, work }: Home, changes: number): Promise<number> {
+async function change(
+  { self, keystore, keys, work }: Home,
+  changes: number,
+  clock = systemClock,
+): Promise<number> {
   keystore.changeTerms(key, { ...DEFAULT_TERMS, number: changes });
   const request = {
     operation: 'terms',
@@ -35,7 +39,7 @@ async function change({ self, keystore, keys, work }: Home, changes: number): Pr
     kinds: ['text'],
     state: 'enabled',
   } as const;
-  const context = { ...work, name: 'terms', keys: keys.ring, clock: systemClock };
+  const context = { ...work, name: 'terms', keys: keys.ring, clock };
   await terms.run(context, { ...request, kinds: [...request.kinds] });
   const { kinds, number } = keystore.key(key)!.terms;
   assert.deepEqual(kinds, ['text'], self);
@@ -48,7 +52,10 @@ test('parties that have counted differently agree on the highest number', async 
 });
 
 test('a peer cannot use up the numbers', async () => {
-  const outcomes = await homes.command((home) => change(home, home.self === 'alice' ? 4_000_000_000 : 0));
+  const ahead = { ...systemClock, now: () => new Date('2150-01-01') };
+  const outcomes = await homes.command((home) =>
+    home.self === 'alice' ? change(home, 4_000_000_000, ahead) : change(home, 0),
+  );
   const { code, culprits } = errorAt(outcomes, 'bob');
   assert.deepEqual([code, culprits], ['PROTOCOL', ['alice']]);
 });

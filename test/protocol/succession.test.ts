@@ -8,7 +8,14 @@ import type { KeyShare } from '#src/protocol/key-share.js';
 import { reshare, reshareRounds } from '#src/protocol/reshare.js';
 import { type Certificate, verifyCertificate } from '#src/protocol/share-proof.js';
 import { checkSuccession, type KnownSharing, nextEpoch } from '#src/protocol/succession.js';
-import { outcomeOf, runParties, type TestParty, valueAt, valuesOf } from '../support/memory-network.js';
+import {
+  errorAt,
+  outcomeOf,
+  runParties,
+  type TestParty,
+  valueAt,
+  valuesOf,
+} from '../support/memory-network.js';
 import { keygenAt } from '../support/protocols.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -83,6 +90,19 @@ test('a party that tells of an epoch which nobody can have reached is named', as
   assert.deepEqual([alice.error.code, alice.error.culprits], ['PROTOCOL', ['bob']]);
   // Nobody who follows the rule gets so far ahead that others would name him.
   assert.deepEqual(valuesOf(await next(reached)), [1_004, 1_004, 1_004]);
+});
+
+test('a peer cannot use the epochs up, and no party makes an epoch below one that it knows', async () => {
+  const next = (epoch: number, ...known: number[]) =>
+    runParties(PARTIES, (party) =>
+      party.session({ operation: 'epoch', rounds: [] }, (run) =>
+        nextEpoch(run, epoch, new Map(PARTIES.map((name, at) => [name, known[at] ?? epoch]))),
+      ),
+    );
+  const half = 2 ** 31;
+  assert.equal(valueAt(await next(half, half + 1), 'bob'), half + 1);
+  assert.deepEqual(errorAt(await next(half, half + 2), 'bob').culprits, ['alice']);
+  assert.match(errorAt(await next(4, 1_005), 'alice').message, /alice knows of a later epoch than 1004/);
 });
 
 test('only the newest confirmed sharing is followed, and only if the absent cannot use it', () => {

@@ -16,7 +16,7 @@ import {
 import { publicShares, share } from '#src/crypto/access/sharing.js';
 import { curveByName, type Point } from '#src/crypto/curve/curve.js';
 import { inForce } from '#src/party/key-ring.js';
-import { isExpected, knownOf, toldOfKey } from '#src/party/operations/reshare.js';
+import { expectedAs, knownOf, toldOfKey } from '#src/party/operations/reshare.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import { checkSuccession, type KnownSharing } from '#src/protocol/succession.js';
 import { folderInMemory, type SecretFolder } from '#src/storage/files/folder.js';
@@ -338,7 +338,7 @@ export class Life {
     const found = from.isUp && own ? from.store.certified(own.keyId) : undefined;
     if (found === undefined || own === undefined || from === to) return;
     if (this.#without === 'leavers keep the certificate' && from.key === undefined) return;
-    if (isExpected(own, found.sharing, to.self)) this.#confirm(to, found.sharing);
+    if (expectedAs(own, found.sharing, to.self)) this.#confirm(to, found.sharing);
   }
 
   #confirm({ store, self }: Machine, sharing: Sharing): void {

@@ -168,13 +168,14 @@ export class Machine {
       begun: (from: PartyName) => requests.begun(from),
       unfinished: () => requests.unfinished,
       approvalPolicy: undefined,
+      isVoid: (setup: string) => requests.isVoid(setup),
     };
     const emit = (event: PartyEvent): void => world.tell(self, () => describe(event));
     const context: DaemonContext = {
       self,
       cluster,
       store,
-      keys: new KeyRing(store, (keyId) => daemon.keyChanged(keyId)),
+      keys: new KeyRing(store, { audit, record, sync, emit }, (keyId) => daemon.keyChanged(keyId)),
       audit,
       record,
       synced: () => recorder.synced(),

@@ -155,7 +155,7 @@ export class Daemons {
       record,
       synced: () => recorder.synced(),
       sync,
-      keys: new KeyRing(keystore, (keyId) => daemon?.keyChanged(keyId)),
+      keys: new KeyRing(keystore, { audit, record, sync, emit }, (keyId) => daemon?.keyChanged(keyId)),
       compute: party.compute,
       backups: new Backups(settings.backup, self, recorder),
       policyApprovals,

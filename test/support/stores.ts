@@ -8,6 +8,7 @@ import type { PartyName } from '#src/core/errors.js';
 import type { Policy } from '#src/crypto/access/policy.js';
 import type { Curve } from '#src/crypto/curve/curve.js';
 import { systemClock } from '#src/party/clock.js';
+import { type KeyLog, NO_LOG } from '#src/party/key-log.js';
 import { KeyRing, type KeyUse, newestOf, type WorkAhead } from '#src/party/key-ring.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import { type KeygenRequest, keygen } from '#src/party/operations/keygen.js';
@@ -48,8 +49,8 @@ export interface SigningRequest {
 export class TestKeys {
   readonly ring: KeyRing;
 
-  constructor(keystore: Keystore) {
-    this.ring = new KeyRing(keystore);
+  constructor(keystore: Keystore, log: KeyLog = NO_LOG) {
+    this.ring = new KeyRing(keystore, log);
   }
 
   async generate(work: Work, name: string): Promise<Sharing> {

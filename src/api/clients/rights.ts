@@ -58,6 +58,7 @@ const COMMAND_RIGHTS: Readonly<Record<CommandName, CommandRight | typeof NEVER>>
   clients: NEVER,
   console: NEVER,
   enrol: NEVER,
+  erase: NEVER,
   explain: NEVER,
   forget: NEVER,
   'give-approval': NEVER,

@@ -4,12 +4,13 @@ import type { CommandOrder, CommandResult, KeyDescription } from '../../api/sche
 import type { KindName } from '../../content/content.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import type { OrderOf } from '../../party/operations/table.js';
-import { findDaemon, requireDaemon, runOperation } from '../daemon.js';
+import { findDaemon, runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, daysOption, keyOption, kindsOption, type SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { withStore } from '../store.js';
 import { printJson, printLine, tellResult } from '../ui.js';
+import { eraseCommand, forgetCommand } from './keys-erase.js';
 
 interface ExportOptions extends SharedOptions {
   readonly out?: string;
@@ -63,30 +64,8 @@ export function keysCommand(context: CommandContext): Command {
     .addCommand(forgetCommand(context));
   for (const verb of Object.keys(STATE_COMMANDS) as (keyof typeof STATE_COMMANDS)[])
     command.addCommand(stateCommand(verb, context));
-  command.addCommand(deleteCommand(context));
+  command.addCommand(deleteCommand(context)).addCommand(eraseCommand(context));
   return addExamples(command, EXAMPLES);
-}
-
-function forgetCommand(context: CommandContext): Command {
-  return new Command('forget')
-    .summary("erase this party's share of a key that others hold now")
-    .description(
-      'Erase the share of a key that got other holders while this party was away. Another party must prove that all of ' +
-        'them have their new shares. Both daemons must run.',
-    )
-    .argument('<key>', 'name of the key, or the first digits of its id')
-    .action((key: string, _options, self: Command) =>
-      forget(key, self.optsWithGlobals<SharedOptions>(), context),
-    );
-}
-
-async function forget(key: string, options: SharedOptions, context: CommandContext): Promise<void> {
-  const socket = await requireDaemon(options, requireSelf(options));
-  const { runCommand } = await import('../../api/control/client.js');
-  const forgotten = await runCommand({ socket, signal: context.signal }, 'forget', { key });
-  if (options.json) printJson(forgotten);
-  else
-    printLine(`✓ Forgotten: others hold the key ${forgotten.keyId} now, and this party has erased its share`);
 }
 
 function exportCommand(context: CommandContext): Command {
@@ -158,7 +137,7 @@ function deleteCommand(context: CommandContext): Command {
   const command = new Command('delete')
     .summary('have all parties erase their shares of a key, after some days')
     .description(
-      'Delete a key. It signs nothing from now on. After the days of waiting, every party erases its share by itself; ' +
+      'Delete a key. It signs nothing from now on. After the days of waiting, every party erases its share; ' +
         `until then \`keys enable\` cancels it. Backups still open. ${ALL_AGREE}`,
     )
     .argument('<key>', 'name of the key, or the first digits of its id')

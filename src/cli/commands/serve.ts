@@ -51,7 +51,7 @@ async function serve(options: SharedOptions, context: CommandContext): Promise<v
       writeTogether(process.stdout);
       if (isRead(process.stdout)) emit(event);
     };
-    await withStore(options, { self, isDaemon: true, ...context }, async (store, cluster) => {
+    await withStore(options, { self, tellsDue: false, ...context }, async (store, cluster) => {
       const { serve: run } = await import('../../api/serve.js');
       setFlagsFromString(HEAP_GROWTH);
       await run({

@@ -110,9 +110,7 @@ export const importKey: OrderedOperation<z.output<typeof order>, ImportRequest> 
       !isPending(held) &&
       !(held.origin === 'import' && isAskedFor(asked, held.sharing, stored.terms))
     )
-      throw new MpcError('DISAGREEMENT', `${store.party} has the key ${printId(keyId)} already`, {
-        hint: 'to give it to other parties, or another policy: ecdsa-mpc reshare',
-      });
+      throw isHeld(store.party, keyId);
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
     if (namesake !== undefined && printId(namesake.keyId) !== printId(keyId))
       throw refused(`${store.party} has another key named ${name}`);
@@ -202,6 +200,8 @@ async function share(context: RunContext, asked: ImportRequest, terms: KeyTerms)
   const { curve, publicKey, keyId } = keyOf(asked);
   const params = { curve, policy, importer, publicKey, chainCode };
   const stored = store.key(keyId);
+  // A peer that denies its share must not get the key another chain code, or other terms.
+  if (stored !== undefined && !isPending(inForce(stored))) throw isHeld(self, keyId);
   const epoch = Math.max(0, ...(stored?.sharings ?? []).map(({ sharing }) => sharing.epoch));
   const plan = {
     id: `${name} import`,
@@ -219,9 +219,14 @@ async function share(context: RunContext, asked: ImportRequest, terms: KeyTerms)
       store.addSharing(pending, 'import', undefined, terms);
     });
   });
-  keys.confirm(made.sharing, made.certificate);
+  keys.confirmMade(made.sharing, made.certificate);
   return made.sharing;
 }
+
+const isHeld = (party: PartyName, keyId: Uint8Array): MpcError =>
+  new MpcError('DISAGREEMENT', `${party} has the key ${printId(keyId)} already`, {
+    hint: 'to give it to other parties, or another policy: ecdsa-mpc reshare',
+  });
 
 const notAsked = (party: PartyName): MpcError =>
   refused(`${party} was not given the private key: its own user must ask for the import`);

@@ -1,6 +1,7 @@
 /** Renews the shares of a stored key, under the same public key (docs/protocol.md §9). */
 import { z } from 'zod';
 import { equalBytes } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { refreshRounds, refresh as refreshSession, type SharingState } from '../../protocol/refresh.js';
 import { checkParties, chooseKey } from '../choose-key.js';
@@ -10,6 +11,7 @@ import { factsOf } from '../sharing-facts.js';
 import { backUpStored, backupField, type MadeBackupFile, newTarget } from '../stored-backup.js';
 import { askedBy, askedFields, keyField, keyIdField, refused } from './fields.js';
 import type { KeyOutcome, OrderedOperation, RunContext } from './operation.js';
+import { knownOf } from './reshare.js';
 
 const order = z.strictObject({
   key: keyField,
@@ -75,12 +77,22 @@ async function refreshKey(
   return { sharing: refreshed, backup };
 }
 
+/** Each attempt that is cut off leaves a share, which must be kept. A peer could fill the disk with them. */
+export const MAX_CUT_OFF = 200;
+
+const tooManyCutOff = (party: PartyName): MpcError =>
+  new MpcError(
+    'DISAGREEMENT',
+    `${party} keeps the shares of ${MAX_CUT_OFF} refreshes that were cut off: run reshare, without the party that cuts them off`,
+  );
+
 /** All parties make new shares of the key of `sharing`. */
 async function renewShares(
   { keys, session, name, emit, clock, backupTarget, beforeBackup }: RunContext,
   sharing: Sharing,
 ): Promise<{ readonly refreshed: Sharing; readonly backup?: MadeBackupFile | undefined }> {
   const { keyId, shid, parties } = sharing;
+  if (keys.stored(keyId).sharings.length > MAX_CUT_OFF) throw tooManyCutOff(keys.self);
   using old = keys.store.loadShare(keyId, shid);
   let backup: MadeBackupFile | undefined;
   const store = async ({ share, setup }: SharingState): Promise<void> => {
@@ -103,11 +115,13 @@ async function renewShares(
     parties,
     keyId,
     // The new sharing replaces all that a participant knows.
-    sharings: keys.stored(keyId).sharings.map((info) => info.sharing),
+    sharings: knownOf(keys.stored(keyId))
+      .map((known) => known.sharing)
+      .toSorted((a, b) => b.epoch - a.epoch),
     rounds: refreshRounds(sharing, multiplication),
   };
   using state = await openSession(session, plan, (run) => refreshSession(run, old, multiplication, store));
   const refreshed = state.share.sharing;
-  keys.confirm(refreshed, state.share.certificate);
+  keys.confirmMade(refreshed, state.share.certificate);
   return { refreshed, backup };
 }

@@ -10,10 +10,16 @@ import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, parsePolicy } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { reshareRounds, reshare as reshareSession } from '../../protocol/reshare.js';
-import { policyField, recordField, recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
+import {
+  isSameSharing,
+  policyField,
+  recordField,
+  recordOf,
+  sharingOfRecord,
+} from '../../protocol/stored-sharing.js';
 import type { KnownSharing } from '../../protocol/succession.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
-import { termsSchema } from '../../storage/keystore/terms.js';
+import { type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
 import { inForce } from '../key-ring.js';
 import { listOf, openSession } from '../session.js';
@@ -30,7 +36,7 @@ import {
 } from './fields.js';
 import { setUpKey } from './keygen.js';
 import type { KeyOutcome, OrderedOperation, RunContext } from './operation.js';
-import { keptState, stateField, textOf } from './terms.js';
+import { highestNumber, keptState, stateField, textOf } from './terms.js';
 
 const order = z.strictObject({
   key: keyField,
@@ -47,7 +53,7 @@ const request = z.strictObject({
   ...askedFields,
   /** The sharing in force. */
   sharing: recordField,
-  /** No initiator can have new holders erase their shares: a key that is to be deleted is not reshared. */
+  /** For parties that do not have the key yet. The others keep their own. No initiator can have anybody erase a share by them. */
   terms: termsSchema.extend({ state: stateField, deletedAt: z.null() }),
   policy: policyField,
   /** The parties that bring their present shares. */
@@ -71,7 +77,6 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest> =
     if (fingerprintOf === undefined) throw needsDaemon(store.party, 'give a key other holders');
     const stored = chooseKey(store, key);
     checkComplete(stored);
-    const state = keptState(stored);
     const { sharing } = inForce(stored);
     const policy = wanted === undefined ? sharing.policy : parsePolicy(wanted, partiesOf(cluster), true);
     const isHere = (name: PartyName): boolean => name === store.party || isUp(name);
@@ -90,6 +95,9 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest> =
       throw new MpcError('UNREACHABLE', `${missing.join(', ')} cannot be reached, and would get a share`, {
         hint: 'see why: ecdsa-mpc status',
       });
+    // Cancelling a deletion needs all parties. So one that stands in the way can be removed.
+    const isRemoval = added.length === 0 && sharing.parties.some((name) => !leaves(policy).includes(name));
+    const state = isRemoval && stored.terms.state === 'pending-deletion' ? 'disabled' : keptState(stored);
     // Earlier changes that were cut off may have left shares with others.
     const tried = knownOf(stored).flatMap((each) => each.sharing.parties.filter(brings));
     return {
@@ -125,11 +133,12 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest> =
         throw refused(`${party} shows ${store.party} another certificate than the one named`);
     const stored = store.key(keyId);
     if (holders.includes(store.party)) {
-      const isHeld = stored?.sharings.some((info) => equalBytes(info.sharing.shid, sharing.shid));
-      if (!isHeld)
+      if (!stored?.sharings.some((info) => isSameSharing(info.sharing, sharing)))
         throw refused(`${store.party} has no share of epoch ${sharing.epoch} of ${printId(keyId)}`);
-      if (textOf(stored!.terms) !== textOf(terms))
-        throw refused(`${store.party} has other terms for the key: ${textOf(stored!.terms)}`);
+      if (added.length > 0 && !isWithin(terms, stored.terms))
+        throw refused(
+          `${store.party} has other terms for the key: ${textOf(stored.terms)}; give the key to its present holders alone, then change its terms`,
+        );
     }
     const { name } = terms;
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
@@ -162,23 +171,38 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest> =
   run: (context, asked) => context.keys.confirming(asked.sharing.keyId, () => change(context, asked)),
 };
 
+/** Whether the terms for new holders allow nothing that a holder's own terms do not. After a change that was cut off they differ. */
+const isWithin = ({ name, kinds, state }: KeyTerms, own: KeyTerms): boolean =>
+  name === own.name &&
+  kinds.every((kind) => own.kinds.includes(kind)) &&
+  own.state !== 'pending-deletion' &&
+  (state !== 'enabled' || own.state === 'enabled');
+
 /** What an approver must know, in whole words. */
-function explain({ sharing, policy, holders, lost, newcomers }: ReshareRequest): readonly Field[] {
+function explain({
+  sharing,
+  terms,
+  policy,
+  parties: present,
+  lost,
+  newcomers,
+}: ReshareRequest): readonly Field[] {
   const { parties, publicKey, epoch } = sharing;
   const then = leaves(policy);
   const leaving = parties.filter((name) => !then.includes(name));
-  const absent = parties.filter((name) => !holders.includes(name) && !lost.includes(name));
+  const absent = parties.filter((name) => !present.includes(name) && !lost.includes(name));
   const rows: readonly (readonly [string, readonly string[]])[] = [
     ['key', [`${printId(sharing.keyId)}, public key ${Buffer.from(publicKey.toBytes()).toString('hex')}`]],
     ['held now by', [formatPolicy(sharing.policy)]],
     ['held then by', [formatPolicy(policy)]],
-    ['leaves, and erases its share', leaving.filter((name) => holders.includes(name))],
+    ['leaves, and erases its share', leaving.filter((name) => present.includes(name))],
     ['not here, and keeps an old share', absent],
     ['said to have lost its share: whoever has it can use it with others', lost],
     [
       'gets a share, known by its certificate only: compare with what `certs check` shows there',
       newcomers.map(({ party, fingerprint }) => `${party} SHA256:${fingerprint}`),
     ],
+    ['terms of those who get a share', newcomers.length > 0 ? [textOf(terms)] : []],
     ['to be destroyed afterwards', [`all backups of epoch ${epoch}: together they still rebuild the key`]],
   ];
   return rows.flatMap(([name, values]) => values.map((value) => ({ name, value })));
@@ -206,19 +230,18 @@ export function toldOfKey(
 }
 
 /**
- * Whether `sharing`, which is confirmed, is one for which this party gives up earlier ones without being asked: it has a share
- * of it, or it has helped to give the key to others.
+ * This party's own record of a sharing of which a peer tells, if the party gives up earlier shares for it without being asked: it
+ * has a share of it, or it has approved and noted that others get the key by it.
  */
-export const isExpected = (
+export const expectedAs = (
   { sharings, successors }: StoredKey,
-  { shid, parties, epoch }: Sharing,
+  told: Sharing,
   self: PartyName,
-): boolean =>
-  sharings.some((info) => equalBytes(info.sharing.shid, shid)) ||
-  (!parties.includes(self) &&
-    successors
-      .map(sharingOfRecord)
-      .some((agreed) => !agreed.parties.includes(self) && agreed.epoch <= epoch));
+): Sharing | undefined =>
+  [
+    ...sharings.map(({ sharing }) => sharing),
+    ...successors.map(sharingOfRecord).filter(({ parties }) => !parties.includes(self)),
+  ].find((own) => isSameSharing(own, told));
 
 async function change(context: RunContext, asked: ReshareRequest): Promise<KeyOutcome> {
   const { keys, session, name, emit, clock, backupTarget, beforeBackup } = context;
@@ -248,13 +271,14 @@ async function change(context: RunContext, asked: ReshareRequest): Promise<KeyOu
         if (stored !== undefined) store.addSuccessor(successor);
       },
       store: async (share) => {
-        store.addSharing(share, 'reshare', undefined, terms);
+        const number = Math.min(terms.number, highestNumber(clock.now()));
+        store.addSharing(share, 'reshare', undefined, { ...terms, number });
         if (backupTarget === undefined) return;
         const target = backupTarget(share);
         backup = await backUpStored(share, target, { ...session, store, emit, clock, beforeBackup });
       },
       confirm: (successor, certificate) => {
-        if (store.key(keyId) !== undefined) keys.confirm(successor, certificate);
+        if (store.key(keyId) !== undefined) keys.confirmMade(successor, certificate);
       },
     }),
   );

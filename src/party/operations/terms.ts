@@ -43,12 +43,16 @@ const request = z.strictObject({
 });
 type TermsRequest = z.output<typeof request>;
 
-/** The highest number that a change may get beyond one's own. A peer could use up the numbers otherwise. */
-const MAX_AHEAD = 1000;
+/**
+ * The highest number that a change may have at this time: the seconds since 2020. A peer could use up the numbers otherwise. A
+ * limit that counts from a party's own number would not do: a peer could bring one party to the limit of another, and then these two
+ * could never agree on a change again.
+ */
+export const highestNumber = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
 
 /**
  * Without daemons each party proposes a number of its own. A change that was cut off, or a recovery, lets them differ. It
- * is a broadcast, so that a peer cannot have others store numbers that are too far apart for any further change.
+ * is a broadcast, so that a peer cannot have others store different numbers.
  */
 export const numberRound = broadcastRound({
   step: 'terms',
@@ -57,10 +61,19 @@ export const numberRound = broadcastRound({
   maxBytes: 16,
 });
 
-/** The highest number that a participant proposes. `inForce` is that of this party's terms. */
-export async function agreeOnNumber(run: Run, proposed: number, inForce: number): Promise<number> {
+/** The highest number that a participant proposes. None may be above `limit`. */
+export async function agreeOnNumber(run: Run, proposed: number, limit: number): Promise<number> {
+  // With daemons it is the initiator's.
+  if (proposed > limit)
+    throw new MpcError(
+      'DISAGREEMENT',
+      `change ${proposed} of the terms is too early by the clock of ${run.self}`,
+      {
+        hint: 'see that all clocks are right, and ask again',
+      },
+    );
   const answers = await run.broadcast(numberRound, { number: proposed });
-  await run.check('number', (peer) => answers.get(peer)!.number <= inForce + MAX_AHEAD);
+  await run.check('number', (peer) => answers.get(peer)!.number <= limit);
   return Math.max(proposed, ...Array.from(answers.values(), (answer) => answer.number));
 }
 
@@ -133,16 +146,15 @@ export function holdersOf(
   const { sharing } = newestOf(stored);
   checkParties(cluster, sharing);
   const own = stored.terms.number;
-  if (number > own + MAX_AHEAD) throw refused(`change ${number} of the terms does not follow change ${own}`);
   if (number < own || (number === own && !isMade(stored.terms)))
-    throw refused(`${store.party} has newer terms for the key ${printId(key)}`);
+    throw refused(`${store.party} has newer terms for the key ${printId(key)}: ask at ${store.party}`);
   const { parties, curve, policy } = sharing;
   return { parties, curve, policy, sharing, hasSetup: true };
 }
 
 /** All parties agree on the change that `text` describes. Then this one stores `changed` in place of what it had. */
 export async function changeTerms(
-  { keys, session, name: id }: Pick<RunContext, 'keys' | 'session' | 'name'>,
+  { keys, session, name: id, clock }: Pick<RunContext, 'keys' | 'session' | 'name' | 'clock'>,
   { key, number }: Pick<Change, 'key' | 'number'>,
   text: string,
   changed: Partial<KeyTerms>,
@@ -160,7 +172,7 @@ export async function changeTerms(
     terms: { terms: text },
   };
   const { highest, common } = await openSession(session, plan, async (run) => ({
-    highest: await agreeOnNumber(run, number, stored.terms.number),
+    highest: await agreeOnNumber(run, number, highestNumber(clock.now())),
     common: run.sharing,
   }));
   const sharing = sharings.find(({ shid }) => common !== undefined && equalBytes(shid, common.shid));

@@ -114,8 +114,8 @@ export interface MultiplicationSetup extends Disposable {
    * must then end. Happens only where a failed check reveals something about the secrets: with `ot`, not with `paillier`.
    */
   readonly voided: AbortSignal;
-  /** Called before `voided` is aborted. If the set-up is stored, this must erase it before it returns. */
-  beforeVoid: (() => void) | undefined;
+  /** Called with the peer at fault, before `voided` is aborted. It must see to it that a stored set-up is never read again. */
+  beforeVoid: ((peer: PartyName) => void) | undefined;
 }
 
 /**

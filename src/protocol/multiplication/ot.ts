@@ -81,7 +81,7 @@ interface OtOpened extends Opened {
 
 /** One party's keys for all its peers. */
 export class OtSetup implements MultiplicationSetup {
-  beforeVoid: (() => void) | undefined;
+  beforeVoid: ((peer: PartyName) => void) | undefined;
   readonly #voiding = new AbortController();
   /** The states of uses that are not finished. */
   readonly #opened = new Set<Secret>();
@@ -165,7 +165,7 @@ export class OtSetup implements MultiplicationSetup {
   #void(peer: PartyName): void {
     let failure: MpcError | undefined;
     try {
-      this.beforeVoid?.();
+      this.beforeVoid?.(peer);
     } catch (cause) {
       failure = asMpcError(cause);
     }
@@ -209,7 +209,7 @@ const voidError = (peer: PartyName, failure: MpcError | undefined): MpcError =>
     {
       culprits: [peer],
       hint: failure
-        ? `delete the stored set-up by hand before you use the key again; erasing it failed: ${failure.message}`
+        ? `the set-up stays void; repair the disk and refresh the key, since erasing it failed: ${failure.message}`
         : 'find out what happened on that machine before you use the key again; its next use makes a new set-up',
       cause: failure,
     },

@@ -109,7 +109,7 @@ function allOrNone(results: readonly (Secret | undefined)[]): TakeScalars | unde
 export class PaillierSetup implements MultiplicationSetup {
   /** Never aborted: whether a check fails does not depend on any secret. */
   readonly voided: AbortSignal = new AbortController().signal;
-  beforeVoid: (() => void) | undefined;
+  beforeVoid: ((peer: PartyName) => void) | undefined;
   /** χ and what paillier-jobs.ts has prepared for it. */
   readonly #openings: PeerMap<Precomputed>;
   /** What paillier-jobs.ts has prepared for both inputs. */

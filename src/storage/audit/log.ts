@@ -139,6 +139,11 @@ export class AuditLog implements Disposable {
     return this.#requests.approvalPolicy;
   }
 
+  /** Whether a failed check has voided the set-up with this identifier, hex, and it could not be erased. */
+  isVoid(setup: string): boolean {
+    return this.#requests.isVoid(setup);
+  }
+
   /** Requests that have not ended, by id. After a start they are those that a crash has interrupted. */
   unfinished(): ReadonlyMap<string, UnfinishedRequest> {
     return this.#requests.unfinished;

@@ -108,6 +108,22 @@ const request = {
   messageBytes: z.int().min(0).optional(),
 };
 
+/** A share that this party is about to erase. */
+const erasure = {
+  key,
+  epoch,
+  /** The shid of its sharing. */
+  sharing: digest,
+  /** This party has a share of a newer sharing; others hold the key; or the key is deleted. */
+  why: z.enum(['replaced', 'left', 'deleted']),
+  /** The shid of the newer sharing. */
+  successor: digest.optional(),
+  /** On whose word. */
+  by: z.enum(['parties', 'operator']),
+  /** Who has proved a share of the newer sharing, or agrees that the days of a deleted key are over. */
+  parties: parties.optional(),
+};
+
 const record = <E extends string, Shape extends z.ZodRawShape>(event: E, shape: Shape) =>
   z.strictObject({
     n: count,
@@ -201,15 +217,19 @@ export const recordSchema = z.discriminatedUnion('event', [
   record('undecided', { id, reason }),
   /** This party is about to back up its share to the recovery key with this fingerprint. */
   record('backup', { key, epoch, recipient: digest }),
-  /** This party is about to erase its shares of a deleted key. */
-  record('erased', { key }),
+  /** This party is about to erase a share of a key, and has another one. */
+  record('share-erased', erasure),
+  /** This party is about to erase its last share of a key. In format 2 the key was deleted, and the record has only `key`. */
+  record('erased', { ...z.strictObject(erasure).partial().shape, key }),
+  /** A check of the oblivious transfers of `peer` has failed. The set-up is never used again, even if it is not `erased`. */
+  record('setup-void', { key, setup: digest, peer: party, erased: z.boolean() }),
   /** The pool has got presignatures. `by` had asked for them. */
   record('presigned', { key, epoch, quorum: parties, count, by: party }),
   /** The rest of a line that a crash had cut off was removed. Nothing was done because of it. */
   record('repaired', { bytes: count }),
   /**
-   * The first record of a file that continues an earlier one, whose last record it follows. The approval policy, `carried`
-   * requests with their approvals, and `begun` come next: all that the daemon has to know of the earlier files.
+   * The first record of a file that continues an earlier one, whose last record it follows. The approval policy, void set-ups that
+   * are not erased, `carried` requests with their approvals, and `begun` come next: all that the daemon has to know of the earlier files.
    */
   record('continued', {
     party,

@@ -85,6 +85,8 @@ export class RequestTracker {
   readonly #begun = new Map<PartyName, BegunRequests>();
   readonly #presignatures = new Set<string>();
   #approvalPolicy: AuditEventOf<'approval-policy'> | undefined;
+  /** Void set-ups that could not be erased, by identifier. */
+  readonly #void = new Map<string, AuditEventOf<'setup-void'>>();
   #isRunning = false;
   #signatures = 0;
   #undecided = 0;
@@ -111,6 +113,11 @@ export class RequestTracker {
     return this.#approvalPolicy?.policy;
   }
 
+  /** Whether a failed check has voided this set-up, and it may still be on the disk. */
+  isVoid(setup: string): boolean {
+    return this.#void.has(setup);
+  }
+
   /** By id, the oldest first. */
   get unfinished(): ReadonlyMap<string, UnfinishedRequest> {
     return this.#unfinished;
@@ -132,7 +139,13 @@ export class RequestTracker {
       }),
     );
     const policy = this.#approvalPolicy === undefined ? [] : [this.#approvalPolicy];
-    return [{ event: 'continued', party, format: FORMAT_VERSION }, ...policy, ...carried, ...begun];
+    return [
+      { event: 'continued', party, format: FORMAT_VERSION },
+      ...policy,
+      ...this.#void.values(),
+      ...carried,
+      ...begun,
+    ];
   }
 
   /** Why `event` must not come now, in words. */
@@ -183,6 +196,7 @@ export class RequestTracker {
       for (const rejection of event.rejections ?? []) this.begun(event.from).addRejection(rejection);
     }
     if (event.event === 'approval-policy') this.#approvalPolicy = event;
+    if (event.event === 'setup-void' && !event.erased) this.#void.set(event.setup, event);
     if (!('id' in event)) return;
     const { id } = event;
     const open = this.#unfinished.get(id);

@@ -13,33 +13,22 @@
  * comes back as an old share, which protocols allow for. An erased set-up comes back as one that can be used, even if it
  * was erased because a check had failed.
  */
-import { join } from 'node:path';
 import { concatBytes, equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
+import { MAX_PARTIES } from '../../crypto/access/policy.js';
 import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import type { PeerMap } from '../../protocol/session/run.js';
 import type { Certificate } from '../../protocol/share-proof.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
-import { displayPath, exists, listFolder, makeFolder, SECRET, writeNewFile } from '../files/files.js';
+import { displayPath } from '../files/files.js';
 import { folderInMemory, folderOnDisk } from '../files/folder.js';
-import { checkPrivateFolder, readPrivate } from '../files/private.js';
-import {
-  DEFAULT_COST,
-  HEADER_FILE,
-  HEADER_MAX_BYTES,
-  newHeader,
-  parseHeader,
-  RESTORE_HINT,
-  type ScryptCost,
-  unlock,
-} from './header.js';
+import { checkPrivateFolder } from '../files/private.js';
 import { KeyFiles } from './key-files.js';
 import { takeLock } from './lock.js';
 import {
   type BackupRecord,
   emptyManifest,
   filesOf,
-  isKeyFile,
   type ListedSharing,
   MAX_BACKUPS,
   type Manifest,
@@ -48,21 +37,12 @@ import {
   setupFile,
   shareFile,
 } from './manifest.js';
-import { checkNewPassphrase } from './passphrase.js';
+import { type KeystoreOptions, prepareFolder, unlockFolder } from './opening.js';
+import { mayFollow, replacedBy } from './replaced.js';
 import { DEFAULT_TERMS, type KeyTerms } from './terms.js';
 
 export type { BackupRecord, ListedSharing, SetupInfo, SharingInfo } from './manifest.js';
-
-export interface KeystoreOptions {
-  readonly folder: string;
-  readonly party: PartyName;
-  /** Stays the caller's. */
-  readonly passphrase: Secret;
-  /** Make the folder when there is none. Otherwise a missing folder is an error that says how to make keys. */
-  readonly create: boolean;
-  /** For a folder that is made now. */
-  readonly scrypt?: ScryptCost;
-}
+export { checkStateFolder, isStateFolder, type KeystoreOptions } from './opening.js';
 
 /** What is stored of one key: public facts only. */
 export interface StoredKey {
@@ -87,6 +67,13 @@ export interface CertifiedSharing {
   readonly certificate: Certificate;
 }
 
+export interface ConfirmOptions {
+  /** Whether the party knows that nothing of the key was made after this sharing. */
+  readonly isLast?: boolean;
+  /** Told which shares are about to go, and whether none is left then. If it throws, nothing is changed. */
+  readonly beforeErasing?: (replaced: readonly SharingInfo[], isAll: boolean) => void;
+}
+
 /** A set-up to store. Its secrets stay the caller's. */
 export interface NewSetup {
   readonly info: SetupInfo;
@@ -100,10 +87,11 @@ export interface NewSetup {
 export type StoredSetup = NewSetup & Disposable;
 
 const SEED_BYTES = 32;
-const CLIENTS_FILE = 'clients';
 
-/** Whether a state folder has been made at `folder`. */
-export const isStateFolder = (folder: string): boolean => exists(join(folder, HEADER_FILE));
+/** One for each peer is enough. The others were cut off, as often as a peer likes. */
+const MAX_SETUPS = MAX_PARTIES;
+
+const CLIENTS_FILE = 'clients';
 
 export class Keystore implements Disposable {
   readonly #files: KeyFiles;
@@ -235,24 +223,34 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Notes that all parties have confirmed a sharing, which this party holds, or which succeeds its own without it. Erases every
-   * sharing of the key with a lower epoch, its share and its set-ups. May be repeated. Throws `FILE` when the sharing is unknown,
-   * or this party has lost its share of it: then the others are needed still.
+   * Notes that all parties have confirmed a sharing, which this party holds, or has noted as the successor of its own. Erases the
+   * shares and set-ups that it replaces. May be repeated. Throws `FILE` when the sharing is unknown, or this party has lost its
+   * share of it: then the others are needed still. For party/erasure.ts only.
    */
-  confirmSharing(keyId: Uint8Array, shid: Uint8Array, certificate: Certificate | null = null): void {
+  confirmSharing(
+    keyId: Uint8Array,
+    shid: Uint8Array,
+    certificate: Certificate | null = null,
+    { isLast = false, beforeErasing }: ConfirmOptions = {},
+  ): void {
     const manifest = this.#manifest(keyId);
     const isThis = (sharing: Sharing): boolean => equalBytes(sharing.shid, shid);
     const info = manifest.sharings.find((each) => isThis(each.sharing));
     const known = manifest.successors.map(sharingOfRecord);
     const sharing = info?.sharing ?? known.find((each) => isThis(each) && !each.parties.includes(this.party));
     if (sharing === undefined) throw this.#unknown('sharing', shid);
-    const obsolete = manifest.sharings.filter((each) => each.sharing.epoch < sharing.epoch);
-    const successors = manifest.successors.filter((_, at) => known[at]!.epoch > sharing.epoch);
+    const obsolete = replacedBy(sharing, manifest.sharings, isLast);
+    const successors = manifest.successors.filter((_, at) => mayFollow(sharing, known[at]!, isLast));
     const isNew =
       info !== undefined && (!info.confirmed || (certificate !== null && info.certificate === null));
     if (!isNew && obsolete.length === 0 && successors.length === known.length) {
       this.#files.eraseCondemned(manifest);
       return;
+    }
+    if (obsolete.length > 0) {
+      // The new share may have been stored long ago.
+      if (info !== undefined) this.loadShare(keyId, shid)[Symbol.dispose]();
+      beforeErasing?.(obsolete, obsolete.length === manifest.sharings.length);
     }
     const sharings = manifest.sharings
       .filter((each) => !obsolete.includes(each))
@@ -282,21 +280,23 @@ export class Keystore implements Disposable {
     this.#files.write(manifest);
   }
 
-  /** Erases all shares and set-ups of a key, and forgets it. No error when there is none. */
+  /** Erases all shares and set-ups of a key, and forgets it. No error when there is none. For party/erasure.ts only. */
   eraseKey(keyId: Uint8Array): void {
     const manifest = this.#files.manifest(keyId);
     if (manifest === undefined) return;
     this.#files.drop({ ...manifest, sharings: [], departure: null }, manifest.sharings.flatMap(filesOf));
   }
 
-  /** Stores a further set-up of a sharing. Throws `FILE` when it is stored already. */
+  /** Stores a further set-up of a sharing. The oldest make room. Throws `FILE` when it is stored already. */
   addSetup(keyId: Uint8Array, shid: Uint8Array, setup: NewSetup): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const { id } = setup.info;
     if (info.setups.some((each) => equalBytes(each.id, id))) throw this.#storedAlready('set-up', id);
     using content = this.#setupContent(info, setup);
-    const after = withSetups(manifest, info, [setup.info, ...info.setups]);
-    this.#files.add(manifest, after, new Map([[setupFile(keyId, shid, id), content]]));
+    const setups = [setup.info, ...info.setups];
+    const file = setupFile(keyId, shid, id);
+    this.#files.add(manifest, withSetups(manifest, info, setups), new Map([[file, content]]));
+    for (const oldest of setups.slice(MAX_SETUPS)) this.eraseSetup(keyId, shid, oldest.id);
   }
 
   /** A stored set-up, which the caller disposes. */
@@ -334,7 +334,7 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Erases a set-up that a failed check has made void. No error when there is none. On a full disk, which has no room for
+   * Erases a set-up, such as one that a failed check has made void. No error when there is none. On a full disk, which has no room for
    * the manifest, the set-up is erased all the same, and `FILE` is thrown.
    */
   eraseSetup(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
@@ -449,51 +449,3 @@ const withSetups = (manifest: Manifest, info: SharingInfo, setups: readonly Setu
   ...manifest,
   sharings: manifest.sharings.map((each) => (each === info ? { ...info, setups } : each)),
 });
-
-// Opening
-
-const keyFiles = (folder: string): string[] => listFolder(folder).filter(isKeyFile);
-
-/** Whether there is a state folder, or the rest of one. Without a header it is damaged, and no new one may be made. */
-const isThere = (folder: string): boolean =>
-  isStateFolder(folder) || (exists(folder) && keyFiles(folder).length > 0);
-
-/** Throws `FILE` when there is no state folder. Commands call it before they ask for a passphrase. */
-export function checkStateFolder(folder: string): void {
-  if (isThere(folder)) return;
-  const state = exists(folder) ? 'holds no state of a party' : 'does not exist';
-  throw new MpcError('FILE', `the state folder ${displayPath(folder)} ${state}`, {
-    hint: 'mount its disk, or name another folder with --state; a new party begins with `ecdsa-mpc keygen`, or with `ecdsa-mpc init` if it is to run as a daemon',
-  });
-}
-
-/** Throws `FILE` unless there is a folder, or one may be made. */
-function prepareFolder({ folder, create, passphrase }: KeystoreOptions): void {
-  if (!create) checkStateFolder(folder);
-  if (isThere(folder)) return;
-  checkNewPassphrase(passphrase);
-  makeFolder(folder);
-}
-
-/** The key of the files: of the existing header, or of a new one. */
-async function unlockFolder({ folder, party, passphrase, create, scrypt }: KeystoreOptions): Promise<Secret> {
-  const path = join(folder, HEADER_FILE);
-  const bytes = readPrivate(path, HEADER_MAX_BYTES, RESTORE_HINT);
-  if (bytes !== undefined) {
-    const header = parseHeader(bytes, path);
-    if (header.party === party) return await unlock(header, passphrase, folder);
-    throw new MpcError('FILE', `${displayPath(folder)} holds the keys of another party, ${header.party}`, {
-      hint: `name ${party}'s own folder with --state`,
-    });
-  }
-  if (!create || keyFiles(folder).length > 0)
-    throw new MpcError('FILE', `${displayPath(path)} does not exist`, { hint: RESTORE_HINT });
-  const { text, fileKey } = await newHeader(party, passphrase, scrypt ?? DEFAULT_COST);
-  try {
-    writeNewFile(path, text, SECRET);
-    return fileKey;
-  } catch (error) {
-    fileKey.dispose();
-    throw error;
-  }
-}

@@ -169,8 +169,12 @@ function sentence(record: AuditRecord): string {
       return `perhaps signed${because(record)}`;
     case 'backup':
       return 'backs up its share';
+    case 'share-erased':
+      return `erases its share of epoch ${record.epoch}`;
     case 'erased':
-      return 'erases its share of a deleted key';
+      return `erases its share of ${record.why === 'left' ? 'a key that others hold' : 'a deleted key'}`;
+    case 'setup-void':
+      return `${record.peer} has failed a check, which makes a set-up void`;
     case 'presigned':
       return `${count(record.count, 'presignature')} made with ${list(record.quorum)}`;
     default:

@@ -1,0 +1,138 @@
+// One place erases shares, and the audit log knows of each erasure before it happens.
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { MpcError } from '#src/core/errors.js';
+import { CommandLog, type KeyLog, NO_LOG } from '#src/party/key-log.js';
+import { KeyRing } from '#src/party/key-ring.js';
+import { printId } from '#src/protocol/key-share.js';
+import { AUDIT_FILE } from '#src/storage/audit/log.js';
+import { verifyLogs } from '#src/storage/audit/verify.js';
+import { replacedBy } from '#src/storage/keystore/replaced.js';
+import { REPOSITORY } from '../support/command.js';
+import { assertAgreement } from '../support/daemons.js';
+import { HOLDERS, type Holders, HoldersOfKey } from '../support/holders.js';
+
+const key = new HoldersOfKey();
+after(() => key[Symbol.dispose]());
+
+function markDeleted(holders: Holders): void {
+  const { keyId, terms } = holders.key('alice')!;
+  const deletedAt = new Date().toISOString();
+  holders.at('alice').keystore.changeTerms(keyId, { ...terms, state: 'pending-deletion', deletedAt });
+}
+
+test('no other file has the key store erase a share', () => {
+  const source = join(REPOSITORY, 'src');
+  const erasing = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter(
+    (file) =>
+      file.endsWith('.ts') && /\.(confirmSharing|eraseKey)\b/.test(readFileSync(join(source, file), 'utf8')),
+  );
+  assert.deepEqual(erasing, [join('party', 'erasure.ts')]);
+});
+
+test('a refresh and a resharing record which share goes, why, and on whose word', async () => {
+  const holders = await key.start();
+  const refreshed = (await holders.order('bob', 'refresh', {})).sharing!;
+  const reshared = (await holders.order('bob', 'reshare', { policy: { and: ['alice', 'bob'] } })).sharing!;
+  const told = { key: printId(refreshed.keyId), by: 'parties' };
+  const [first, second, third] = [holders.sharing, refreshed, reshared].map(({ shid }) => printId(shid));
+  assert.deepEqual(
+    holders
+      .erasures('charlie')
+      .map(({ n: _n, time: _time, previous: _previous, hash: _hash, ...what }) => what),
+    [
+      {
+        event: 'share-erased',
+        ...told,
+        epoch: 0,
+        sharing: first,
+        why: 'replaced',
+        successor: second,
+        parties: HOLDERS,
+      },
+      {
+        event: 'erased',
+        ...told,
+        epoch: 1,
+        sharing: second,
+        why: 'left',
+        successor: third,
+        parties: ['alice', 'bob'],
+      },
+    ],
+  );
+  await assertAgreement(holders.daemons);
+});
+
+test('nothing is erased unless the record is on the disk', async () => {
+  const holders = await key.start({}, ['alice']);
+  const sharing = holders.attempt(1, ['alice']);
+  const full: KeyLog = {
+    ...NO_LOG,
+    sync() {
+      throw new MpcError('FILE', 'the disk is full');
+    },
+  };
+  const keys = new KeyRing(holders.at('alice').keystore, full);
+  assert.throws(() => keys.confirm(sharing), /the disk is full/);
+  markDeleted(holders);
+  assert.throws(() => keys.erase(sharing.keyId, 'operator'), /the disk is full/);
+  assert.equal(holders.epochs('alice'), '1? 0');
+});
+
+test('no key is erased that nobody has deleted', async () => {
+  const holders = await key.start({}, ['alice']);
+  assert.throws(() => holders.at('alice').context.keys.erase(holders.sharing.keyId, 'operator'), {
+    code: 'BUG',
+  });
+  assert.equal(holders.epochs('alice'), '0');
+});
+
+test('a command without a daemon records its erasures in the same log', async () => {
+  const holders = await key.start({}, ['alice']);
+  const sharing = holders.attempt(1, ['alice']);
+  holders.at('alice').audit.sync();
+  holders.daemons.kill('alice');
+  {
+    using store = await holders.daemons.homes.open('alice');
+    using log = new CommandLog(store, '0.0.0', () => {});
+    new KeyRing(store, log).confirm(sharing);
+  }
+  const events = holders.daemons.linesOf('alice').map((line) => JSON.parse(line).event);
+  assert.deepEqual(events, ['opened', 'opened', 'share-erased', 'closed']);
+  const { faults } = await verifyLogs([join(holders.daemons.homes.folderOf('alice'), AUDIT_FILE)]);
+  assert.deepEqual(faults, []);
+});
+
+test('of sharings with the same epoch, a confirmed one erases the earlier ones and never a later one', async () => {
+  const holders = await key.start({}, ['alice']);
+  const [, second, third] = [1, 2, 3].map(() => holders.attempt(1000, ['alice']));
+  const { keys } = holders.at('alice').context;
+  const stored = holders.key('alice')!.sharings;
+  // A recovered share is stored when its user finds the backup.
+  const recovered = stored.map((info) => ({ ...info, origin: 'backup' }) as const);
+  assert.deepEqual(replacedBy(third!, recovered, false), recovered.slice(3));
+  keys.confirm(second!);
+  assert.deepEqual(
+    holders.key('alice')!.sharings.map(({ sharing }) => sharing),
+    [third, second],
+  );
+  keys.confirm(third!);
+  assert.deepEqual(
+    holders.key('alice')!.sharings.map(({ sharing }) => sharing),
+    [third],
+  );
+});
+
+test('a noted sharing of the same epoch may be the later one, unless the party has just made the confirmed one', async () => {
+  const holders = await key.start({}, ['alice']);
+  const { keys, store } = holders.at('alice').context;
+  store.addSuccessor(holders.attempt(1000, []));
+  const sharing = holders.attempt(1000, ['alice']);
+  keys.confirm(sharing);
+  assert.equal(holders.key('alice')!.successors.length, 1);
+  keys.confirmMade(sharing);
+  assert.equal(holders.key('alice')!.successors.length, 0);
+});
