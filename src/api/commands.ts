@@ -113,9 +113,9 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     clients.remove(name);
     return { event: 'client-removed', party: self, name };
   },
-  approve({ context: { self }, daemon, approvals }, { id }) {
+  approve({ context: { self }, daemon, approvals }, { id }, { client }) {
     const request = describeRequests(daemon, self).find((each) => each.id === id);
-    approvals.approve(id);
+    approvals.approve(id, client);
     return { event: 'approved', party: self, id, request };
   },
   'approval-policy': describeApprovalPolicy,
@@ -124,7 +124,7 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   enrol,
   'install-approvals': installApprovals,
   suspend,
-  reject({ context: { self }, daemon, approvals }, order) {
+  reject({ context: { self }, daemon, approvals }, order, { client }) {
     const { waiting } = approvals;
     const ids =
       'id' in order
@@ -133,8 +133,11 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
             .list()
             .filter(({ request: { id, from } }) => from === order.from && waiting.includes(id))
             .map(({ request }) => request.id);
-    for (const id of ids)
-      if (!daemon.participant.withdraw(id, order.reason)) approvals.reject(id, order.reason);
+    const { reason } = order;
+    // An approval that is taken back is on record as a failure, whose reason has to name the client.
+    const why =
+      client === undefined ? reason : `the client ${client} has rejected it${reason ? `: ${reason}` : ''}`;
+    for (const id of ids) if (!daemon.participant.withdraw(id, why)) approvals.reject(id, reason, client);
     return { event: 'rejected', party: self, ids };
   },
 };

@@ -255,7 +255,7 @@ function daemonLines(event: DaemonEvent): string[] {
       return [`Request ${short(event.id)} of ${askerOf(event)}: ${event.summary}`];
     case 'decision':
       return [
-        `Request ${short(event.id)} ${event.decision} by ${event.peer ?? deciders[event.by ?? 'rule']}${because(event.rule ?? event.reason)}`,
+        `Request ${short(event.id)} ${event.decision} by ${event.peer ?? (event.client && `the client ${event.client}`) ?? deciders[event.by ?? 'rule']}${because(event.rule ?? event.reason)}`,
       ];
     case 'approval':
       return [

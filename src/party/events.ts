@@ -265,6 +265,8 @@ export type DaemonEvent =
       readonly decision: 'approved' | 'rejected';
       /** Who has decided here. */
       readonly by?: 'user' | 'rule' | 'command' | 'policy' | undefined;
+      /** The client that has decided in the place of the user. */
+      readonly client?: string | undefined;
       /** The rule of the approval policy that allows it. */
       readonly rule?: string | undefined;
       readonly reason?: string | undefined;

@@ -1,4 +1,5 @@
 // Each reader of JSON files and options refuses a field that stands twice, and names the file and the field.
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,6 +11,7 @@ import { installBundle } from '#src/config/bundle.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { loadSettings } from '#src/config/settings.js';
 import { readRecipientText } from '#src/party/recipient-text.js';
+import { readRecord, recordLine, startOf } from '#src/storage/audit/record.js';
 import { parseHeader } from '#src/storage/keystore/header.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'mpc-twice-'));
@@ -42,4 +44,10 @@ test('--policy with a field twice is refused', () => {
     code: 'USAGE',
     message: '--policy: the field threshold stands twice',
   });
+});
+
+test('a record of the audit log with a field twice is refused', () => {
+  const { line } = recordLine({ event: 'closed' }, startOf('alice'), new Date());
+  const changed = Buffer.from(String(line).replace('{', '{"n":7,'));
+  assert.match(String(readRecord(changed)), /the field n stands twice$/);
 });

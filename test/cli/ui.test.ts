@@ -318,6 +318,10 @@ const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
     [`Request ${ID.slice(0, 16)} approved by the user of this party`],
   ],
   [
+    { event: 'decision', party, id: ID, decision: 'approved', by: 'user', client: 'bot' },
+    [`Request ${ID.slice(0, 16)} approved by the client bot`],
+  ],
+  [
     { event: 'request-ended', party, id: ID, from: 'bob', operation: 'sign', done: true },
     [`✓ Request ${ID.slice(0, 16)} done`],
   ],

@@ -7,10 +7,12 @@
  * `hash` is H("audit"; previous, the text without `hash`). `previous` of the first record is H("audit start"; 1, party).
  * So each record fixes whose log it is in and all records before it, also those of earlier files. Records hold no secret.
  */
+
 import { z } from 'zod';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { compiled } from '../../core/codec.js';
 import { invariant, type PartyName } from '../../core/errors.js';
+import { fieldName, fieldTwice } from '../../core/json.js';
 import { hash } from '../../core/transcript.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 
@@ -47,6 +49,7 @@ const recordable = (text: string): string => text.slice(0, MAX_REASON).replace(U
 
 const hex = (bytes: number) => z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`), 'not its hex');
 const party = z.string().refine(isPartyName, 'not the name of a party');
+const client = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a client');
 const parties = z
   .array(party)
   .min(1)
@@ -88,10 +91,7 @@ const request = {
   id,
   from: party,
   /** The client in whose name its party asks. */
-  client: z
-    .string()
-    .regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a client')
-    .optional(),
+  client: client.optional(),
   operation: z.string().regex(/^[a-z][a-z-]{0,31}$/, 'not the name of an operation'),
   /** When its initiator made it, milliseconds since 1970. In format 1 requests named no time. */
   made: moment.optional(),
@@ -150,6 +150,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     id,
     decision: z.enum(['approved', 'rejected']),
     by: z.enum(['asker', 'user', 'rule', 'command', 'policy']),
+    /** The client of this party that has decided in the place of the user. */
+    client: client.optional(),
     /** Of the approval policy. */
     rule: z
       .string()
@@ -322,7 +324,11 @@ export function readRecord(line: Uint8Array): AuditRecord | string {
   if (isNewer(text, json)) return NEWER;
   if (!parsed.success) return `is no record: ${problemOf(parsed.error)}`;
   const { data } = parsed;
-  if (JSON.stringify(data) !== text) return 'is no record as this program writes it';
+  if (JSON.stringify(data) !== text) {
+    const twice = fieldTwice(text);
+    const what = twice === undefined ? '' : `: the field ${recordable(fieldName(twice))} stands twice`;
+    return `is no record as this program writes it${what}`;
+  }
   return hashOf(text, data.previous) === data.hash ? data : 'has another hash than it says: it was changed';
 }
 
