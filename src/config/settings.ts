@@ -157,7 +157,12 @@ const commandSchema = z.strictObject({
 
 const backupSchema = z.strictObject({
   to: systemText.min(1).describe('the public recovery key, PEM, or the list of trustees'),
-  folder: systemText.min(1).optional().describe('where each refresh backs up the new share, in a new file'),
+  folder: systemText
+    .min(1)
+    .optional()
+    .describe(
+      'where each refresh backs up the new share, in a new file, and where the backups go that clients ask for',
+    ),
 });
 
 const listenField = (example: string) =>

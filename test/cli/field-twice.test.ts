@@ -10,8 +10,11 @@ import { readPrivateKey } from '#src/cli/private-key-file.js';
 import { installBundle } from '#src/config/bundle.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { loadSettings } from '#src/config/settings.js';
+import { People } from '#src/daemon/approvals/people.js';
+import { Spending } from '#src/daemon/approvals/spending.js';
 import { readRecipientText } from '#src/party/recipient-text.js';
 import { readRecord, recordLine, startOf } from '#src/storage/audit/record.js';
+import { folderOnDisk } from '#src/storage/files/folder.js';
 import { parseHeader } from '#src/storage/keystore/header.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'mpc-twice-'));
@@ -26,6 +29,8 @@ const READERS: Readonly<Record<string, readonly [code: string, read: (path: stri
   'alice.bundle': ['CONFIG', (path) => installBundle(join(folder, 'cluster.json'), path)],
   'trustees.json': ['FILE', readRecipientText],
   'wallet.json': ['FILE', (path) => readPrivateKey(path, undefined)],
+  'people.json': ['FILE', () => new People({ self: 'alice', record() {}, sync() {} }, folderOnDisk(folder))],
+  'spending.json': ['FILE', () => new Spending(folderOnDisk(folder))],
   'keystore.json': ['FILE', (path) => parseHeader(Buffer.from(TEXT), path)],
 };
 

@@ -169,10 +169,10 @@ export const NOTHING_COUNTED: Counted = { takeBack: () => {} };
 const HINT = 'restore it; without it the limits per day begin anew';
 
 function entriesIn(text: string, folder: string): readonly Entry[] {
-  const json = jsonIn(text);
+  const path = `${folder}/${SPENDING_FILE}`;
+  const json = jsonIn(text, path);
   const file = z.union([spendingSchema, firstSchema]).safeParse(json);
   if (file.success) return file.data.entries;
-  const path = `${folder}/${SPENDING_FILE}`;
   if (Number((json as { version?: unknown } | undefined)?.version) > VERSION) throw newerVersion(path);
   throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
 }

@@ -58,8 +58,7 @@ export const newerVersion = (path: string, code: ErrorCode = 'FILE'): MpcError =
   });
 
 /** The value of the JSON text in the file at `path`, or `undefined` when it is not JSON. Throws `FILE` when a field stands twice. */
-export const jsonIn = (text: string, path?: string): unknown =>
-  jsonOf(text, path === undefined ? 'a file in the state folder' : displayPath(path), 'FILE');
+export const jsonIn = (text: string, path: string): unknown => jsonOf(text, displayPath(path), 'FILE');
 
 /** Code and hint of the error when a file cannot be read. */
 export interface ReadFailure {
