@@ -276,8 +276,10 @@ export class PolicyApprovals {
       operation: 'approvals',
       messages: [],
     };
-    const judgeAt = (now: Date, suspended?: ReadonlySet<string>): Judgement =>
-      judge(inForce, request, given, { now, suspended, spent: () => '0' });
+    // Only the link says who asks. A rule for one party must not serve another one that names it.
+    const asSent = sender === change.from ? request : { ...request, from: sender, client: undefined };
+    const judgeAt = (now: Date, suspended?: ReadonlySet<string>, asked = request): Judgement =>
+      judge(inForce, asked, given, { now, suspended, spent: () => '0' });
     const then = judgeAt(new Date(timeOf(content.nonce)));
     if (then.decision !== 'approved')
       throw refused(`the change of the approval policy is not approved: ${whyNot(then)}`);
@@ -288,7 +290,7 @@ export class PolicyApprovals {
       given.every(({ until }) => until > now.getTime()) &&
       !this.#context.audit.begun(change.from).has(id) &&
       this.#unknownPasskeys(policy).length === 0 &&
-      judgeAt(now, this.people.suspended).decision === 'approved';
+      [request, asSent].every((asked) => judgeAt(now, this.people.suspended, asked).decision === 'approved');
     if (!isAsGood && !this.#isHeldByMost(id, sender)) return;
     this.file.change(policy, id, change);
     this.#begin();

@@ -251,6 +251,21 @@ test('a file that does not fit on the disk does not come into force, and the log
   assert.equal(policyOf(bob).text, text);
 });
 
+test('a peer cannot change the approval policy by a rule for another party, whose name it gives', async () => {
+  const { daemons } = await shared.make();
+  const first = policyWith({ ...CHANGES, from: 'alice' });
+  const bob = await daemons.start('bob', { policy: first });
+  const text = nextAt(bob);
+  const request = encodeRequest(approvals.requestOf({ text }, { ...bob.context, isUp: () => true }));
+  const id = requestId('alice', request);
+  const enough = [decisionAt(bob, 'ann', id), decisionAt({ ...bob, self: 'alice' }, 'bea', id)];
+  const change = encodeControl('policy-change', { from: 'alice', request, approvals: enough });
+  await bob.daemon.receive('charlie', 'policy-change', change);
+  assert.equal(policyOf(bob).text, first);
+  await bob.daemon.receive('alice', 'policy-change', change);
+  assert.equal(policyOf(bob).text, text);
+});
+
 test('changes that prove nothing are dropped, and told in the log', async () => {
   const { daemons } = await shared.make();
   const warnings: string[] = [];
