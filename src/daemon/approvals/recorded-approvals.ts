@@ -6,12 +6,22 @@
 import { type ApprovalPolicy, parseAcceptedPolicy } from '../../config/approval-policy.js';
 import { asMpcError, type PartyName } from '../../core/errors.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
-import { checkPersonalApproval, type PersonalApproval } from './assertion.js';
+import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
 import { judgeApprovals } from './rules.js';
 
 /** One approval that was checked again. */
 interface Given extends Pick<PersonalApproval, 'person' | 'until' | 'policy'> {
   readonly console: PartyName;
+}
+
+function holds(policy: ApprovalPolicy, id: string, rejection: PersonalApproval): boolean {
+  try {
+    checkRejection(policy, id, rejection);
+    return true;
+  } catch (error) {
+    if (asMpcError(error).code === 'FORBIDDEN') return false;
+    throw error;
+  }
 }
 
 /** What one log has told so far. Its files must come in order. */
@@ -65,8 +75,11 @@ export class RecordedApprovals {
     const policy = this.#policies.get(hash);
     // The file stands in an earlier part of the log, which was not given. The approval does not count any more.
     if (policy === undefined) return;
+    // A daemon checks a rejection by a file of its own, which need not be the one that the rejection names.
+    if (decision === 'rejected' && [...this.#policies.values()].some((each) => holds(each, id, approval)))
+      return;
     const console = checkPersonalApproval(policy, id, approval);
-    if (decision === 'approved') this.#open.get(id)?.given.push({ person, until, policy: hash, console });
+    this.#open.get(id)?.given.push({ person, until, policy: hash, console });
   }
 
   #faultOfDecision({ id, rule: name, time }: AuditRecord & { event: 'decided' }): string | undefined {

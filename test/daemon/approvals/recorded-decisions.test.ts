@@ -1,0 +1,97 @@
+// Which decisions of people count when `audit verify` reads them in a log.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/config/approval-policy.js';
+import type { PersonalApproval } from '#src/daemon/approvals/assertion.js';
+import { RecordedApprovals } from '#src/daemon/approvals/recorded-approvals.js';
+import type { AuditEvent, AuditEventOf } from '#src/storage/audit/record.js';
+import { CONSOLES, PEOPLE, policyFile } from '../../support/approvals.js';
+
+const ID = 'ab'.repeat(32);
+const NOW = Date.UTC(2026, 2, 2);
+const rules = [
+  { name: 'one person', operation: 'sign', kind: 'bytes', approvals: 1 },
+  { name: 'changes', operation: 'approvals', approvals: 2, consoles: 2 },
+];
+
+function fileWith(fields: object): AuditEventOf<'approval-policy'> {
+  const text = JSON.stringify({ ...policyFile(), rules, ...fields });
+  return { event: 'approval-policy', policy: parseApprovalPolicy(text, 'it').hash, text };
+}
+
+const FIRST = fileWith({});
+const NEXT = fileWith({ previous: FIRST.policy });
+const REQUESTED: AuditEvent = { event: 'requested', id: ID, from: 'alice', operation: 'sign' };
+
+/** ann decides at the console of alice, bea at that of bob. */
+const decisionOf = (person: 'ann' | 'bea', more: Partial<PersonalApproval> = {}): PersonalApproval =>
+  PEOPLE[person].approve(
+    ID,
+    { person, decision: 'approved', until: NOW + 1, policy: FIRST.policy, ...more },
+    { origin: person === 'ann' ? CONSOLES.alice : CONSOLES.bob },
+  );
+
+const recorded = (decision: PersonalApproval): AuditEvent => ({ event: 'approval', id: ID, ...decision });
+const approvedBy = (rule: string): AuditEvent => ({
+  ...{ event: 'decided', id: ID, decision: 'approved', by: 'policy', rule },
+});
+
+function faultsOf(...events: AuditEvent[]): string {
+  const checker = new RecordedApprovals();
+  const place = { n: 1, time: new Date(NOW).toISOString(), previous: '', hash: '' };
+  return events.flatMap((event) => checker.faultOf({ ...event, ...place }) ?? []).join('; ');
+}
+
+test('only approvals in their time and under the file in force count for a decision', () => {
+  const faultsWith = (decision: PersonalApproval, ...between: AuditEvent[]) =>
+    faultsOf(FIRST, REQUESTED, recorded(decision), ...between, approvedBy('one person'));
+  assert.equal(faultsWith(decisionOf('ann')), '');
+  for (const faults of [
+    faultsWith(decisionOf('ann', { decision: 'rejected' })),
+    faultsWith(decisionOf('ann', { until: NOW })),
+    faultsWith(decisionOf('ann'), NEXT),
+  ])
+    assert.match(faults, /without the approvals that "one person" needs/);
+});
+
+test('a request is approved by a rule of the file', () => {
+  assert.match(
+    faultsOf(FIRST, REQUESTED, approvedBy('nobody')),
+    /by a rule that the approval policy does not have$/,
+  );
+});
+
+test('a forged decision is a fault', () => {
+  for (const decision of ['approved', 'rejected'] as const) {
+    const forged = { ...decisionOf('ann', { decision }), until: NOW + 2 };
+    assert.match(
+      faultsOf(FIRST, REQUESTED, recorded(forged)),
+      /has signed another request, decision or time$/,
+    );
+  }
+});
+
+test('a rejection may name an earlier file, which has not had its person', () => {
+  const { ann: _ann, ...people } = policyFile().people;
+  const earlier = fileWith({ people, groups: {} });
+  const named = (decision: PersonalApproval['decision']) =>
+    faultsOf(earlier, FIRST, REQUESTED, recorded(decisionOf('ann', { decision, policy: earlier.policy })));
+  assert.equal(named('rejected'), '');
+  assert.match(named('approved'), /ann is not named in the approval policy$/);
+});
+
+test('a change follows the file before it', () => {
+  const approvals = [decisionOf('ann'), decisionOf('bea')];
+  const change = { ...fileWith({ previous: ID }), request: ID, from: 'alice', approvals };
+  assert.match(faultsOf(FIRST, change), /does not follow the one before it$/);
+});
+
+test('only sound approvals by a rule for changes count for a change', () => {
+  const faultsWith = (...approvals: PersonalApproval[]) =>
+    faultsOf(FIRST, { ...NEXT, request: ID, from: 'alice', approvals });
+  const [ann, bea] = [decisionOf('ann'), decisionOf('bea')];
+  assert.equal(faultsWith(ann, bea), '');
+  for (const faults of [faultsWith(ann), faultsWith(ann, decisionOf('bea', { decision: 'rejected' }))])
+    assert.equal(faults, 'changes the approval policy without enough approvals');
+  assert.match(faultsWith(ann, { ...bea, until: NOW + 2 }), /has signed another request, decision or time$/);
+});
