@@ -22,6 +22,7 @@ import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { FirstLine } from '#src/daemon/approvals/program.js';
 import { systemClock } from '#src/party/clock.js';
 import type { ReadMessage } from '#src/party/operations/operation.js';
+import { displayPath } from '#src/storage/files/files.js';
 import { PASSPHRASE_VARIABLE } from '#src/storage/keystore/passphrase.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'mpc-approval-'));
@@ -182,12 +183,15 @@ test('a command need not read its input', async () => {
 test('a command that cannot be run rejects', async () => {
   const gone = script('exit 0');
   rmSync(gone.program);
-  assert.deepEqual(await decide(gone), rejected(`the command cannot be run: ${gone.program} does not exist`));
+  assert.deepEqual(
+    await decide(gone),
+    rejected(`the command cannot be run: ${displayPath(gone.program)} does not exist`),
+  );
   const open = script('exit 0');
   chmodSync(open.program, 0o722);
   assert.deepEqual(
     await decide(open),
-    rejected(`the command cannot be run: ${open.program} can be changed by other users`),
+    rejected(`the command cannot be run: ${displayPath(open.program)} can be changed by other users`),
   );
   const strange = script('');
   writeFileSync(strange.program, '#!/nowhere/interpreter\n');

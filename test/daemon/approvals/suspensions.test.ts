@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { describeApprovalPolicy, giveApproval, suspend } from '#src/api/approvals.js';
 import { fromHex } from '#src/core/bytes.js';
-import { MAX_SUSPENDED, Suspensions } from '#src/daemon/approvals/suspensions.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { Authenticator, policyFile } from '../../support/approvals.js';
@@ -211,12 +210,6 @@ test('only people of the file are suspended, and only peers are ignored', async 
   assert.throws(() => setAt(bob, true, ['alice']), { code: 'USAGE', hint: 'add --off' });
   for (const name of ['bob', 'dave'])
     assert.throws(() => setAt(bob, false, [name]), { message: `"${name}" is no peer of bob` });
-});
-
-test('a greeting has room for all who are suspended, however often that was repeated', () => {
-  const suspensions = new Suspensions('alice', []);
-  for (let n = 0; n < 2_100; n += 1) suspensions.suspend(`p${n % 700}`);
-  assert.deepEqual([suspensions.list.length, new Set(suspensions.list).size], [MAX_SUSPENDED, 700]);
 });
 
 test('suspensions and liftings in a file of version 1 go on', async () => {

@@ -1,0 +1,169 @@
+// What stands between an approval and a signature: each party checks again, until its share leaves.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { fromHex, randomBytes } from '#src/core/bytes.js';
+import { approvalOf } from '#src/daemon/approvals/approval.js';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { runOperation } from '#src/daemon/run-operation.js';
+import { describeRequest, validateRequest } from '#src/daemon/validate-request.js';
+import { approvals } from '#src/party/operations/approvals.js';
+import { TestClock } from '../../support/clock.js';
+import {
+  ask,
+  assertSigned,
+  DaemonsWithKey,
+  failure,
+  nobody,
+  recordsOf,
+  signContent,
+} from '../../support/daemons.js';
+import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/people.js';
+import { itemOf } from '../../support/stores.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const policy = policyWith(TWO_PEOPLE, { name: 'changes', operation: 'approvals', approvals: 2 });
+
+const requestFor = (...kinds: string[]) => ({
+  ...{ id: '00'.repeat(32), from: 'alice', operation: 'sign', summary: '' },
+  messages: kinds.map((kind) => ({
+    ...{ ...itemOf(randomBytes(1)), kind },
+    ...{ summary: '', fields: [], facts: {}, digests: [] },
+  })),
+});
+
+test('without a file the approval policy approves nothing', async () => {
+  const { daemons } = await shared.make();
+  const { policyApprovals } = (await daemons.start('bob')).context;
+  const request = requestFor('bytes');
+  using _open = policyApprovals.open(request.id);
+  const { decision, reason } = await policyApprovals.wait(request, nobody().signal);
+  assert.deepEqual([decision, reason], ['rejected', 'bob has no approval policy']);
+});
+
+test('one bare digest among other messages needs a person', async () => {
+  const { daemons } = await shared.make();
+  const auto = approvalOf({ by: 'rule' }, { manualApprovals: (await daemons.start('bob')).waiting });
+  const { reason } = await auto(requestFor('bytes', 'digest'), nobody().signal);
+  assert.equal(reason, 'bare digests need the approval of a person here');
+});
+
+test('an approval ends with its time, its file and the suspension of its person', async () => {
+  const { daemons } = await shared.make();
+  const clock = new TestClock();
+  const bob = await daemons.start('bob', { policy, clock });
+  const { policyApprovals } = bob.context;
+  const request = requestFor('bytes');
+  const { id } = request;
+  using _open = policyApprovals.open(id);
+  const approve = (): void => {
+    policyApprovals.add(id, decisionAt(bob, 'ann', id, { until: clock.now().getTime() + 1_000 }));
+    policyApprovals.add(id, decisionAt({ ...bob, self: 'alice' }, 'bea', id));
+  };
+  const ends = [
+    () => clock.pass(1_000),
+    () => policyApprovals.install(policyWith(TWO_PEOPLE)),
+    () => policyApprovals.suspend('ann', true),
+  ];
+  for (const end of ends) {
+    approve();
+    policyApprovals.confirm([request]);
+    end();
+    assert.throws(() => policyApprovals.confirm([request]), {
+      message: /does not allow it any more: two people: waits/,
+    });
+  }
+});
+
+test('a party that was not asked cannot refuse a request', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy });
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const signed = ask(daemons, 'alice', sharing);
+  const id = fromHex(await waitingAt(bob))!;
+  await alice.daemon.receive(
+    'charlie',
+    'answer',
+    encodeControl('answer', { id, approved: false, reason: '' }),
+  );
+  await approveAt(alice, bob);
+  assertSigned(sharing, await signed);
+});
+
+test('a request is judged again before it begins', async (context) => {
+  const { daemons, sharing } = await shared.make();
+  const bob = await daemons.start('bob', { policy });
+  void bob.daemon.receive('alice', 'request', encodeControl('request', { content: signContent(sharing) }));
+  const id = fromHex(await waitingAt(bob))!;
+  await approveAt(bob, { ...bob, self: 'alice' });
+  await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
+  bob.context.policyApprovals.suspend('ann', true);
+  const { mock } = context.mock.method(bob.context, 'during', async () => assert.fail('it has begun'));
+  const begin = { requests: [{ id, attempt: 1 }], exclusive: false, presignatures: [] };
+  await bob.daemon.receive('alice', 'begin', encodeControl('begin', begin));
+  assert.equal(mock.callCount(), 0);
+});
+
+test('a request that does not fit this party any more does not begin, whoever has approved it', async (context) => {
+  const { daemons } = await shared.make();
+  const bob = await daemons.start('bob');
+  const { policyApprovals } = bob.context;
+  const text = JSON.stringify({ ...JSON.parse(policy), previous: policyApprovals.install(policy).hash });
+  const content = approvals.requestOf({ text }, { ...bob.context, isUp: () => true });
+  const request = await validateRequest(bob.context, describeRequest('alice', content));
+  policyApprovals.install(policyWith(TWO_PEOPLE));
+  context.mock.method(bob.context, 'during', async () => assert.fail('it has begun'));
+  const attempt = { number: 1, exclusive: true, signal: nobody().signal, released() {} };
+  await assert.rejects(runOperation(bob.context, [request], attempt), { message: /does not follow/ });
+});
+
+test('a request is judged again before the share leaves', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy });
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const first = ask(daemons, 'alice', sharing);
+  await approveAt(alice, bob);
+  await first;
+  const { during, policyApprovals } = bob.context;
+  Object.assign(bob.context, {
+    during: (...asked: Parameters<typeof during>) => {
+      policyApprovals.install(policyWith(TWO_PEOPLE));
+      return during(...asked);
+    },
+  });
+  const second = ask(daemons, 'alice', sharing);
+  await approveAt(alice, bob);
+  await failure(second);
+  assert.equal(recordsOf(daemons, 'bob', 'signing').length, 1);
+});
+
+test('a change that is done cannot be rejected while its session closes', async () => {
+  const { daemons } = await shared.make();
+  await daemons.startAll({ policy });
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const told: string[] = [];
+  for (const daemon of [alice, bob]) {
+    const append = daemon.audit.append.bind(daemon.audit);
+    daemon.audit.append = (event) => {
+      append(event);
+      if (event.event !== 'done') return;
+      try {
+        daemon.daemon[daemon === alice ? 'initiator' : 'participant'].refuse(
+          event.id,
+          'cleo has rejected it',
+        );
+      } catch (error) {
+        told.push((error as Error).message);
+      }
+    };
+  }
+  const previous = alice.context.policyApprovals.file.policy!.hash;
+  const text = JSON.stringify({ ...JSON.parse(policy), previous });
+  const changed = alice.daemon.ask(approvals.requestOf({ text }, alice.context), nobody());
+  await approveAt(alice, bob);
+  await changed;
+  await until(() => recordsOf(daemons, 'bob', 'done').length === 1, 'the change at bob');
+  assert.deepEqual(told, Array(2).fill('it is too late: the request is done'));
+});

@@ -1,0 +1,45 @@
+// What a daemon keeps of the first uses of new passkeys, and what it tells of suspensions.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/config/approval-policy.js';
+import { enrolmentId, type FirstUse, People } from '#src/daemon/approvals/people.js';
+import { MAX_SUSPENDED, Suspensions } from '#src/daemon/approvals/suspensions.js';
+import { Authenticator, CONSOLES, policyFile } from '../../support/approvals.js';
+
+const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
+
+const newPeople = (): People =>
+  new People({ self: 'bob', record() {}, sync() {} }, { path: '', read: () => undefined, replace() {} });
+
+function useAtAlice(person: string, phone = new Authenticator()): FirstUse {
+  const { passkey } = phone;
+  const decided = { person, decision: 'approved', until: 1, policy: policy.hash } as const;
+  const proof = phone.approve(enrolmentId(person, passkey), decided, { origin: CONSOLES.alice });
+  return { person, passkey, proof };
+}
+
+test('a first use at one console counts once, however often its party tells it', () => {
+  const [people, use] = [newPeople(), useAtAlice('dora')];
+  for (let n = 0; n < 2; n += 1) people.addUse(policy, 'alice', use);
+  assert.deepEqual(people.enrolments()[0]?.seenAt, ['alice']);
+});
+
+test('a first use is the proof for one person and one key', () => {
+  const use = useAtAlice('dora');
+  const asEve = { ...use, person: 'eve', proof: { ...use.proof, person: 'eve' } };
+  assert.throws(() => newPeople().addUse(policy, 'alice', asEve), { message: /has signed another request/ });
+  const other = { ...use.passkey, key: new Authenticator().passkey.key };
+  assert.notEqual(enrolmentId('dora', other), enrolmentId('dora', use.passkey));
+});
+
+test('of the first uses that one party tells, the oldest make room', () => {
+  const people = newPeople();
+  for (let n = 0; n <= 100; n += 1) people.addUse(policy, 'alice', useAtAlice(`p${n}`));
+  assert.deepEqual([people.enrolments().length, people.enrolments()[0]?.person], [100, 'p1']);
+});
+
+test('a greeting has room for all who are suspended, however often that was repeated', () => {
+  const suspensions = new Suspensions('alice', []);
+  for (let n = 0; n < 2_100; n += 1) suspensions.suspend(`p${n % 700}`);
+  assert.deepEqual([suspensions.list.length, new Set(suspensions.list).size], [MAX_SUSPENDED, 700]);
+});
