@@ -125,7 +125,7 @@ export function installApprovals(
 
 export function suspend(
   { context: { self, cluster, policyApprovals } }: Target,
-  { person, on, ignore = [] }: CommandOrder<'suspend'> & { readonly ignore?: string[] | undefined },
+  { person, on, ignore = [] }: CommandOrder<'suspend'>,
 ): CommandResult<'suspend'> {
   if (on && ignore.length > 0)
     throw new MpcError('USAGE', 'parties are ignored only when a suspension is lifted', {
@@ -134,7 +134,7 @@ export function suspend(
   const stranger = ignore.find((name) => name === self || !partiesOf(cluster).includes(name));
   if (stranger !== undefined)
     throw new MpcError('USAGE', `${quoted(stranger, 40)} is no peer of ${self}`, {
-      hint: 'see who has suspended the person: ecdsa-mpc approvals show',
+      hint: 'see who has suspended the person: ecdsa-mpc approvals show --json',
     });
   policyApprovals.suspend(person, on, [...new Set(ignore)]);
   return { event: 'suspended', party: self, person, suspended: on };

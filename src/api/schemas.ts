@@ -429,6 +429,8 @@ export const COMMANDS = {
     order: z.strictObject({
       person: personField,
       on: z.boolean(),
+      /** Where `on` is false: peers whose later suspensions of the person do not count here either. */
+      ignore: z.array(z.string()).optional(),
     }),
     result: z.strictObject({
       event: z.literal('suspended'),

@@ -95,12 +95,22 @@ export function approvalsCommand(context: CommandContext): Command {
     )
     .argument('<person>', 'as the approval policy names the person')
     .option('--off', 'let the approvals count again, at this party')
-    .action(async (person: string, { off = false }: { off?: boolean }, self: Command) => {
-      const options = self.optsWithGlobals<SharedOptions>();
-      const told = await run(options, 'suspend', { person, on: !off });
-      if (options.json) printJson(told);
-      else printLine(`approvals of ${person} ${off ? `count again at ${told.party}` : 'count no more'}`);
-    });
+    .option(
+      '--ignore <party...>',
+      'with --off: later suspensions of the person by these parties do not count here',
+    )
+    .action(
+      async (
+        person: string,
+        { off = false, ignore }: { off?: boolean; ignore?: string[] },
+        self: Command,
+      ) => {
+        const options = self.optsWithGlobals<SharedOptions>();
+        const told = await run(options, 'suspend', { person, on: !off, ignore });
+        if (options.json) printJson(told);
+        else printLine(`approvals of ${person} ${off ? `count again at ${told.party}` : 'count no more'}`);
+      },
+    );
 
   const command = new Command('approvals')
     .summary('say which people must approve what')
@@ -221,8 +231,6 @@ async function showFile(options: SharedOptions, run: Run): Promise<void> {
     tell(`${peer}: ${other === undefined ? 'none, or not connected' : other === hash ? 'the same' : other}`);
   const suspended = people.filter((person) => person.suspended).map(({ name }) => name);
   if (suspended.length > 0) tell(`suspended: ${suspended.join(', ')}`);
-  for (const { name, suspendedBy } of people)
-    if (suspendedBy.length > 0) tell(`  ${name} by ${suspendedBy.join(', ')}`);
 }
 
 async function explainRequest(id: string, options: SharedOptions, run: Run): Promise<void> {
