@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'one peer brings a change that a suspended person has approved',
     file: 'daemon/approvals/policy-approvals',
-    edits: [['judgeAt(now, this.people.suspended)', 'judgeAt(now)']],
+    edits: [['judgeAt(now, this.people.suspended,', 'judgeAt(now, undefined,']],
     test: 'daemon/approvals/missed-changes',
     named: 'a suspended person has approved',
   },

@@ -7,7 +7,7 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/approvals/policy-approvals',
     edits: [['checkRejection(policy, id, approval)', "'bob'"]],
     test: 'daemon/approvals/rejections',
-    named: 'was on its way',
+    named: 'is not believed without the proof',
   },
   {
     name: 'the removal of its person voids a rejection on its way',
