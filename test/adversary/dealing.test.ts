@@ -11,6 +11,7 @@ import { pointField } from '#src/crypto/curve/fields.js';
 import { proofContext } from '#src/crypto/zk/context.js';
 import * as dlog from '#src/crypto/zk/dlog.js';
 import type { Run } from '#src/protocol/session/run.js';
+import { cancelling } from '../support/cancelling.js';
 import {
   assertNamed,
   assertNobodyNamed,
@@ -158,4 +159,11 @@ test('the dealer is named: no proof at all, of which each would hold', async () 
   const dealing = (run: Run): Dealing => ({ ...honestDealing(run), proof: [] });
   const outcomes = await keygenWith({ dealing }, { change: anyLength });
   assertNamed(outcomes, /an undecodable message of keygen round open \(proof: /);
+});
+
+test('secrets that cancel give no key', async () => {
+  const outcomes = await runParties(three, (party) =>
+    keygenAt(cancelling(curve, three)(party), curve, policy),
+  );
+  assertNobodyNamed(outcomes, /the public key is the identity/);
 });

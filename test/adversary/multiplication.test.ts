@@ -3,10 +3,13 @@
 // step 8). A wrong ψ only shows in the signature, which does not verify and is not released.
 import { test } from 'node:test';
 import type { MultiplicationSetup, ScalarPair } from '#src/protocol/multiplication/multiplication.js';
+import { sharingState } from '#src/protocol/refresh.js';
+import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { Run } from '#src/protocol/session/run.js';
 import { assertNamed, assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheating.js';
-import { runParties, type TestParty } from '../support/memory-network.js';
+import { garbled, runParties, type TestParty } from '../support/memory-network.js';
 import { Presigners } from '../support/presigning.js';
+import { presignAt, quickSetups, testMultiplication } from '../support/protocols.js';
 
 const presigners = await Presigners.of(['alice', CHEAT]);
 const three = await Presigners.of(['alice', 'bob', CHEAT]);
@@ -80,6 +83,30 @@ test('a share that is not of the key: what the quorum has does not add up, and n
   const party = opening(({ pk }) => ({ pk: pk.add(curve.G) }));
   const reason = /the key shares of the quorum do not add up to the public key: someone among/;
   assertNobodyNamed(await presigners.presign({ setup, party }), reason);
+});
+
+test('a party is named whose first or second message of `ot` fails its check', async () => {
+  const { parties, states } = presigners;
+  for (const [round, which] of [
+    ['commit', 'first'],
+    ['open', 'second'],
+  ] as const) {
+    const setups = quickSetups(curve, parties, 'ot');
+    const act = (party: TestParty) => {
+      const state = sharingState(states.get(party.self)!.share, setups.get(party.self)!);
+      return presignAt(party, parties, state, testMultiplication(curve, 0, 'ot'));
+    };
+    // The last byte is one of x̂ in the first message, and one of η in the second.
+    const outcomes = await runParties(parties, act, {
+      intercept: (from, _to, bytes) => {
+        const frame = decodeFrame(bytes);
+        return from === CHEAT && frame.kind === 'round' && frame.round === round
+          ? [garbled(frame)]
+          : undefined;
+      },
+    });
+    assertNamed(outcomes, new RegExp(`the check of multiplication, ${which} message fails`));
+  }
 });
 
 const message = new TextEncoder().encode('what all agreed to sign');

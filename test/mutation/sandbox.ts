@@ -152,7 +152,6 @@ function verdictOf(mutant: Mutant, { is, detail }: Outcome): Verdict {
   if (is === 'passed') return { is: 'survived', why: `${mutant.test} passes: ${mutant.named}` };
   if (is === 'timed out' && mutant.hangs) return { is: 'killed', why: 'the test hangs' };
   // A slip in the replacement fails any test, and proves nothing about the check.
-  if (is === 'failed' && !/ReferenceError| is not defined/.test(detail))
-    return { is: 'killed', why: detail.split('\n')[0]! };
+  if (is === 'failed' && !/ReferenceError| is not defined/.test(detail)) return { is: 'killed', why: detail };
   return { is: 'broken', why: `with the mutant, ${mutant.test} ${is}: ${detail}` };
 }

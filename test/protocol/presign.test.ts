@@ -7,6 +7,7 @@ import type { Point } from '#src/crypto/curve/curve.js';
 import { type ScalarPair, scalarsIn } from '#src/protocol/multiplication/multiplication.js';
 import { sharingState } from '#src/protocol/refresh.js';
 import type { Run } from '#src/protocol/session/run.js';
+import { cancelling } from '../support/cancelling.js';
 import { assertNamed, assertNobodyNamed, CHEAT, changed, cheatingAs, withRun } from '../support/cheating.js';
 import { runParties, type TestParty, valueAt, valuesOf } from '../support/memory-network.js';
 import { Presigners } from '../support/presigning.js';
@@ -81,7 +82,11 @@ test('a fault in one presignature names its maker, and nothing is left of the ba
 });
 
 /** A batch by `ot`, on a new set-up. Mallory multiplies what `inputsOf` makes of her inputs. */
-function batch(cheat: (party: TestParty) => TestParty, inputsOf = (inputs: readonly ScalarPair[]) => inputs) {
+function batch(
+  cheat: (party: TestParty) => TestParty,
+  inputsOf = (inputs: readonly ScalarPair[]) => inputs,
+  all = (party: TestParty) => party,
+) {
   const setups = quickSetups(curve, parties, 'ot');
   const { multiplication } = setups.get(CHEAT)!;
   const cheating = changed(multiplication, {
@@ -93,7 +98,7 @@ function batch(cheat: (party: TestParty) => TestParty, inputsOf = (inputs: reado
       states.get(party.self)!.share,
       party.self === CHEAT ? { ...setup, multiplication: cheating } : setup,
     );
-    return presignBatchAt(party, parties, state, testMultiplication(curve, 0, 'ot'), 'presign', COUNT);
+    return presignBatchAt(all(party), parties, state, testMultiplication(curve, 0, 'ot'), 'presign', COUNT);
   };
   return runParties(parties, cheatingAs(act, cheat));
 }
@@ -152,4 +157,9 @@ test('nobody goes on, and nobody is named, if a party has another view of the co
     await batch(opening(() => ({ echo: randomBytes(32) }))),
     /view of presign round commit differs/,
   );
+});
+
+test('nonces that cancel give no presignature', async () => {
+  const outcomes = await batch((party) => party, undefined, cancelling(curve, parties));
+  assertNobodyNamed(outcomes, /the nonce point is the identity/);
 });

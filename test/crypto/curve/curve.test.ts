@@ -281,8 +281,8 @@ test('areMultiples on P-256 is deceived only by somebody who guesses S, which is
     return curve.areMultiples([curve.multiplyBase(p)], [k], [Q], [d], random);
   };
   const known: Random = (length) => new Uint8Array(length).fill(1);
-  assert.equal(deceives(curve.randomScalar(known), known), true);
   for (const guess of [0n, 1n, curve.randomScalar(known)]) assert.equal(deceives(guess, randomBytes), false);
+  assert.equal(deceives(curve.randomScalar(known), known), true);
 });
 
 test('no object keeps a scalar after multiplying points of P-256, not even after a failure', (context) => {

@@ -14,6 +14,9 @@ import {
   type Message1,
   type Message2,
   makeKeys,
+  proveFac,
+  proveMod,
+  verifyModulus,
   verifyPrm,
 } from '#src/protocol/multiplication/paillier-jobs.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
@@ -25,9 +28,9 @@ import {
   type TestParty,
   valuesOf,
 } from '../../support/memory-network.js';
-import { testPrivateKey } from '../../support/primes.js';
+import { testPrivateKey, testRingPedersen } from '../../support/primes.js';
 import { assertProducts } from '../../support/products.js';
-import { DRAWN_UNIT, leastDraws } from '../../support/proofs.js';
+import { CONTEXT, DRAWN_UNIT, LEVEL, leastDraws } from '../../support/proofs.js';
 import { quickSetups, setUpAt, testMultiplication } from '../../support/protocols.js';
 
 const curve = curveByName('P-256');
@@ -244,6 +247,22 @@ test('the proofs about a modulus are bound to the coin of all parties', async ()
       extra,
       first!.map((byte, k) => byte ^ second![k]!),
     );
+});
+
+test('a modulus is accepted only with both Π^mod and Π^fac', async () => {
+  const [owner, verifier] = [testRingPedersen(0), testRingPedersen(1)];
+  const parametersOf = ({ N, s, t }: typeof owner) => ({ N, s, t });
+  const proving = { level: LEVEL, context: CONTEXT, secret: { ownKey: owner.toBytes() } };
+  const input = {
+    ...{ level: LEVEL, modContext: CONTEXT, facContext: CONTEXT, parameters: parametersOf(owner) },
+    mod: await compute(proveMod, proving),
+    fac: await compute(proveFac, { ...proving, verifier: parametersOf(verifier) }),
+    secret: { ownKey: verifier.toBytes() },
+  };
+  const elsewhere = { ...CONTEXT, sid: randomBytes(32) };
+  assert.equal(await compute(verifyModulus, input), true);
+  assert.equal(await compute(verifyModulus, { ...input, modContext: elsewhere }), false);
+  assert.equal(await compute(verifyModulus, { ...input, facContext: elsewhere }), false);
 });
 
 test('two owners of one modulus are both named, and each of them names the other', async () => {

@@ -49,14 +49,12 @@ const isVerified = ({ subject, recipient, ciphertext }: TrusteeBackup): boolean 
   verify(statementOf(subject, recipient), ciphertext);
 
 let p256: RecoveryKey[];
-let rsa: RecoveryKey[];
 let shared: Shared;
 let file: Uint8Array;
 let backup: TrusteeBackup;
 
 before(async () => {
   p256 = await Promise.all(NAMES.map(() => newRecoveryKey('hpke-p256')));
-  rsa = await Promise.all(NAMES.map(() => newRecoveryKey('rsa-oaep')));
   shared = sharedKey('secp256k1');
   file = backupOf(shared, trusteesWith(p256));
   backup = read(file);
@@ -95,6 +93,7 @@ test('3 of 5 trustees: the backup verifies, any three open it, and it has at mos
 });
 
 test('five RSA keys: at most 40 KB; and RSA and P-256 keys may be mixed', async () => {
+  const rsa = await Promise.all(NAMES.map(() => newRecoveryKey('rsa-oaep')));
   const large = largestOfRsa(read(backupOf(shared, trusteesWith(rsa))));
   assert.ok(large <= 40_000, `${large} bytes`);
   const keys = [rsa[0]!, p256[1]!, rsa[2]!, p256[3]!, p256[4]!];

@@ -14,7 +14,7 @@ import {
   testParty,
 } from '../../support/memory-network.js';
 import { editFrame, firstOf, replaceBytes, setField, tamper } from '../../support/tamper.js';
-import { converse, first, PARTIES, ROUNDS } from './protocol.js';
+import { converse, first, last, PARTIES, ROUNDS } from './protocol.js';
 
 const COMMON: Descriptor = { operation: 'sign', curve: 'P-256', message: '3f2a', quorum: 'alice, bob' };
 
@@ -252,6 +252,26 @@ test('no round completes before every hello echo has come and is equal', async (
   for (let turn = 0; turn < 50; turn += 1) await new Promise(setImmediate);
   controller.abort(new Error('enough'));
   assert.match(errorAt(await outcomes, 'alice').message, /enough/);
+});
+
+test('a round waits for the hello echo of a party that sends nothing in it', async () => {
+  const missing = tamper({ from: 'charlie', to: 'alice', kind: 'hello echo' }, () => []);
+  const controller = new AbortController();
+  const completed: PartyName[] = [];
+  const outcomes = runParties(
+    ['alice', 'bob', 'charlie'],
+    ({ self, session }) =>
+      session({ rounds: [last], signal: controller.signal }, async (run) => {
+        if (self === 'bob') await run.exchange(last, new Map([['alice', run.sid]]), []);
+        if (self === 'alice') await run.exchange(last, new Map(), ['bob']);
+        completed.push(self);
+      }),
+    { intercept: missing.intercept },
+  );
+  for (let turn = 0; turn < 50; turn += 1) await new Promise(setImmediate);
+  controller.abort(new Error('enough'));
+  await outcomes;
+  assert.deepEqual(completed.sort(), ['bob', 'charlie']);
 });
 
 test('a wrong hello echo is a difference of views', async () => {

@@ -247,6 +247,13 @@ test('one shid under two epochs is not a common sharing', async () => {
   assert.equal(errorAt(outcomes, 'alice').code, 'DISAGREEMENT');
 });
 
+test('two shids of one epoch are not a common sharing', async () => {
+  const outcomes = await runParties(['alice', 'bob'], (party) =>
+    party.session({ sharings: [sharing(1, party.self === 'alice' ? 1 : 2)] }, sidOf),
+  );
+  assert.equal(errorAt(outcomes, 'alice').code, 'DISAGREEMENT');
+});
+
 test('a hello lists the newest 64 sharings, and no more', async () => {
   const many = Array.from({ length: 100 }, (_, index) => sharing(200 - index, index));
   const outcomes = await runParties(['alice', 'bob'], (party) =>
