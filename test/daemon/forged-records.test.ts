@@ -220,7 +220,7 @@ test('a resharing whose parties do not fit together is refused', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
   const order = { policy: { and: ['alice', 'dave'] } };
   for (const change of [
-    { holders: ['alice'] },
+    { holders: ['alice'], newcomers: [{ party: 'dave', fingerprint: '' }] },
     { holders: [...HOLDERS, 'dave'], newcomers: [] },
     { lost: ['charlie'] },
     { parties: HOLDERS },
@@ -253,6 +253,33 @@ test('new holders get no terms that allow more than those of a present one', asy
   assert.equal(withTerms({ state: 'disabled' }), 'none');
   set({ state: 'pending-deletion', deletedAt: new Date().toISOString() });
   assert.match(withTerms({ state: 'disabled' }), other);
+});
+
+test('a key takes no name that another key has here, by a change of terms or by a resharing', async (context) => {
+  const holders = await key.start();
+  const alice = holders.at('alice');
+  const renamed = holders.request('bob', 'terms', { name: 'taken' });
+  const { terms, ...stored } = holders.key('alice')!;
+  const namesake = { ...stored, keyId: randomBytes(16), terms: { ...terms, name: 'taken' } };
+  context.mock.method(alice.keystore, 'find', () => [namesake]);
+  assert.throws(() => operationOf('terms').participants(renamed, alice.context), /another key named taken/);
+  assert.match(
+    refusalOf(holders, (honest) => ({ terms: { ...honest.terms, name: 'taken' } })),
+    /another key named taken/,
+  );
+});
+
+test('a change of terms is refused that is older than the terms, or mixes kinds that can pass for each other', async () => {
+  const holders = await key.start();
+  const { keystore, context } = holders.at('alice');
+  const honest = holders.request('bob', 'terms', { state: 'disabled' });
+  assert.ok(honest.operation === 'terms');
+  const check = (content: Request) => () => operationOf('terms').participants(content, context);
+  assert.throws(check({ ...honest, kinds: ['bytes', 'text'] }), /must not sign/);
+  for (const number of [1, 2]) {
+    keystore.changeTerms(honest.key, { ...holders.key('alice')!.terms, number });
+    assert.throws(check(honest), /alice has newer terms/);
+  }
 });
 
 test('an approver reads that a party erases its share, also one that brings none', async () => {

@@ -8,7 +8,7 @@ import type { Request } from '#src/party/operations/table.js';
 import { highestNumber } from '#src/party/operations/terms.js';
 import { makeSharing } from '#src/protocol/key-share.js';
 import { TestClock } from '../support/clock.js';
-import { assertAgreement, failure } from '../support/daemons.js';
+import { assertAgreement, failure, refreshContent } from '../support/daemons.js';
 import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../support/holders.js';
 
 const key = new HoldersOfKey();
@@ -141,9 +141,24 @@ test('no attempt builds on an attempt beyond the limit of the sharing in force',
 });
 
 test('any number of refreshes that were cut off hides no confirmed sharing', async () => {
-  const holders = await key.start();
+  const holders = await key.start({}, [...HOLDERS, 'dave']);
   for (let epoch = 1; epoch <= 20; epoch += 1) holders.attempt(epoch, HONEST);
-  assert.equal(await removeBob(holders), 21);
+  await holders.loseBob();
+  await holders.order('alice', 'reshare', { lost: ['bob'], policy: { and: [...HONEST, 'dave'] } });
+  assert.deepEqual(
+    [...HONEST, 'dave'].map((self) => holders.epochs(self)),
+    ['21', '21', '21'],
+  );
+});
+
+test('a quorum that signs with a sharing does not confirm it; all parties do, by their proofs', async () => {
+  const holders = await key.start();
+  const { keyId } = holders.attempt(1);
+  await holders.assertSigns();
+  assert.equal(holders.epochs('alice'), '1? 0');
+  await holders.run('alice', refreshContent(holders.sharing));
+  assert.equal(holders.epochs('alice'), '1');
+  assert.equal(holders.at('alice').keystore.certified(keyId)?.certificate.proofs.length, 3);
 });
 
 test('a party checks the attempts of which it has no room to tell', async () => {

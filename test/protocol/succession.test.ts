@@ -4,9 +4,10 @@ import { after, test } from 'node:test';
 import type { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import type { KeyShare } from '#src/protocol/key-share.js';
-import { reshare, reshareRounds } from '#src/protocol/reshare.js';
+import { type KeyShare, makeSharing } from '#src/protocol/key-share.js';
+import { type ReshareSteps, reshare, reshareRounds } from '#src/protocol/reshare.js';
 import { type Certificate, verifyCertificate } from '#src/protocol/share-proof.js';
+import { isSameSharing, recordOf, sharingOfRecord } from '#src/protocol/stored-sharing.js';
 import { checkSuccession, type KnownSharing, nextEpoch } from '#src/protocol/succession.js';
 import {
   errorAt,
@@ -31,12 +32,15 @@ const old = shares[0]!.sharing;
 const succession = { old, policy, holders: PARTIES, lost: [] };
 
 /** Two of the parties give the key to all three; `known` is what each tells. */
-const reshareAt = (known: (party: TestParty) => readonly KnownSharing[]) =>
+const reshareAt = (
+  known: (party: TestParty) => readonly KnownSharing[],
+  held = (party: TestParty): KeyShare | undefined => shareOf(party, shares),
+) =>
   runParties(PARTIES, (party) =>
     outcomeOf(
       party.session({ operation: 'reshare', rounds: reshareRounds(succession) }, async (run) => {
         let certificate: Certificate | undefined;
-        const sharing = await reshare(run, succession, shareOf(party, shares), known(party), {
+        const sharing = await reshare(run, succession, held(party), known(party), {
           note: () => {},
           store: async () => {},
           confirm: (_sharing, made) => {
@@ -72,6 +76,84 @@ test('a party that tells of sharings of another key is named', async () => {
   const alice = valueAt(told, 'alice');
   assert.ok('error' in alice);
   assert.deepEqual([alice.error.code, alice.error.culprits], ['PROTOCOL', ['bob']]);
+});
+
+/** Why alice ends a resharing. */
+function refusalIn(outcomes: Awaited<ReturnType<typeof reshareAt>>): MpcError {
+  const alice = valueAt(outcomes, 'alice');
+  assert.ok('error' in alice);
+  return alice.error;
+}
+
+test('a holder that does not prove its share is named before anybody deals', async () => {
+  const { message, culprits } = refusalIn(
+    await reshareAt(
+      () => [{ sharing: old, confirmed: true }],
+      (party) => (party.self === 'bob' ? undefined : shareOf(party, shares)),
+    ),
+  );
+  assert.match(message, /the check of proof of the share fails/);
+  assert.deepEqual(culprits, ['bob']);
+});
+
+test('a resharing ends when a participant knows of a newer sharing', async () => {
+  const newer = makeSharing({ ...old, epoch: 3 }, old.history!);
+  const outcomes = await reshareAt(({ self }) => [
+    { sharing: self === 'bob' ? newer : old, confirmed: true },
+  ]);
+  assert.match(refusalIn(outcomes).message, /it has a newer sharing, of epoch 3/);
+});
+
+test('the chain code and the past of a key outlast a resharing', async () => {
+  const whole = makeSharing(old, { ...old.history!, onceWhole: true });
+  const from = { ...succession, old: whole };
+  const steps = { note() {}, async store() {}, confirm() {} };
+  const made = await runParties(PARTIES, (party) =>
+    party.session({ operation: 'reshare', rounds: reshareRounds(from) }, (run) =>
+      reshare(
+        run,
+        from,
+        { ...shareOf(party, shares), sharing: whole },
+        [{ sharing: whole, confirmed: true }],
+        steps,
+      ),
+    ),
+  );
+  const { chainCode, onceWhole } = valueAt(made, 'alice').history!;
+  assert.deepEqual([chainCode, onceWhole], [whole.history!.chainCode, true]);
+});
+
+test('no share is stored before all have noted the sharing, and a party leaves only when all have the certificate', async () => {
+  const two = parsePolicy({ and: ['alice', 'bob'] }, PARTIES, true);
+  const to = { ...succession, policy: two };
+  /** What alice and charlie have done when bob fails in this step. */
+  const doneBefore = async (failing: keyof ReshareSteps): Promise<string[]> => {
+    const done: string[] = [];
+    await runParties(PARTIES, (party) => {
+      const step = (name: keyof ReshareSteps) => (): void => {
+        if (party.self !== 'bob') done.push(`${party.self} ${name}`);
+        else if (name === failing) throw new Error('the disk is full');
+      };
+      const steps = { note: step('note'), store: async () => step('store')(), confirm: step('confirm') };
+      const known = [{ sharing: old, confirmed: true }];
+      return outcomeOf(
+        party.session({ operation: 'reshare', rounds: reshareRounds(to) }, (run) =>
+          reshare(run, to, shareOf(party, shares), known, steps),
+        ),
+      );
+    });
+    return done.filter((each) => !each.endsWith('note'));
+  };
+  assert.deepEqual(await doneBefore('note'), []);
+  assert.ok(!(await doneBefore('confirm')).includes('charlie confirm'));
+});
+
+test('a record is refused unless its shid and its public shares fit the other fields', () => {
+  assert.ok(isSameSharing(sharingOfRecord(recordOf(old)), old));
+  assert.throws(() => sharingOfRecord(recordOf({ ...old, epoch: 1 })), /history: not that of the sharing/);
+  const { publicShares } = others[0]!.sharing;
+  const unsound = makeSharing({ ...old, publicShares }, old.history!);
+  assert.throws(() => sharingOfRecord(recordOf(unsound)), /do not add up to the public key/);
 });
 
 test('a party that tells of an epoch which nobody can have reached is named', async () => {
