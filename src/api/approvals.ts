@@ -34,6 +34,7 @@ export function describeApprovalPolicy({
       suspended: suspensions.some(({ person }) => person === name),
       suspendedBy: suspensions.flatMap(({ person, by }) => (person === name ? [by] : [])),
     })),
+    warnings: [...file.warnings],
     rules: policy?.rules.map(({ name }) => name) ?? [],
     peers: partiesOf(cluster)
       .filter((name) => name !== self)

@@ -332,6 +332,8 @@ export const COMMANDS = {
       ),
       /** Their names. */
       rules: z.array(z.string()),
+      /** Tests of the file that fail, and addresses with a wrong checksum. */
+      warnings: z.array(z.string()).optional(),
       /** `hash` is missing where the peer has no file, or has not told it. */
       peers: z.array(z.strictObject({ peer: party, hash: z.string().optional() })),
       /** New passkeys that no approval policy names yet. */

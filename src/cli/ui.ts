@@ -176,6 +176,7 @@ export class Narrator {
       case 'decision':
       case 'approval':
       case 'approval-policy':
+      case 'approval-policy-warning':
       case 'approval-policy-differs':
       case 'request-ended':
       case 'key-erased':
@@ -265,6 +266,8 @@ function daemonLines(event: DaemonEvent): string[] {
       return [
         `Approval policy ${short(event.hash)} in force${event.request === undefined ? ', installed by hand' : `, by the request ${short(event.request)}`}`,
       ];
+    case 'approval-policy-warning':
+      return [`! Warning: the approval policy in force needs a change: ${event.reason}`];
     case 'approval-policy-differs':
       return [
         `! ${event.peer} has ${event.hash === undefined ? 'no approval policy' : `another approval policy: ${short(event.hash)}`}`,

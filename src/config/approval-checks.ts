@@ -276,10 +276,10 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
 
 function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fault> {
   for (const [index, { request }] of tests.entries())
-    if (request.name !== undefined && !['terms', 'reshare', 'import'].includes(request.operation))
+    if (request.name !== undefined && !['terms', 'import'].includes(request.operation))
       yield {
         what: `tests[${index}].request.name names the key anew, and ${request.operation} cannot`,
-        hint: 'use it in tests of terms, reshare and import only',
+        hint: 'use it in tests of terms and import only',
       };
   for (const [index, { approvals }] of tests.entries())
     for (const [person, places] of Object.entries(approvals)) {

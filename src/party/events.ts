@@ -269,6 +269,8 @@ export type DaemonEvent =
       readonly client?: string | undefined;
       /** The rule of the approval policy that allows it. */
       readonly rule?: string | undefined;
+      /** The names that the key takes or gives up, where that policy allows it. */
+      readonly names?: readonly string[] | undefined;
       readonly reason?: string | undefined;
     }
   /** A person has approved or rejected a request with a passkey, and this party has checked it. */
@@ -289,6 +291,14 @@ export type DaemonEvent =
       readonly hash: string;
       /** The request that has changed it; missing: it was installed by hand. */
       readonly request?: string | undefined;
+    }
+  /** The approval policy in force has a test that fails, or an address with a wrong checksum. It stays in force. */
+  | {
+      readonly event: 'approval-policy-warning';
+      readonly party: PartyName;
+      /** Its hash, hex. */
+      readonly hash: string;
+      readonly reason: string;
     }
   /** A peer has another approval policy than this party, or only one of them has one. */
   | {

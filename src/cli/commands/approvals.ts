@@ -229,6 +229,7 @@ async function showFile(options: SharedOptions, run: Run): Promise<void> {
   tell(hash === undefined ? `${party} has no approval policy` : `hash ${hash}`);
   for (const { peer, hash: other } of peers)
     tell(`${peer}: ${other === undefined ? 'none, or not connected' : other === hash ? 'the same' : other}`);
+  for (const warning of found.warnings ?? []) tell(`warning: ${warning}`);
   const suspended = people.filter((person) => person.suspended).map(({ name }) => name);
   if (suspended.length > 0) tell(`suspended: ${suspended.join(', ')}`);
 }

@@ -13,7 +13,7 @@ export interface ApprovalRequest {
   readonly summary: string;
   /** Of a stored key, hex. */
   readonly key?: string | undefined;
-  /** The name that the key has afterwards, where the request can change that; `null`: none. */
+  /** The name that the request gives the key, if it can give one; `null`: none. A resharing gives it at new holders only. */
   readonly name?: string | null | undefined;
   /** All who take part. */
   readonly parties?: readonly PartyName[] | undefined;
@@ -31,6 +31,8 @@ export interface Decision {
   readonly client?: string | undefined;
   /** The rule of the approval policy that allows it. */
   readonly rule?: string | undefined;
+  /** The names that the key takes or gives up, where that policy allows it. */
+  readonly names?: string[] | undefined;
   /** Printable ASCII of bounded length. */
   readonly reason?: string | undefined;
 }

@@ -8,7 +8,7 @@ import type { KeyTerms } from '../../storage/keystore/terms.js';
 
 type Name = KeyTerms['name'];
 
-/** The name that the key of a request has afterwards; `null`: none. `undefined`: the request leaves names as they are. */
+/** The name that a request gives its key; `null`: none. `undefined`: the request leaves names as they are. */
 export function nameAfter(request: Request): Name | undefined {
   switch (request.operation) {
     case 'terms':
@@ -40,13 +40,18 @@ export interface KeyNames {
  * How this party sees the names in a request. `stored` are its terms of the key, and `after` is that of {@link nameAfter}.
  *
  * A party that does not hold the key yet takes the name from the request. A false name does not get past the holders: a
- * resharing needs enough of them to sign, and each compares the name with its own.
+ * resharing needs enough of them to sign, and each refuses to give new holders another name than its own.
  */
-export function namesOf(stored: Pick<KeyTerms, 'name'> | undefined, after: Name | undefined): KeyNames {
+export function namesOf(
+  stored: Pick<KeyTerms, 'name'> | undefined,
+  operation: string,
+  after: Name | undefined,
+): KeyNames {
   if (stored === undefined) return { keyName: after ?? undefined, names: [] };
   const { name } = stored;
-  const names = after === undefined || after === name ? [] : [name, after].filter((each) => each !== null);
-  return { keyName: name ?? undefined, names };
+  // In a resharing, a party that has the key keeps its terms.
+  const isKept = after === undefined || after === name || operation === 'reshare';
+  return { keyName: name ?? undefined, names: isKept ? [] : [name, after].filter((each) => each !== null) };
 }
 
 /**

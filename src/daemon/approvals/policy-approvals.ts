@@ -345,9 +345,9 @@ export class PolicyApprovals {
     this.changed();
   }
 
-  #namesOf({ key, name }: ApprovalRequest): KeyNames {
+  #namesOf({ key, operation, name }: ApprovalRequest): KeyNames {
     const keyId = key === undefined ? undefined : fromHex(key);
-    return namesOf(keyId && this.#context.store.key(keyId)?.terms, name);
+    return namesOf(keyId && this.#context.store.key(keyId)?.terms, operation, name);
   }
 
   /** Notes that `sender` holds the change that the request `id` has made. */
@@ -398,7 +398,9 @@ export class PolicyApprovals {
     const judgement = this.judge(request);
     const { decision, rule } = judgement;
     if (decision === 'waiting') return undefined;
-    return decision === 'approved' ? { decision, by, rule } : { decision, by, reason: whyNot(judgement) };
+    if (decision === 'rejected') return { decision, by, reason: whyNot(judgement) };
+    const { names } = this.#namesOf(request);
+    return names.length === 0 ? { decision, by, rule } : { decision, by, rule, names: [...names] };
   }
 
   /** Whether the facts of a request may be others by now. */

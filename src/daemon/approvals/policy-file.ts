@@ -84,6 +84,7 @@ export class PolicyFile {
       this.#take(readApprovalPolicy(text, APPROVALS_FILE));
       return true;
     }
+    this.#warn(this.#policy);
     return false;
   }
 
@@ -180,6 +181,13 @@ export class PolicyFile {
       .map(({ what, hint }) => printable(`${what}: ${hint}`, MAX_WARNING));
     const { self, emit } = this.#context;
     emit({ event: 'approval-policy', party: self, hash: policy.hash, request });
+    this.#warn(policy);
+  }
+
+  #warn({ hash }: ApprovalPolicy): void {
+    const { self, emit } = this.#context;
+    for (const reason of this.#warnings)
+      emit({ event: 'approval-policy-warning', party: self, hash, reason });
   }
 
   #record({ hash, text }: ApprovalPolicy): void {

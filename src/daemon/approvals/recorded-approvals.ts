@@ -3,11 +3,12 @@
  * person, and that enough of them stand before each request that the approval policy has approved. Whether the request
  * itself fitted the rule cannot be checked any more: the log has no messages, only their hashes.
  */
-import { type ApprovalPolicy, parseAcceptedPolicy } from '../../config/approval-policy.js';
+import { type ApprovalPolicy, parseAcceptedPolicy, type Rule } from '../../config/approval-policy.js';
 import { asMpcError, type PartyName } from '../../core/errors.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
-import { judgeApprovals } from './rules.js';
+import { guardedNames } from './key-names.js';
+import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 
 /** One approval that was checked again. */
 interface Given extends Pick<PersonalApproval, 'person' | 'until' | 'policy'> {
@@ -28,8 +29,11 @@ function holds(policy: ApprovalPolicy, id: string, rejection: PersonalApproval):
 export class RecordedApprovals {
   #policy: ApprovalPolicy | undefined;
   readonly #policies = new Map<string, ApprovalPolicy>();
-  /** Of the open requests, by their ids: who has asked, and who has approved. */
-  readonly #open = new Map<string, { readonly from: PartyName; readonly given: Given[] }>();
+  /** Of the open requests, by their ids: who has asked for what, and who has approved. */
+  readonly #open = new Map<
+    string,
+    { readonly from: PartyName; readonly operation: string; readonly given: Given[] }
+  >();
 
   /** What is wrong with the record, in words. */
   faultOf(record: AuditRecord): string | undefined {
@@ -48,7 +52,7 @@ export class RecordedApprovals {
         return undefined;
       case 'requested':
       case 'carried':
-        this.#open.set(record.id, { from: record.from, given: [] });
+        this.#open.set(record.id, { from: record.from, operation: record.operation, given: [] });
         return undefined;
       case 'approval':
         this.#check(record);
@@ -82,14 +86,19 @@ export class RecordedApprovals {
     this.#open.get(id)?.given.push({ person, until, policy: hash, console });
   }
 
-  #faultOfDecision({ id, rule: name, time }: AuditRecord & { event: 'decided' }): string | undefined {
+  #faultOfDecision({ id, rule: name, names, time }: AuditRecord & { event: 'decided' }): string | undefined {
     const policy = this.#policy;
     const rule = policy?.rules.find((each) => each.name === name);
     if (policy === undefined || rule === undefined)
       return `approves ${id} by a rule that the approval policy does not have`;
-    const { from, given } = this.#open.get(id) ?? { from: '', given: [] };
+    const { from = '', operation = rule.operation, given = [] } = this.#open.get(id) ?? {};
+    if (operation !== rule.operation) return `approves ${id} by "${name}", which is no rule for ${operation}`;
     const counted = given.filter((each) => each.policy === policy.hash && each.until > Date.parse(time));
-    const { state, reasons } = judgeApprovals(rule, { policy, request: { from }, given: counted });
+    const judgeBy = (each: Rule): RuleJudgement =>
+      judgeApprovals(each, { policy, request: { from }, given: counted });
+    const own = judgeBy(rule);
+    const guarded = guardedNames(policy, rule, names);
+    const { state, reasons } = guarded.length === 0 ? own : withNames(own, guarded, policy, judgeBy);
     return state === 'allows'
       ? undefined
       : `approves ${id} without the approvals that "${name}" needs: it ${reasons.join(', ')}`;

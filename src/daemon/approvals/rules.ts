@@ -251,7 +251,7 @@ function judgeTest(policy: ApprovalPolicy, { request, approvals, at, spent }: Po
     from,
     client,
     key,
-    ...namesOf(stored, operation === 'delete' ? null : name),
+    ...namesOf(stored, operation, operation === 'delete' ? null : name),
     messages: kind === undefined ? [] : [{ kind, facts }],
   };
   const given = Object.entries(approvals).flatMap(([person, places]) =>

@@ -157,6 +157,11 @@ export const recordSchema = z.discriminatedUnion('event', [
       .string()
       .regex(/^[ -~]{1,80}$/, 'not the name of a rule')
       .optional(),
+    /** The names that the key takes or gives up, where the approval policy allows the request. */
+    names: z
+      .array(z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a key'))
+      .max(2)
+      .optional(),
     reason: reason.optional(),
   }),
   /** A person has decided on the request, and this party has checked it. */

@@ -6,11 +6,13 @@ import { parseApprovalPolicy } from '#src/config/approval-policy.js';
 import { Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { nameAfter, namesOf } from '#src/daemon/approvals/key-names.js';
+import { RecordedApprovals } from '#src/daemon/approvals/recorded-approvals.js';
 import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
 import { type OperationName, type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
+import type { AuditRecord } from '#src/storage/audit/record.js';
 import { isKeyName } from '#src/storage/keystore/terms.js';
 import { policyFile } from '../../support/approvals.js';
-import { type Daemons, DaemonsWithKey, failure, nobody } from '../../support/daemons.js';
+import { type Daemons, DaemonsWithKey, failure, nobody, recordsOf } from '../../support/daemons.js';
 import { decisionAt, policyWith, waitingAt } from '../../support/people.js';
 import { until } from '../../support/until.js';
 
@@ -38,7 +40,7 @@ function judged(rules: readonly Rule[], from: string | null, to: string | null, 
     from: 'alice',
     operation,
     key: '00'.repeat(16),
-    ...namesOf({ name: from }, to),
+    ...namesOf({ name: from }, operation, to),
     messages: [],
   };
   const approvals = given.map((each) => ({ person: each.split('@')[0]!, console: each.split('@')[1]! }));
@@ -46,7 +48,7 @@ function judged(rules: readonly Rule[], from: string | null, to: string | null, 
 }
 
 test('a name that a rule mentions is taken or given up only with the people for approvals', () => {
-  for (const operation of ['terms', 'reshare', 'import']) {
+  for (const operation of ['terms', 'import']) {
     const rules = [side(operation), TREASURY, REHEARSALS, CHANGES];
     const decisions = (from: string | null, to: string | null) =>
       [[], ['ann@alice'], ['ann@alice', 'bea@bob']]
@@ -172,6 +174,24 @@ test('one person cannot rename a key past its rule, and explain and the audit lo
   bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
   await renamed;
   assert.equal(nameAt('alice'), 'rehearsal');
+
+  const records = recordsOf(daemons, 'bob').map((line) => JSON.parse(line) as AuditRecord);
+  const faultsIn = (all: readonly AuditRecord[]): string => {
+    const checker = new RecordedApprovals();
+    return all.flatMap((record) => checker.faultOf(record) ?? []).join('\n');
+  };
+  assert.equal(faultsIn(records), '');
+  const withoutBea = records.filter((record) => record.event !== 'approval' || record.person !== 'bea');
+  assert.match(
+    faultsIn(withoutBea),
+    /without the approvals that "side" needs: it needs the people of a rule for approvals/,
+  );
+  // A log of an earlier version does not say which names a request has changed.
+  assert.equal(faultsIn(withoutBea.map((record) => ({ ...record, names: undefined }))), '');
+  const otherRule = records.map((record) =>
+    record.event === 'decided' ? { ...record, rule: 'rehearsals' } : record,
+  );
+  assert.match(faultsIn(otherRule), /by "rehearsals", which is no rule for terms$/);
 });
 
 test('a daemon lets no deletion free a name without the people for approvals', async () => {
@@ -192,24 +212,19 @@ test('a rule that names a key holds at a new holder', async () => {
   assert.equal(nameAt('charlie'), 'treasury');
 });
 
-test('a holder judges a resharing by its own name for the key, whatever the request says', async () => {
-  const rules = [side('reshare', { key: 'rehearsal', approvals: 0 }), TREASURY];
-  const { daemons, call, nameAt } = await start(...rules);
+test('a false name in a resharing gets past no holder, and renames the key nowhere', async () => {
+  const wide = side('reshare', { approvals: 0 });
+  const { daemons, call, nameAt } = await start({ ...wide, key: 'rehearsal' }, TREASURY);
   call('alice', 'rehearsal');
-  // bob brings no share, so nothing but the rules compares his terms.
-  call('charlie', 'rehearsal');
-  const order = { key: 'rehearsal', lost: ['bob'] };
-  assert.match(
-    (await failure(askFor(daemons, 'reshare', order))).message,
-    /^bob .*the key treasury is not rehearsal/,
-  );
-  for (const self of PARTIES)
-    daemons.at(self).context.policyApprovals.install(policyWith(side('reshare', { approvals: 0 }), TREASURY));
-  assert.match(
-    (await failure(askFor(daemons, 'reshare', order))).message,
-    new RegExp(`^bob .*${NEEDS} treasury`),
-  );
-  assert.equal(nameAt('bob'), 'treasury');
+  const reshare = (of: string[]) =>
+    askFor(daemons, 'reshare', { key: 'rehearsal', policy: { threshold: 2, of } });
+  assert.match((await failure(reshare(['alice', 'bob']))).message, /the key treasury is not rehearsal/);
+  // A party with another name cannot keep the others from changing the holders.
+  for (const self of PARTIES) daemons.at(self).context.policyApprovals.install(policyWith(wide, TREASURY));
+  await reshare(['alice', 'bob']);
+  await until(() => nameAt('charlie') === undefined, 'charlie has left');
+  assert.match((await failure(reshare(PARTIES))).message, /bob has other terms for the key: treasury/);
+  assert.deepEqual([nameAt('bob'), nameAt('charlie')], ['treasury', undefined]);
 });
 
 test('an import is judged by the name that it gives, and no name passes for an id', async () => {

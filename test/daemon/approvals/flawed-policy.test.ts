@@ -1,0 +1,110 @@
+/** A file with failing tests or wrong checksums stays in force where an earlier version has accepted it, and is refused as a new one. */
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { describeApprovalPolicy } from '#src/api/approvals.js';
+import { APPROVALS_FILE, parseAcceptedPolicy } from '#src/config/approval-policy.js';
+import { RecordedApprovals } from '#src/daemon/approvals/recorded-approvals.js';
+import { judge } from '#src/daemon/approvals/rules.js';
+import { encodeRequest, requestId } from '#src/daemon/control-messages.js';
+import { approvals } from '#src/party/operations/approvals.js';
+import { AUDIT_FILE } from '#src/storage/audit/log.js';
+import { verifyLogs } from '#src/storage/audit/verify.js';
+import { PAYEE, policyFile } from '../../support/approvals.js';
+import { type Daemons, DaemonsWithKey, nobody, recordsOf, type TestDaemon } from '../../support/daemons.js';
+import { approveAt, decisionAt } from '../../support/people.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+
+const MISTYPED = PAYEE.replace('6991', '6919');
+const WILDCARD = { operation: 'sign', from: 'alice', kind: 'certificate', names: '*.example.com' };
+const FLAWS = [
+  {
+    fields: {
+      rules: [
+        ...policyFile().rules,
+        { name: 'servers', operation: 'sign', names: '*.example.com', approvals: 0 },
+      ],
+      tests: [{ name: 'a wildcard', request: WILDCARD, expect: 'approved' }],
+    },
+    flaw: /tests\[0\] \("a wildcard"\) expects approved, and the rules say rejected/,
+  },
+  {
+    fields: { lists: { payees: [PAYEE, MISTYPED] } },
+    flaw: /lists\.payees\[1\] "0x\w+" has a wrong checksum/,
+  },
+];
+
+const textOf = (fields: object, previous: string | null = null): string =>
+  JSON.stringify({ ...policyFile(), ...fields, previous });
+const put = (daemons: Daemons, self: string, text: string): void =>
+  writeFileSync(join(daemons.homes.folderOf(self), APPROVALS_FILE), text, { mode: 0o600 });
+const warnings = ({ events }: TestDaemon): string[] =>
+  events.flatMap((event) => (event.event === 'approval-policy-warning' ? [event.reason] : []));
+
+test('a flawed file in force only warns, can be replaced, and its log verifies', async () => {
+  for (const { fields, flaw } of FLAWS) {
+    const { daemons } = await shared.make();
+    for (const self of ['alice', 'bob']) put(daemons, self, textOf(fields));
+    await daemons.startAll();
+    const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+    const { policyApprovals } = alice.context;
+    assert.match(warnings(alice).join(), flaw);
+    policyApprovals.read();
+    assert.equal(warnings(alice).length, 2);
+    assert.match(String(describeApprovalPolicy(alice).warnings), flaw);
+
+    const text = textOf({}, policyApprovals.file.policy!.hash);
+    const changed = alice.daemon.ask(approvals.requestOf({ text }, alice.context), nobody());
+    await approveAt(alice, bob);
+    await changed;
+    assert.deepEqual([policyApprovals.file.policy?.text, policyApprovals.file.warnings], [text, []]);
+    assert.equal(recordsOf(daemons, 'alice', 'approval-policy').length, 2);
+    const log = join(daemons.homes.folderOf('alice'), AUDIT_FILE);
+    assert.deepEqual((await verifyLogs([log], { peopleChecker: () => new RecordedApprovals() })).faults, []);
+  }
+});
+
+test('a flawed file is refused as a new one, and taken as a change that was missed', async () => {
+  for (const { fields, flaw } of FLAWS) {
+    const { daemons } = await shared.make();
+    const bob = await daemons.start('bob', { policy: textOf({}) });
+    const { policyApprovals } = bob.context;
+    const text = textOf(fields, policyApprovals.file.policy!.hash);
+    const refusal = { code: 'CONFIG', message: flaw };
+    assert.throws(() => policyApprovals.install(text), refusal);
+    for (const _again of [1, 2]) assert.throws(() => policyApprovals.checkNext(text), refusal);
+    put(daemons, 'bob', text);
+    assert.throws(() => policyApprovals.read(), refusal);
+    assert.equal(policyApprovals.file.policy?.text, textOf({}));
+
+    const take = (next: string): void => {
+      const request = encodeRequest(
+        approvals.requestOf({ text: next }, { ...bob.context, isUp: () => true }),
+      );
+      const id = requestId('alice', request);
+      const given = [decisionAt(bob, 'ann', id), decisionAt({ ...bob, self: 'alice' }, 'bea', id)];
+      policyApprovals.takeMissed('alice', { from: 'alice', request, approvals: given });
+    };
+    assert.throws(() => take(textOf(fields, '00'.repeat(32))), /does not follow/);
+    take(text);
+    assert.equal(policyApprovals.file.policy?.text, text);
+    assert.match(warnings(bob).join(), flaw);
+  }
+});
+
+test('an address with a wrong checksum allows nothing, and the rest of its list does', () => {
+  const rules = [{ name: 'payees', operation: 'sign', to: '@payees', approvals: 0 }];
+  const policy = parseAcceptedPolicy(textOf({ ...FLAWS[1]!.fields, rules }), 'it');
+  const decisions = [PAYEE, MISTYPED, MISTYPED.toLowerCase()].map((to) => {
+    const request = {
+      from: 'alice',
+      operation: 'sign',
+      messages: [{ kind: 'ethereum', facts: { to: [to] } }],
+    };
+    return judge(policy, request, [], { now: undefined, spent: () => '0' }).decision;
+  });
+  assert.deepEqual(decisions, ['approved', 'rejected', 'rejected']);
+});

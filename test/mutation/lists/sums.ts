@@ -1,0 +1,96 @@
+/** Limits per day. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'sums are not written',
+    file: 'daemon/approvals/spending',
+    edits: [['this.#folder.replace(SPENDING_FILE, new TextEncoder().encode(text));', '']],
+    test: 'daemon/approvals/spending',
+    named: 'an amount counts for its rule',
+  },
+  {
+    name: 'a new title begins a new sum',
+    file: 'daemon/approvals/spending',
+    edits: [['|| !hasRule(entry, policy)', '']],
+    test: 'daemon/approvals/spending',
+    named: 'gone or renamed',
+  },
+  {
+    name: 'swapped titles swap sums',
+    file: 'daemon/approvals/spending',
+    edits: [['isSame(titled) || ![...accounts.values()].some(isSame)', 'true']],
+    test: 'daemon/approvals/spending',
+    named: 'gone or renamed',
+  },
+  {
+    name: 'a rule for another asset takes the sum away',
+    file: 'daemon/approvals/spending',
+    edits: [['if (titled.asset !== entry.asset)', 'if (false)']],
+    test: 'daemon/approvals/spending',
+    named: 'gone or renamed',
+  },
+  {
+    name: 'a new symbol begins a new sum',
+    file: 'daemon/approvals/spending',
+    edits: [['token?.address.toLowerCase() ?? asset', 'asset']],
+    test: 'daemon/approvals/spending',
+    named: 'a token under another symbol',
+  },
+  {
+    name: 'amounts of version 1 count for no rule',
+    file: 'daemon/approvals/spending',
+    edits: [['(entry.asset ?? asset)', 'entry.asset']],
+    test: 'daemon/approvals/spending',
+    named: 'a file of version 1 opens',
+  },
+  {
+    name: 'a rule without a limit takes amounts of version 1 away',
+    file: 'daemon/approvals/spending',
+    edits: [['return titled.hasLimit;', 'return true;']],
+    test: 'daemon/approvals/spending',
+    named: 'a file of version 1 opens',
+  },
+  {
+    name: 'amounts end when the clock is set back',
+    file: 'daemon/approvals/spending',
+    edits: [['until > now.getTime() - DAY_MILLIS', 'Math.abs(until - now.getTime()) < DAY_MILLIS']],
+    test: 'daemon/approvals/spending',
+    named: 'an amount counts for 24 hours',
+  },
+  {
+    name: 'a damaged file is an empty one',
+    file: 'daemon/approvals/spending',
+    edits: [['return file.data.entries;', 'return file.data.entries; return [];']],
+    test: 'daemon/approvals/spending',
+    named: 'a file that cannot be read',
+  },
+  {
+    name: 'requests of one session are not summed',
+    file: 'daemon/approvals/policy-approvals',
+    edits: [['!this.#spending.allows(policy, counts, now)', 'false']],
+    test: 'daemon/approvals/sums',
+    named: 'judged by their sum',
+  },
+  {
+    name: 'nothing is counted',
+    file: 'daemon/run-operation',
+    edits: [['confirm(approved, true)', 'confirm(approved)']],
+    test: 'daemon/approvals/sums',
+    named: 'the only receiver counts',
+  },
+  {
+    name: 'an undecided request is taken back',
+    file: 'daemon/run-operation',
+    edits: [["error.code !== 'UNDECIDED'", 'true']],
+    test: 'daemon/approvals/sums',
+    named: 'stays counted where its share has left',
+  },
+  {
+    name: 'a failed request stays counted',
+    file: 'daemon/run-operation',
+    edits: [['counted?.takeBack();', ';']],
+    test: 'daemon/approvals/sums',
+    named: 'the only receiver counts',
+  },
+];
