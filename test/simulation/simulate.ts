@@ -3,6 +3,8 @@
  *
  *     node dist/test/simulation/simulate.js --seeds 100000 [--from 1]
  *     node dist/test/simulation/simulate.js --seed 17
+ *
+ * With --forging, the histories are those of the folder `forging`.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,6 +13,8 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Secret } from '#src/core/bytes.js';
 import { faultsOf } from './checks.js';
+import * as forgingChecks from './forging/checks.js';
+import * as forgingPlans from './forging/plan.js';
 import { disksOf, type Plan, planOf, Run } from './scenario.js';
 
 export interface Result {
@@ -43,51 +47,63 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Resul
   return { faults, history: run.world.history ?? [] };
 }
 
-/** The plan without the steps that its faults do not need. */
-export async function shrink(plan: Plan): Promise<Plan> {
-  let least = plan;
-  for (const step of plan.steps) {
-    const without = { ...least, steps: least.steps.filter((each) => each !== step) };
-    if ((await simulate(without)).faults.length > 0) least = without;
-  }
-  return least;
+/** A kind of history. */
+interface Kind<P extends { readonly steps: readonly unknown[] }> {
+  /** What selects it on the command line. */
+  readonly flags: readonly string[];
+  planOf(seed: number): P;
+  simulate(plan: P, options?: { readonly told: boolean }): Promise<Result>;
 }
+type AnyKind = Kind<{ readonly steps: readonly unknown[] }>;
 
-const replayOf = (seed: number): string => `node dist/test/simulation/simulate.js --seed ${seed}`;
+const FAILURES: Kind<Plan> = { flags: [], planOf, simulate };
+export const FORGING: Kind<forgingPlans.Plan> = {
+  flags: ['--forging'],
+  planOf: forgingPlans.planOf,
+  simulate: forgingChecks.simulate,
+};
 
 /** A failing seed, in words. */
-export const reportOf = (seed: number, faults: readonly string[]): string =>
-  [`seed ${seed}: ${faults.join('; ')}`, `  replay it: ${replayOf(seed)}`].join('\n');
+export const reportOf = (seed: number, faults: readonly string[], { flags }: AnyKind = FAILURES): string =>
+  `seed ${seed}: ${faults.join('; ')}\n  replay it: node dist/test/simulation/simulate.js ${[...flags, '--seed', seed].join(' ')}`;
 
-async function replay(seed: number): Promise<boolean> {
-  const plan = planOf(seed);
-  const { faults } = await simulate(plan);
-  const least = faults.length > 0 ? await shrink(plan) : plan;
-  const { history, faults: left } = await simulate(least, { told: true });
-  console.log([...history, '', ...(left.length === 0 ? ['all is well'] : left)].join('\n'));
-  return left.length === 0;
+/** Tells the history of a seed, without the steps that its faults do not need. */
+async function replay(kind: AnyKind, seed: number): Promise<boolean> {
+  const plan = kind.planOf(seed);
+  const fails = async (tried: typeof plan) => (await kind.simulate(tried)).faults.length > 0;
+  let least = plan;
+  for (const step of (await fails(plan)) ? plan.steps : []) {
+    const without = { ...least, steps: least.steps.filter((each) => each !== step) };
+    if (await fails(without)) least = without;
+  }
+  const { history, faults } = await kind.simulate(least, { told: true });
+  console.log([...history, '', ...(faults.length === 0 ? ['all is well'] : faults)].join('\n'));
+  return faults.length === 0;
 }
 
 /** Tries every `step`th seed. */
-async function simulateSome(from: number, end: number, step: number): Promise<boolean> {
+async function simulateSome(kind: AnyKind, from: number, end: number, step: number): Promise<boolean> {
   let isWell = true;
   for (let seed = from; seed < end; seed += step) {
-    const { faults } = await simulate(planOf(seed));
-    if (faults.length > 0) console.log(reportOf(seed, faults));
+    const { faults } = await kind.simulate(kind.planOf(seed));
+    if (faults.length > 0) console.log(reportOf(seed, faults, kind));
     isWell &&= faults.length === 0;
   }
   return isWell;
 }
 
 /** Tries all seeds, with a process for each processor. */
-async function simulateAll(from: number, end: number): Promise<boolean> {
+async function simulateAll({ flags }: AnyKind, from: number, end: number): Promise<boolean> {
   const began = performance.now();
   const step = availableParallelism();
   const statuses = await Promise.all(
     Array.from({ length: step }, async (_, i) => {
       const args = { from: from + i, end, step };
       const options = Object.entries(args).map(([name, value]) => `--${name}=${value}`);
-      const [status] = await once(spawn(process.execPath, [FILE, ...options], { stdio: 'inherit' }), 'exit');
+      const [status] = await once(
+        spawn(process.execPath, [FILE, ...flags, ...options], { stdio: 'inherit' }),
+        'exit',
+      );
       return status as number | null;
     }),
   );
@@ -100,14 +116,22 @@ const FILE = fileURLToPath(import.meta.url);
 if (process.argv[1] === FILE) {
   const number = { type: 'string' } as const;
   const { values } = parseArgs({
-    options: { seed: number, seeds: number, from: number, end: number, step: number },
+    options: {
+      seed: number,
+      seeds: number,
+      from: number,
+      end: number,
+      step: number,
+      forging: { type: 'boolean' },
+    },
   });
   const { seed, seeds = 1000, from = 1, end = Number(from) + Number(seeds), step } = values;
+  const kind = values.forging ? FORGING : FAILURES;
   const isWell =
     seed !== undefined
-      ? await replay(Number(seed))
+      ? await replay(kind, Number(seed))
       : step !== undefined
-        ? await simulateSome(Number(from), Number(end), Number(step))
-        : await simulateAll(Number(from), Number(end));
+        ? await simulateSome(kind, Number(from), Number(end), Number(step))
+        : await simulateAll(kind, Number(from), Number(end));
   process.exitCode = isWell ? 0 : 1;
 }

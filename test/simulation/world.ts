@@ -265,10 +265,14 @@ export class Wires {
     if (this.#listeners.get(self) !== listener) return;
     const side = this.#side(self, to);
     if (side.lost !== undefined) throw side.lost;
-    for (const each of this.liars.get(self)?.says(sent, to) ?? [sent]) {
-      side.queue.push(each);
-      if (this.isUp(self, to)) this.#deliver(side, each);
-    }
+    for (const each of this.liars.get(self)?.says(sent, to) ?? [sent]) this.sendUndistorted(self, to, each);
+  }
+
+  /** Sends what no daemon has said, too. */
+  sendUndistorted(self: PartyName, to: PartyName, sent: Sent): void {
+    const side = this.#side(self, to);
+    side.queue.push(sent);
+    if (this.isUp(self, to)) this.#deliver(side, sent);
   }
 
   /** The message arrives after those before it, if this connection still stands then. */

@@ -1,0 +1,142 @@
+/** What the honest parties must still be able to do when the liar has gone. */
+
+import { bytesToBigint } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import { formatPolicy } from '#src/crypto/access/policy.js';
+import { deriveKey } from '#src/crypto/curve/derivation.js';
+import { messageDigest } from '#src/crypto/curve/digest.js';
+import { inForce } from '#src/party/key-ring.js';
+import { printId } from '#src/protocol/key-share.js';
+import type { KeyTerms } from '#src/storage/keystore/terms.js';
+import type { Machine } from '../machine.js';
+import type { Result } from '../simulate.js';
+import { type Asked, beginningOf, History } from './history.js';
+import type { OperationName, Plan } from './plan.js';
+
+/** Lets a plan happen and checks everything. The same plan gives the same result. */
+export async function simulate(plan: Plan, { told = false } = {}): Promise<Result> {
+  const history = new History(plan, await beginningOf(plan), told);
+  const { world } = history;
+  const { parties, policy, liar, isOld } = plan;
+  world.tell(
+    'plan',
+    `${liar} lies, among ${parties}, about ${isOld ? 'an old' : 'a'} key of ${formatPolicy(policy)}`,
+  );
+  await history.play();
+  // Later faults would only follow from the first.
+  const { value: fault } = await faultsOfKey(history).next();
+  const faults = [...history.faults, ...bugs(history), ...(fault === undefined ? [] : [fault])];
+  if (faults.length === 0) faults.push(...history.unrecorded.slice(0, 1));
+  for (const machine of history.machines.values()) machine.kill();
+  await world.run();
+  return { faults, history: world.history ?? [] };
+}
+
+function* bugs({ honest }: History): Iterable<string> {
+  for (const { self, disk } of honest)
+    for (const event of disk.log)
+      if (event.event === 'failed' && event.code === 'BUG') yield `${self} records a bug: ${event.reason}`;
+}
+
+const signsBytes = ({ state, kinds }: Pick<KeyTerms, 'state' | 'kinds'>): boolean =>
+  state === 'enabled' && kinds.includes('bytes');
+
+const whyNot = ({ error }: Asked): string => error?.message ?? 'the request never ends';
+
+async function* faultsOfKey(history: History): AsyncGenerator<string, undefined> {
+  const { honest, plan, first, world } = history;
+  const holders = honest.filter(({ self }) => first.parties.includes(self));
+  for (const machine of honest) world.tell(machine.self, () => `holds ${stateOf(history, machine)}`);
+
+  for (const machine of holders)
+    if (!history.keyAt(machine)?.sharings.length) yield `${machine.self} has lost its share`;
+  yield* otherChainCodes(history);
+
+  // They sign at once, unless they have approved terms that forbid it.
+  const barred = holders.filter((machine) => !signsBytes(history.keyAt(machine)!.terms));
+  for (const { self } of barred)
+    if (!hasApprovedABar(history, self)) yield `${self} has terms that it has not approved`;
+  if (barred.length === 0) yield* signs(history, world.dice.pick(holders), 'without the liar');
+
+  // One of them can remove the liar, and nothing stays that fits a share of the liar.
+  const othersAt = (machine: Machine) =>
+    inForce(history.keyAt(machine)!).sharing.parties.filter((name) => name !== plan.liar);
+  const removal = (machine: Machine) => ({
+    lost: [plan.liar],
+    policy: { threshold: 2, of: othersAt(machine) },
+  });
+  yield* isDone(history, holders, 'the liar cannot be removed', 'reshare', removal);
+  for (const machine of honest)
+    for (const { sharing } of history.keyAt(machine)?.sharings ?? [])
+      if (sharing.parties.includes(plan.liar))
+        yield `${machine.self} keeps a share of epoch ${sharing.epoch} that fits one of the removed liar`;
+
+  // The key is theirs. A party whose terms are behind is told to ask at another.
+  const owners = honest.filter(({ self }) => othersAt(holders[0]!).includes(self));
+  const terms = () => ({ name: 'ours', state: 'enabled', kinds: ['bytes'] });
+  yield* isDone(history, owners, 'the terms cannot be changed', 'terms', terms);
+  yield* isDone(history, [world.dice.pick(owners)], 'the key cannot be refreshed', 'refresh', () => ({}));
+  if (owners.length < honest.length) {
+    const all = () => ({ policy: { threshold: 2, of: honest.map(({ self }) => self) } });
+    yield* isDone(history, [world.dice.pick(owners)], 'no party can be added', 'reshare', all);
+  }
+  yield* otherChainCodes(history);
+  yield* signs(history, world.dice.pick(honest), 'after the removal');
+}
+
+/** Users ask at one machine after the other. It is a `fault` if the request is done at none. */
+async function* isDone(
+  history: History,
+  machines: readonly Machine[],
+  fault: string,
+  operation: OperationName,
+  orderAt: (machine: Machine) => object,
+): AsyncIterable<string> {
+  const key = printId(history.first.keyId);
+  const refusals: string[] = [];
+  for (const machine of machines) {
+    const asked = await history.carryOut(machine.self, operation, { key, ...orderAt(machine) });
+    if (asked.outcome !== undefined) return;
+    refusals.push(`at ${machine.self}: ${whyNot(asked)}`);
+  }
+  yield `${fault}: ${refusals.join('; ')}`;
+}
+
+const hasApprovedABar = ({ approved }: History, self: PartyName): boolean =>
+  approved
+    .get(self)!
+    .some(
+      (request) => request.operation === 'delete' || (request.operation === 'terms' && !signsBytes(request)),
+    );
+
+/** A key of version 0.1.0 gets its chain code with its first new sharing. No key ever gets another. */
+function* otherChainCodes(history: History): Iterable<string> {
+  history.noteChainCodes();
+  if (history.chainCodes.length > 1) yield 'the chain code has changed, and with it all derived keys';
+}
+
+/** The honest parties sign under a derived key, or under the key itself while it has no chain code. */
+async function* signs(history: History, { self }: Machine, when: string): AsyncIterable<string> {
+  const { keyId, curve, publicKey } = history.first;
+  const [chainCode] = history.chainCodes;
+  const message = history.world.dice.bytes(8);
+  const items = [{ message, path: chainCode && '0/5' }];
+  const asked = await history.carryOut(self, 'sign', { key: printId(keyId), items });
+  const signature = asked.outcome?.signatures?.[0];
+  if (signature === undefined) {
+    yield `${self} cannot sign ${when}: ${whyNot(asked)}`;
+    return;
+  }
+  // In the simulated group, the x-coordinate of k·G is k. So s·k = m + r·x, where k is r or −r.
+  const { r, s } = signature;
+  const { x } = chainCode ? deriveKey({ publicKey, chainCode }, [0, 5]).publicKey : publicKey;
+  const sum = curve.mod(bytesToBigint(messageDigest(message)) + r * x);
+  if (![r, -r].some((k) => curve.mod(s * k) === sum)) yield `${self} signs under another key ${when}`;
+}
+
+function stateOf(history: History, machine: Machine): string {
+  const key = history.keyAt(machine);
+  if (key === undefined) return 'nothing';
+  const epochs = key.sharings.map(({ sharing, confirmed }) => `${sharing.epoch}${confirmed ? '' : '?'}`);
+  return `epochs ${epochs.join(' ')}, terms ${JSON.stringify(key.terms)}`;
+}

@@ -1,0 +1,338 @@
+/**
+ * A party that works against a key. Its daemon is the real one, but all that the daemon says passes through here. The party also
+ * sends messages of its own, and carries out requests that its daemon would refuse.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { z } from 'zod';
+import { fromHex, toHex } from '#src/core/bytes.js';
+import { decodeAs, encode, encodeAs, type Plain } from '#src/core/codec.js';
+import type { PartyName } from '#src/core/errors.js';
+import { allOf, type Policy, parsePolicy, policyBytes } from '#src/crypto/access/policy.js';
+import { CONTROL_SCHEMAS, encodeRequest, type Subject } from '#src/daemon/control-messages.js';
+import { runOperation } from '#src/daemon/run-operation.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
+import { pause } from '#src/party/clock.js';
+import { operationOf, type Request, requestSchema } from '#src/party/operations/table.js';
+import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
+import { decodeFrame, encodeFrame, header } from '#src/protocol/session/frames.js';
+import { echoRound, placeOf } from '#src/protocol/session/round-messages.js';
+import { type AnyRound, type PeerMap, peerMap, type Run } from '#src/protocol/session/run.js';
+import type { SessionOptions } from '#src/protocol/session/session.js';
+import { verifyCertificate } from '#src/protocol/share-proof.js';
+import type { Machine, WithSession } from '../machine.js';
+import { multiplication } from '../scenario.js';
+import { Dice, type Distortion, type Sent, type Wires, type World } from '../world.js';
+import { checkKnown, Forger, fits, type Schema } from './forger.js';
+import { type Conduct, HONEST, type Plan } from './plan.js';
+import { Proofs } from './proofs.js';
+import { encodedIn, plainOf, Seen } from './seen.js';
+
+export const SUBJECTS = Object.keys(CONTROL_SCHEMAS) as Subject[];
+
+/** Another name or version would only keep the liar out of the session, and any nonce is right. */
+const HELLO = header.options[0].omit({ kind: true, operation: true, version: true, nonce: true });
+
+/** Peers make a party wait for up to 10 s when its requests have failed. */
+const ANSWER_MILLIS = 13_000;
+const RESERVE_MILLIS = 4_000;
+
+interface Surroundings {
+  readonly plan: Plan;
+  readonly world: World;
+  readonly wires: Wires;
+  readonly machine: Machine;
+  readonly keyId: Uint8Array;
+  /** Told what is wrong with the liar itself. */
+  readonly broken: (error: unknown) => void;
+}
+
+export class DishonestParty implements Distortion {
+  readonly forger: Forger;
+  readonly #around: Surroundings;
+  readonly #peers: readonly PartyName[];
+  readonly #seen = new Seen();
+  readonly #proofs: Proofs;
+  /** Peers that have asked for a certificate during the present step. */
+  readonly askers = new Set<PartyName>();
+  #conduct = HONEST;
+  /** Chooses where to cut and to lie in the present step. */
+  #places = new Dice(0);
+  /** By session: from which round on the liar is silent, and towards whom. */
+  readonly #cuts = new Map<string, { readonly place: string; readonly peers: readonly PartyName[] }>();
+  /** Sessions and peers for which that round has come. */
+  readonly #silent = new Set<string>();
+
+  constructor(around: Surroundings) {
+    const { plan, world, wires, machine } = around;
+    this.#around = around;
+    this.#peers = plan.parties.filter((name) => name !== plan.liar);
+    this.#proofs = new Proofs(plan.liar, world.dice, this.#seen);
+    this.forger = new Forger(world.dice, this.#seen, this.#proofs.mend);
+    for (const policy of policiesOf(plan.parties)) this.#seen.note('policy', policyBytes(policy));
+    this.#seen.note('parties', plan.parties);
+    this.#seen.note('kinds', ['bytes', 'digest', 'jwt']);
+    this.#readStore();
+    wires.liars.set(plan.liar, this);
+    machine.distort = (honest) => (options, body) => this.#session(honest, options, body);
+  }
+
+  /** The same `seed` gives the same places. */
+  behave(conduct: Conduct, seed: number): void {
+    this.#conduct = conduct;
+    this.#places = new Dice(seed);
+    this.askers.clear();
+  }
+
+  // --- The wire
+
+  hears(bytes: Uint8Array, from: PartyName): Uint8Array {
+    const frame = this.#note(from, bytes);
+    if (frame.kind === 'control' && frame.subject === 'unconfirmed') this.askers.add(from);
+    return bytes;
+  }
+
+  says(sent: Sent, to: PartyName): readonly Sent[] {
+    const { plan, world } = this.#around;
+    this.#readStore();
+    const frame = this.#note(plan.liar, sent as Uint8Array);
+    if (frame.kind !== 'control') {
+      const cut = this.#cuts.get(frame.operation);
+      const line = `${frame.operation} ${to}`;
+      const place = frame.kind === 'round' ? placeOf({ step: frame.step, name: frame.round }) : frame.kind;
+      if (cut?.place === place && cut.peers.includes(to)) {
+        this.#silent.add(line);
+        this.#tell(() => `is silent towards ${to} from ${place} on`);
+      }
+      return this.#silent.has(line) ? [] : [sent];
+    }
+    const subject = frame.subject as Subject;
+    if (subject === 'certificate' && plan.keepsCertificates) return [];
+    if (!this.#conduct.meddles || !world.dice.oneIn(4)) return [sent];
+    const forged = this.#frame(to, subject, this.#forgeBody(to, subject, plainOf(frame.body)));
+    return world.dice.pick([[], [forged], [forged, sent], [sent, forged]]);
+  }
+
+  #note(from: PartyName, bytes: Uint8Array): ReturnType<typeof decodeFrame> {
+    const frame = decodeFrame(bytes);
+    if (frame.kind === 'control') this.#seen.note(frame.subject, plainOf(frame.body));
+    if (frame.kind === 'hello') this.#seen.note('sharings', frame.sharings);
+    if (frame.kind !== 'round') return frame;
+    this.#seen.note('sid', frame.sid);
+    for (const part of [frame.broadcast, frame.direct]) {
+      if (part === null) continue;
+      const message = plainOf(part);
+      this.#seen.note(placeOf({ step: frame.step, name: frame.round }), message);
+      this.#proofs.readRound(from, frame, message);
+    }
+    return frame;
+  }
+
+  #readStore(): void {
+    const { machine, keyId } = this.#around;
+    if (machine.life !== undefined) this.#proofs.readStore(machine.life.context.store, keyId);
+  }
+
+  #tell(what: () => string): void {
+    this.#around.world.tell(this.#around.plan.liar, what);
+  }
+
+  // --- Control messages
+
+  /** Sends `peer` a forged message of every subject. */
+  forgeAll(peer: PartyName): void {
+    this.#readStore();
+    for (const subject of SUBJECTS) {
+      const body = this.forge(peer, subject);
+      const isKept = this.#around.plan.keepsCertificates && provedHolders(subject, body)?.includes(peer);
+      if (!isKept) this.#send(peer, subject, body);
+    }
+  }
+
+  /** A message that was seen and is changed, or one that is made up. */
+  forge(to: PartyName, subject: Subject): Plain {
+    const { dice } = this.#around.world;
+    const schema = CONTROL_SCHEMAS[subject];
+    const seen =
+      dice.pick(this.#seen.named(dice.oneIn(4) ? subject : `convincing ${subject}`)) ??
+      dice.pick(this.#seen.named(subject));
+    if (seen === undefined || !fits(schema, seen) || dice.oneIn(8)) return this.forger.make(schema, subject);
+    return dice.oneIn(8) ? seen : this.#forgeBody(to, subject, seen);
+  }
+
+  /** The liar mostly tries a forgery out before it sends it, with the checks that it can run itself. */
+  #mostly(passes: (forged: Plain) => boolean): (forged: Plain) => boolean {
+    return this.#around.world.dice.oneIn(4) ? () => true : passes;
+  }
+
+  /** A certificate with the receiver's own proof tells it nothing false. Other ones that verify are kept, to be varied. */
+  #forgeBody(to: PartyName, subject: Subject, body: Plain): Plain {
+    const schema = CONTROL_SCHEMAS[subject];
+    if (subject !== 'certificate' || !this.askers.has(to)) return this.forger.change(schema, body, subject);
+    const convinces = (forged: Plain): boolean => provedHolders(subject, forged)?.includes(to) === false;
+    const forged = this.forger.change(schema, body, subject, this.#mostly(convinces));
+    if (convinces(forged)) this.#seen.note(`convincing ${subject}`, forged);
+    return forged;
+  }
+
+  #frame(to: PartyName, subject: Subject, body: Plain): Uint8Array {
+    this.#tell(() => `tells ${to} ${subject} ${show(body)}`);
+    return encodeFrame({ kind: 'control', subject, body: encode(body) });
+  }
+
+  #send(to: PartyName, subject: Subject, body: Plain): void {
+    const { wires, plan } = this.#around;
+    if (fits(CONTROL_SCHEMAS[subject], body)) this.#seen.note(subject, body);
+    wires.sendUndistorted(plan.liar, to, this.#frame(to, subject, body));
+  }
+
+  /** Asks for `honest`, or for a forgery of it, and begins it whatever the answers are. */
+  async ask(honest: Request, isForged: boolean): Promise<void> {
+    const { context } = this.#around.machine.life!;
+    const { self, clock, signal } = context;
+    const tellAll = (subject: Subject, body: Plain): void => {
+      for (const peer of this.#peers) this.#send(peer, subject, body);
+    };
+    const operation = operationOf(honest.operation);
+    let plain = plainOf(encodeRequest(honest));
+    const participantsOf = (content: Request) =>
+      unlessRefused(() => operation.participants(content, context));
+    const isAccepted = this.#mostly((forged) => participantsOf(requestSchema.parse(forged)) !== undefined);
+    if (isForged)
+      plain = this.#guarded(() => this.forger.change(operation.request, plain, 'content', isAccepted));
+    tellAll('request', { content: plain });
+    const request = describeRequest(self, requestSchema.parse(plain));
+    const { content } = request;
+    const id = fromHex(request.id)!;
+    const participants = participantsOf(content) ?? operation.participants(honest, context);
+    const messages = (await operation.read?.(content, context)) ?? [];
+    await pause(clock, ANSWER_MILLIS, signal);
+    tellAll('reserve', { id, turn: 1, on: true });
+    await pause(clock, RESERVE_MILLIS, signal);
+    tellAll('begin', { requests: [{ id, attempt: 1 }], exclusive: true, presignatures: [] });
+    const valid = {
+      ...request,
+      participants,
+      messages,
+      operation: { ...operation, participants: () => participants },
+    };
+    const attempt = { number: 1, exclusive: true, signal, released: () => {} };
+    const done = await runOperation({ ...context, record: () => {} }, [valid], attempt).then(
+      () => true,
+      () => false,
+    );
+    tellAll('end', { id, done, code: '', reason: '' });
+  }
+
+  // --- Sessions
+
+  #session<T>(honest: WithSession, options: SessionOptions, body: (run: Run) => Promise<T>): Promise<T> {
+    const { operation, rounds, parties } = options;
+    const { cuts, lies } = this.#conduct;
+    const dice = this.#places;
+    const parts = rounds.flatMap(({ broadcast, direct }) => [broadcast ?? [], direct ?? []].flat());
+    this.#guarded(() => parts.forEach(checkKnown));
+    // Mostly the parties may agree on a sharing in peace, or nothing would follow.
+    if (rounds[0] === agreeOnSharingRounds(multiplication.curve)[0] && !dice.oneIn(6))
+      return honest(options, body);
+    // The last rounds decide what is stored. Some of them are not run.
+    const withEchoes = rounds.flatMap((round) =>
+      round.echo === 'own' ? [round, echoRound(round)] : [round],
+    );
+    const places = ['hello', 'hello echo', ...withEchoes.map(placeOf)];
+    const place = dice.pick(places.slice(-dice.pick([1, 1, 1, 2, 3, places.length])));
+    const peers = parties.filter((name) => this.#peers.includes(name));
+    const some = dice.below(5) < 3 ? peers : [dice.pick(peers)];
+    if (cuts) this.#cuts.set(operation, { place, peers: some });
+    const lie = lies
+      ? dice.pick(['hello', 'hello', 'hello', rounds[0], dice.pick(rounds)] as const)
+      : undefined;
+    const told = lie === 'hello' ? this.#guarded(() => this.#forgeHello(options)) : options;
+    return honest(told, (run) => body(this.#lyingIn(run, lie === 'hello' ? undefined : lie, some)));
+  }
+
+  #forgeHello(options: SessionOptions): SessionOptions {
+    const { descriptor, sharings = [] } = options;
+    const held = sharings.map(({ epoch, shid }) => ({ epoch, shid }));
+    const agrees = this.#mostly((forged) => {
+      const told = HELLO.parse(forged);
+      const isHeld = (listed: object) => held.some((each) => isDeepStrictEqual(each, listed));
+      return isDeepStrictEqual(told.descriptor, descriptor) && told.sharings.some(isHeld);
+    });
+    const forged = this.forger.change(HELLO, { descriptor, sharings: held }, 'hello', agrees);
+    this.#tell(() => `says in its hello ${show(forged)}`);
+    return { ...options, ...HELLO.safeParse(forged).data };
+  }
+
+  /** The session as the liar runs it: it checks nothing, and changes what it says in `lie`; if it can, only to `deceived`. */
+  #lyingIn(run: Run, lie: AnyRound | undefined, deceived: readonly PartyName[]): Run {
+    const told = <M>(round: AnyRound, schema: z.ZodType<M> | undefined, message: M): M => {
+      if (lie === undefined || schema === undefined || placeOf(round) !== placeOf(lie)) return message;
+      const plain = plainOf(encodeAs(schema, message));
+      const forged = this.#guarded(() => this.forger.change(schema as Schema, plain, placeOf(round)));
+      this.#tell(() => `says in ${placeOf(round)} ${show(forged)}`);
+      return unlessRefused(() => decodeAs(schema, encode(forged), round.maxBytes)) ?? message;
+    };
+    const toldEach = <M>(round: AnyRound, schema: z.ZodType<M> | undefined, messages: PeerMap<M>) =>
+      peerMap(messages.keys(), (peer) =>
+        deceived.includes(peer) ? told(round, schema, messages.get(peer)!) : messages.get(peer)!,
+      );
+    const changed: Partial<Run> = {
+      broadcast: (round, message) => run.broadcast(round, told(round, round.broadcast, message)),
+      exchange: (round, messages, from) => run.exchange(round, toldEach(round, round.direct, messages), from),
+      broadcastAndExchange: (round, message, direct) =>
+        run.broadcastAndExchange(
+          round,
+          told(round, round.broadcast, message),
+          toldEach(round, round.direct, direct),
+        ),
+      check: async () => {},
+      compare: () => {},
+    };
+    return new Proxy(run, {
+      get: (_, name: keyof Run) => {
+        const member = changed[name] ?? run[name];
+        return typeof member === 'function' ? member.bind(run) : member;
+      },
+    });
+  }
+
+  /** The daemon would swallow an error of the forger, and the test would pass with a liar that does nothing. */
+  #guarded<T>(act: () => T): T {
+    try {
+      return act();
+    } catch (error) {
+      this.#around.broken(error);
+      throw error;
+    }
+  }
+}
+
+/** The holders that a message proves, if it is a certificate that verifies. */
+function provedHolders(subject: Subject, body: Plain): readonly PartyName[] | undefined {
+  const told =
+    subject === 'certificate' ? unlessRefused(() => CONTROL_SCHEMAS.certificate.parse(body)) : undefined;
+  return told && verifyCertificate(told.sharing, told.certificate) ? told.sharing.parties : undefined;
+}
+
+function unlessRefused<T>(act: () => T): T | undefined {
+  try {
+    return act();
+  } catch {
+    return undefined;
+  }
+}
+
+/** Policies of two and three parties, also with one that does not exist. */
+function policiesOf(parties: readonly PartyName[]): Policy[] {
+  const all = [...parties, 'mallory'];
+  const pairs = parties.flatMap((one, at) => parties.slice(at + 1).map((other) => [one, other]));
+  const nested = pairs.map(([one, other]) => ({ and: [one, { and: [other, 'mallory'] }] }));
+  const wide = [parties, all].map((of) => ({ threshold: 2, of }));
+  return [...pairs.map(allOf), ...[...nested, ...wide].map((json) => parsePolicy(json, all, true))];
+}
+
+/** Plain data in one line, with short byte strings and the data that they encode. */
+const show = (value: Plain): string =>
+  JSON.stringify(value, (_, part: Plain) =>
+    part instanceof Uint8Array ? (encodedIn(part) ?? toHex(part.subarray(0, 4))) : part,
+  ).replaceAll('"', '');

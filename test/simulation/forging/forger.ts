@@ -1,0 +1,269 @@
+/**
+ * Changes and makes up messages by walking their schemas, so a new field or message is covered by itself. The forger works on
+ * plain data, as it is on the wire. It also walks into byte strings that encode data, such as the record of a sharing.
+ */
+import type { z } from 'zod';
+import { encode, type Plain } from '#src/core/codec.js';
+import type { Dice } from '../world.js';
+import { encodedIn, type Fields, isFields, type Seen } from './seen.js';
+
+export type Schema = z.core.$ZodType;
+
+/** What the forger knows of a schema. Data inside a byte string has no schema: its node follows from its value. */
+type Node =
+  | { readonly kind: 'object'; readonly fields: Readonly<Record<string, Schema | undefined>> }
+  | { readonly kind: 'list' | 'record'; readonly item: Schema | undefined }
+  | { readonly kind: 'union'; readonly options: readonly Schema[] }
+  /** A nullable schema, or the wire side of a codec. */
+  | { readonly kind: 'wrapped'; readonly inner: Schema }
+  | { readonly kind: 'leaf'; readonly samples: readonly Plain[] };
+
+/** Where a value stands. Values are replayed by the name of their field. */
+interface Place {
+  readonly schema: Schema | undefined;
+  readonly name: string;
+}
+
+const TEXTS = ['', 'a', 'mallory', 'AQID', 'ab'.repeat(32), 'x'.repeat(40), '\u001b[2J\n', '{}'];
+const BYTES = [0, 16, 32, 33, 65].flatMap((length) =>
+  [0, 0xff].map((byte) => new Uint8Array(length).fill(byte)),
+);
+const MAX_UINT32 = 0xffffffff;
+/** The program lets epochs and numbers run up to 1000 ahead. */
+const STEPS = [-1, 1, 50, 999, 1000, 1000, 1001];
+
+/** Throws for a kind of schema that the forger does not know. */
+function nodeOf(schema: Schema): Node {
+  const { def } = (schema as z.core.$ZodTypes)._zod;
+  switch (def.type) {
+    case 'object':
+      return { kind: 'object', fields: def.shape };
+    case 'array':
+      return { kind: 'list', item: def.element };
+    case 'record':
+      return { kind: 'record', item: def.valueType };
+    case 'union':
+      return { kind: 'union', options: def.options };
+    case 'nullable':
+    case 'readonly':
+      return { kind: 'wrapped', inner: def.innerType };
+    case 'pipe':
+      return { kind: 'wrapped', inner: def.in };
+    case 'number': {
+      const { minValue, maxValue } = schema as z.ZodNumber;
+      return { kind: 'leaf', samples: [minValue ?? 0, (maxValue ?? MAX_UINT32) - 1, maxValue ?? MAX_UINT32] };
+    }
+    case 'enum':
+      return { kind: 'leaf', samples: Object.values(def.entries) };
+    case 'literal':
+      return { kind: 'leaf', samples: def.values as Plain[] };
+    case 'boolean':
+      return { kind: 'leaf', samples: [false, true] };
+    case 'null':
+      return { kind: 'leaf', samples: [null] };
+    case 'string':
+      return { kind: 'leaf', samples: TEXTS };
+    case 'custom':
+      return { kind: 'leaf', samples: BYTES };
+    default:
+      throw new Error(`the forger does not know schemas of the type ${def.type}`);
+  }
+}
+
+function nodeOfValue(value: Plain): Node {
+  if (Array.isArray(value)) return { kind: 'list', item: undefined };
+  if (isFields(value)) return { kind: 'object', fields: {} };
+  if (typeof value === 'number') return { kind: 'leaf', samples: [0, MAX_UINT32 - 1, MAX_UINT32] };
+  if (typeof value === 'boolean') return { kind: 'leaf', samples: [!value] };
+  return { kind: 'leaf', samples: typeof value === 'string' ? TEXTS : BYTES };
+}
+
+/** Throws unless the forger knows every node of `schema`. */
+export function checkKnown(schema: Schema): void {
+  const node = nodeOf(schema);
+  if (node.kind === 'object') for (const field of Object.values(node.fields)) checkKnown(field!);
+  else if (node.kind === 'union') node.options.forEach(checkKnown);
+  else if (node.kind === 'wrapped') checkKnown(node.inner);
+  else if (node.kind !== 'leaf') checkKnown(node.item!);
+}
+
+export function fits(schema: Schema | undefined, value: Plain): boolean {
+  try {
+    return schema === undefined || (schema as z.ZodType).safeParse(value).success;
+  } catch {
+    // For some data of a wrong type zod throws.
+    return false;
+  }
+}
+
+/** Makes the parts of a changed object fit together again, as far as a party can. */
+export type Mend = (changed: Fields, before: Fields) => Fields;
+
+/** How often the forger tries before it accepts a value that does not fit. */
+const TRIES = 24;
+
+export class Forger {
+  readonly #dice: Dice;
+  readonly #seen: Seen;
+  readonly #mend: Mend;
+  /**
+   * Each history has habits: fields that it leaves alone, and a favourite lie for the others. Faults that need the same lie
+   * twice are found sooner that way.
+   */
+  readonly #habits = new Map<string, number>();
+
+  constructor(dice: Dice, seen: Seen, mend: Mend) {
+    this.#dice = dice;
+    this.#seen = seen;
+    this.#mend = mend;
+  }
+
+  /** Another value. If the forger finds one, it fits the schema and `isGood`. */
+  change(schema: Schema, value: Plain, name: string, isGood = (_value: Plain) => true): Plain {
+    let best: Plain | undefined;
+    let last = value;
+    for (let tries = 1; ; tries += 1) {
+      // Lies add up.
+      const changed = this.#change({ schema, name }, this.#dice.oneIn(3) ? value : last);
+      if (Buffer.compare(encode(changed), encode(value)) !== 0 && fits(schema, changed)) {
+        if (isGood(changed)) return changed;
+        best ??= changed;
+        last = changed;
+      }
+      if (tries === 2 * TRIES) return best ?? changed;
+    }
+  }
+
+  /** A value of the schema, put together from what was seen. Throws if nothing fits one of its fields. */
+  make(schema: Schema, name: string): Plain {
+    for (let tries = 0; tries < 4 * TRIES; tries += 1) {
+      const made = this.#make(schema, name);
+      if (fits(schema, made)) return made;
+    }
+    const found = [...this.#seen.named(name), ...TEXTS, ...BYTES, ...this.#seen.like('')].find((each) =>
+      fits(schema, each),
+    );
+    if (found === undefined) throw new Error(`the forger has no value for the field ${name}`);
+    return found;
+  }
+
+  #make(schema: Schema, name: string): Plain {
+    const dice = this.#dice;
+    const node = nodeOf(schema);
+    switch (node.kind) {
+      case 'object':
+        return Object.fromEntries(Object.entries(node.fields).map(([key, of]) => [key, this.make(of!, key)]));
+      case 'list':
+        return Array.from({ length: dice.below(4) }, () => this.make(node.item!, itemOf(name)));
+      case 'record':
+        return { a: this.make(node.item!, itemOf(name)) };
+      case 'union':
+        return this.make(dice.pick(node.options), name);
+      case 'wrapped':
+        return dice.oneIn(4) ? null : this.#make(node.inner, name);
+      case 'leaf': {
+        const sample = dice.pick(node.samples);
+        return dice.pick(dice.pick([[sample], this.#seen.named(name), this.#seen.like(sample)])) ?? sample;
+      }
+    }
+  }
+
+  #habit(name: string): number {
+    const habit = this.#habits.get(name) ?? this.#dice.below(2 ** 30);
+    this.#habits.set(name, habit);
+    return habit;
+  }
+
+  /** One of `choices`: half of the time the favourite at this place. */
+  #choose<T>(place: string, choices: readonly T[]): T {
+    return this.#dice.oneIn(2) ? choices[this.#habit(place) % choices.length]! : this.#dice.pick(choices);
+  }
+
+  #change(place: Place, value: Plain): Plain {
+    const { schema, name } = place;
+    const dice = this.#dice;
+    const replayed = (): Plain => dice.pick(this.#seen.named(name)) ?? value;
+    if (value === null) return schema === undefined ? replayed() : this.make(schema, name);
+    const changed = (): Plain => this.#changeInside(place, value);
+    const nulls = fits(schema, null) && (schema !== undefined || isFields(value)) ? [() => null] : [];
+    // A small value is replaced more often than a large one.
+    const changes = Array.from(
+      { length: typeof value === 'number' ? 6 : Math.ceil(partsOf(value) / 4) },
+      () => changed,
+    );
+    return this.#choose(`${name} whole`, [...changes, replayed, ...nulls])();
+  }
+
+  #changeInside({ schema, name }: Place, value: Plain): Plain {
+    const node = schema === undefined ? nodeOfValue(value) : nodeOf(schema);
+    switch (node.kind) {
+      case 'wrapped':
+        return this.#changeInside({ schema: node.inner, name }, value);
+      case 'union':
+        return this.#changeInside({ schema: node.options.find((each) => fits(each, value)), name }, value);
+      case 'object':
+        return this.#changeFields(value as Fields, (key) => node.fields[key]);
+      case 'record':
+        return this.#changeFields(value as Fields, () => node.item);
+      case 'list':
+        return this.#changeList({ schema: node.item, name: itemOf(name) }, value as readonly Plain[]);
+      case 'leaf':
+        return this.#changeLeaf(name, value, node.samples);
+    }
+  }
+
+  #changeFields(value: Fields, schemaOf: (key: string) => Schema | undefined): Plain {
+    const dice = this.#dice;
+    // A field that has one value only tells what kind of message this is.
+    const keys = Object.keys(value).filter((key) => !isFixed(schemaOf(key)));
+    if (keys.length === 0) return value;
+    const some = keys.filter((key) => dice.below(8) < [0, 1, 4, 7][this.#habit(key) % 4]!);
+    // A field with many parts is chosen more often.
+    const one = dice.pick(keys.flatMap((key) => Array.from({ length: partsOf(value[key]!) }, () => key)));
+    const chosen = some.length === 0 || dice.oneIn(2) ? [one] : some;
+    const changes = chosen.map((key) => [
+      key,
+      this.#change({ schema: schemaOf(key), name: key }, value[key]!),
+    ]);
+    return this.#mend({ ...value, ...Object.fromEntries(changes) }, value);
+  }
+
+  #changeList(item: Place, list: readonly Plain[]): Plain {
+    const dice = this.#dice;
+    if (list.length === 0) return item.schema === undefined ? list : [this.make(item.schema, item.name)];
+    const at = dice.below(list.length);
+    const other = (): Plain => this.#change(item, list[at]!);
+    return this.#choose(item.name, [
+      () => list.with(at, other()),
+      () => [other(), ...list],
+      () => [...list, other()],
+      () => list.toSpliced(at, 1),
+      () => dice.pick([[], list.toReversed(), [...list, ...list], Array.from({ length: 16 }, other)]),
+    ])();
+  }
+
+  #changeLeaf(name: string, value: Plain, samples: readonly Plain[]): Plain {
+    const dice = this.#dice;
+    const encoded = encodedIn(value);
+    if (encoded !== undefined && !dice.oneIn(16))
+      return encode(this.#changeInside({ schema: undefined, name: `${name} inside` }, encoded));
+    if (typeof value === 'number')
+      return this.#choose(name, [...STEPS.map((step) => value + step), ...samples]);
+    const random = value instanceof Uint8Array ? [dice.bytes(value.length)] : samples;
+    return dice.pick(this.#choose(name, [samples, random, this.#seen.like(value)])) ?? value;
+  }
+}
+
+/** How many fields a value has, at any depth. A list counts as its first item. */
+function partsOf(value: Plain): number {
+  const inner = encodedIn(value) ?? value;
+  if (Array.isArray(inner)) return 1 + (inner.length > 0 ? partsOf(inner[0]) : 0);
+  return isFields(inner) ? Object.values(inner).reduce((sum: number, part) => sum + partsOf(part), 1) : 1;
+}
+
+const itemOf = (name: string): string => `${name} item`;
+
+function isFixed(schema: Schema | undefined): boolean {
+  const node = schema && nodeOf(schema);
+  return node?.kind === 'leaf' && node.samples.length === 1;
+}

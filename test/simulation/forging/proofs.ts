@@ -1,0 +1,137 @@
+/**
+ * What a dishonest party can compute to make a forged record or certificate convincing: hashes, public shares that add up, proofs
+ * of others that it has received, and proofs with its own shares. It never takes a logarithm, although the simulated group
+ * would allow that.
+ */
+import { concatBytes, equalBytes, toHex } from '#src/core/bytes.js';
+import type { Plain } from '#src/core/codec.js';
+import type { PartyName } from '#src/core/errors.js';
+import { hash } from '#src/core/transcript.js';
+import { leaves, policyFromPlain } from '#src/crypto/access/policy.js';
+import { publicShares, share } from '#src/crypto/access/sharing.js';
+import { proofContext } from '#src/crypto/zk/context.js';
+import * as dlog from '#src/crypto/zk/dlog.js';
+import { makeSharing } from '#src/protocol/key-share.js';
+import type { RoundFrame } from '#src/protocol/session/frames.js';
+import { historySchema, pointOf, recordOf } from '#src/protocol/stored-sharing.js';
+import type { Keystore } from '#src/storage/keystore/keystore.js';
+import { multiplication } from '../scenario.js';
+import type { Dice } from '../world.js';
+import type { Mend } from './forger.js';
+import { encodedIn, type Fields, isFields, plainOf, type Seen } from './seen.js';
+
+const { curve } = multiplication;
+
+/** A proof that `party` holds its share, from the session `sid`. */
+interface Proof {
+  readonly sid: Uint8Array;
+  /** H("holding"; shid). */
+  readonly digest: Uint8Array;
+  readonly party: PartyName;
+  readonly bytes: Uint8Array;
+}
+
+const digestOf = (shid: Uint8Array): Uint8Array => hash('holding', [shid]);
+const policyIn = (record: Fields) => policyFromPlain(plainOf(record.policy as Uint8Array));
+
+export class Proofs {
+  readonly #self: PartyName;
+  readonly #dice: Dice;
+  readonly #seen: Seen;
+  readonly #proofs: Proof[] = [];
+  /** All shares that this party has ever had, by their public shares in hex. */
+  readonly #shares = new Map<string, bigint>();
+  /** The true records, by their shids in hex. */
+  readonly #records = new Map<string, Fields>();
+  readonly #read = new Set<string>();
+
+  constructor(self: PartyName, dice: Dice, seen: Seen) {
+    this.#self = self;
+    this.#dice = dice;
+    this.#seen = seen;
+  }
+
+  /** Copies the records, shares, certificates and terms of a key before the daemon erases them. */
+  readStore(store: Keystore, keyId: Uint8Array): void {
+    const key = store.key(keyId);
+    for (const { sharing, certificate } of key?.sharings ?? []) {
+      const { shid, parties } = sharing;
+      const state = `${toHex(shid)} ${certificate !== null}`;
+      if (this.#read.has(state)) continue;
+      this.#read.add(state);
+      this.#records.set(toHex(shid), plainOf(recordOf(sharing)) as Fields);
+      using own = store.loadShare(keyId, shid);
+      this.#shares.set(toHex(sharing.publicShares.get(this.#self)!.toBytes()), own.x.toBigint());
+      this.#seen.note('key', keyId);
+      this.#seen.note('terms', key!.terms);
+      this.#seen.note('certificate', {
+        sharing: recordOf(sharing),
+        certificate: certificate ?? { sid: shid, proofs: [] },
+      });
+      for (const [at, bytes] of certificate?.proofs.entries() ?? [])
+        this.#proofs.push({ sid: certificate!.sid, digest: digestOf(shid), party: parties[at]!, bytes });
+    }
+  }
+
+  /** Keeps the proof in a round's message, if it has one. */
+  readRound(party: PartyName, { sid }: RoundFrame, message: Plain): void {
+    if (!isFields(message) || !isFields(message.proof) || !(message.digest instanceof Uint8Array)) return;
+    const bytes = concatBytes(message.proof.A as Uint8Array, message.proof.z as Uint8Array);
+    this.#proofs.push({ sid, digest: message.digest, party, bytes });
+    this.#seen.note('proofs item', bytes);
+  }
+
+  readonly mend: Mend = (changed, before) => {
+    if (this.#dice.oneIn(8)) return changed;
+    try {
+      if ('publicShares' in changed) return this.#mendRecord(changed, before);
+      const record = encodedIn(changed.sharing);
+      if (!isFields(record) || !('certificate' in changed)) return changed;
+      return { ...changed, certificate: this.#certify(record) };
+    } catch {
+      // The changes have left no policy, no point or no history to work with.
+      return changed;
+    }
+  };
+
+  /** Public shares for the record's policy, and mostly the right shid. */
+  #mendRecord(record: Fields, before: Fields): Fields {
+    const dice = this.#dice;
+    const policy = policyIn(record);
+    const publicKey = pointOf(curve, record.publicKey as Uint8Array);
+    // Proofs that were made for a shid fit the public shares of its true record.
+    const source = this.#records.get(toHex(record.shid as Uint8Array)) ?? before;
+    const owners = leaves(policyIn(source));
+    const real = (party: PartyName) => (source.publicShares as Uint8Array[])[owners.indexOf(party)];
+    // Anybody can share a public key anew. But nobody has the shares.
+    const dealt = () =>
+      publicShares(curve, policy, share(curve, policy, 1n, dice.bytes).commitments.with(0, publicKey));
+    const points = dice.oneIn(6)
+      ? dealt()
+      : new Map(leaves(policy).map((party) => [party, pointOf(curve, real(party) ?? real(this.#self)!)]));
+    const mended = { ...record, publicShares: leaves(policy).map((party) => points.get(party)!.toBytes()) };
+    if (record.history === null || dice.oneIn(4)) return mended;
+    const parts = { curve, policy, publicKey, epoch: record.epoch as number, publicShares: points };
+    return { ...mended, shid: makeSharing(parts, historySchema.parse(record.history)).shid };
+  }
+
+  /** The best certificate that this party has for the record. */
+  #certify(record: Fields): Plain {
+    const dice = this.#dice;
+    const shid = record.shid as Uint8Array;
+    const digest = digestOf(shid);
+    const matching = this.#proofs.filter((proof) => equalBytes(proof.digest, digest));
+    const sid = dice.pick(matching)?.sid ?? dice.bytes(32);
+    const proofs = leaves(policyIn(record)).map((party, at) => {
+      const x = this.#shares.get(toHex((record.publicShares as Uint8Array[])[at]!));
+      if (x === undefined) {
+        const replayed = matching.find((proof) => proof.party === party && equalBytes(proof.sid, sid));
+        return (replayed ?? dice.pick(this.#proofs)).bytes;
+      }
+      const context = proofContext({ sid }, { step: 'holding', curve }, party, '*', shid);
+      const { A, z } = dlog.prove(context, { X: curve.multiplyBase(x) }, { x }, dice.bytes);
+      return concatBytes(A.toBytes(), curve.scalarBytes(z));
+    });
+    return { sid, proofs };
+  }
+}
