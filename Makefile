@@ -13,7 +13,7 @@ export CONFIG MESSAGE
 # Cases of each test of `make fuzz`.
 FUZZ_RUNS := 10000
 
-# Histories that `make simulate` tries, and the first of them.
+# Histories that `make simulate` and `make forge` try, and the first of them.
 SEEDS := 100000
 FROM := 1
 
@@ -30,7 +30,7 @@ SOURCES := $(shell find src) tsconfig.json package-lock.json
 $(SOURCES): ;
 
 .DEFAULT_GOAL := help
-.PHONY: help demo trial test fuzz simulate mutate torture timing check bench bench-against bench-compare reference package certs build clean prepared
+.PHONY: help demo trial test fuzz simulate forge mutate torture timing check bench bench-against bench-compare reference package certs build clean prepared
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
@@ -40,6 +40,7 @@ help:
 	@echo 'make test          run the tests'
 	@echo 'make fuzz          try 10,000 faulty inputs on everything that reads what others wrote'
 	@echo 'make simulate      try 100,000 histories of daemons with faults of every kind; SEEDS=1000 for fewer'
+	@echo 'make forge         try 10,000 histories in which one party forges messages; SEEDS=1000 for fewer'
 	@echo 'make mutate        take out each security check in turn: a test must fail; ARGS=presign for some'
 	@echo 'make torture       let machines, networks and parties fail in every way, for up to half an hour'
 	@echo 'make timing        measure whether the time of an answer depends on a secret, for some minutes'
@@ -94,6 +95,11 @@ fuzz: build
 simulate: build
 	@node_modules/.bin/tsc -b test
 	@exec node dist/test/simulation/simulate.js --seeds='$(SEEDS)' --from='$(FROM)'
+
+forge: SEEDS := 10000
+forge: build
+	@node_modules/.bin/tsc -b test
+	@exec node dist/test/simulation/simulate.js --forging --seeds='$(SEEDS)' --from='$(FROM)'
 
 mutate: build
 	@node_modules/.bin/tsc -b test

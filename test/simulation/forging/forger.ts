@@ -118,13 +118,18 @@ export class Forger {
     this.#mend = mend;
   }
 
+  /** The value with some of its parts changed, whether it fits the schema then or not. */
+  vary(schema: Schema, value: Plain, name: string): Plain {
+    return this.#change({ schema, name }, value);
+  }
+
   /** Another value. If the forger finds one, it fits the schema and `isGood`. */
   change(schema: Schema, value: Plain, name: string, isGood = (_value: Plain) => true): Plain {
     let best: Plain | undefined;
     let last = value;
     for (let tries = 1; ; tries += 1) {
       // Lies add up.
-      const changed = this.#change({ schema, name }, this.#dice.oneIn(3) ? value : last);
+      const changed = this.vary(schema, this.#dice.oneIn(3) ? value : last, name);
       if (Buffer.compare(encode(changed), encode(value)) !== 0 && fits(schema, changed)) {
         if (isGood(changed)) return changed;
         best ??= changed;
