@@ -1,6 +1,6 @@
 // Disabled, archived and deleted keys: each daemon obeys its own terms, and erases its share by itself.
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { after, before, test } from 'node:test';
 import { safeEncode } from 'zod';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -30,6 +30,8 @@ import { until } from '../support/until.js';
 const PARTIES = ['alice', 'bob', 'charlie'];
 const HOUR = 3_600_000;
 const shared = new DaemonsWithKey(PARTIES, 2);
+// A run of only those tests that need no key must not remove the folder while the key is made.
+before(() => shared.make());
 after(() => shared[Symbol.dispose]());
 
 const termsAt = (daemons: Daemons, self: PartyName, { keyId }: Sharing): KeyTerms | undefined =>

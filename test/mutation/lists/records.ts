@@ -95,11 +95,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a party leaves for any later sharing',
-    file: 'party/operations/reshare',
+    file: 'daemon/certificates',
     edits: [
       [
-        '.find((own) => isSameSharing(own, told))',
-        '.find((own) => isSameSharing(own, told)) ?? (successors.length > 0 ? told : undefined)',
+        'expectedAs(stored, told, self)',
+        '(expectedAs(stored, told, self) ?? (store.addSuccessor(told), told))',
       ],
     ],
     test: 'daemon/forged-records',
