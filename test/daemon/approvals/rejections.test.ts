@@ -159,7 +159,7 @@ test('the word of a peer that a person has rejected is not believed without the 
   await tell('bob', alice, id, rejectionAt(bob, '00'.repeat(32)));
   // charlie has no part in this request.
   await tell('charlie', alice, id, rejectionAt(bob, id));
-  assert.equal(alice.context.policyApprovals.rejection(id), undefined);
+  assert.deepEqual(alice.waiting.waiting, [id]);
   bob.waiting.reject(id, 'cleo has rejected it');
   await approveAt(alice, charlie);
   assert.deepEqual([await end, ids.length], [['signed'], 2]);
