@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseAcceptedPolicy, parseApprovalPolicy } from '#src/config/approval-policy.js';
 import { parseCluster } from '#src/config/cluster.js';
-import { readApprovalPolicy } from '#src/daemon/approvals/rules.js';
+import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals.js';
 
 const MISTYPED = PAYEE.replace('6991', '6919');
@@ -53,6 +53,23 @@ test('addresses in one case are accepted, and so are other texts that look like 
     rules.push(rule({ subject: '@machines' }));
   });
   assert.equal(readApprovalPolicy(text, 'approvals.json').text, text);
+});
+
+test('in a policy in force, an address with a wrong checksum allows nothing, and the rest of its list does', () => {
+  const text = textWith((file) => {
+    file.lists.payees!.push(MISTYPED);
+    file.rules = [rule({ to: '@payees', approvals: 0 })];
+  });
+  const policy = parseAcceptedPolicy(text, 'it');
+  const decisions = [PAYEE, MISTYPED, MISTYPED.toLowerCase()].map((to) => {
+    const request = {
+      from: 'alice',
+      operation: 'sign',
+      messages: [{ kind: 'ethereum', facts: { to: [to] } }],
+    };
+    return judge(policy, request, [], { now: undefined, spent: () => '0' }).decision;
+  });
+  assert.deepEqual(decisions, ['approved', 'rejected', 'rejected']);
 });
 
 test('a cluster file with a wrong checksum in its tokens is refused', () => {

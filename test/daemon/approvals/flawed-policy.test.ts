@@ -4,9 +4,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { describeApprovalPolicy } from '#src/api/approvals.js';
-import { APPROVALS_FILE, parseAcceptedPolicy } from '#src/config/approval-policy.js';
+import { APPROVALS_FILE } from '#src/config/approval-policy.js';
 import { RecordedApprovals } from '#src/daemon/approvals/recorded-approvals.js';
-import { judge } from '#src/daemon/approvals/rules.js';
 import { encodeRequest, requestId } from '#src/daemon/control-messages.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
@@ -93,18 +92,4 @@ test('a flawed file is refused as a new one, and taken as a change that was miss
     assert.equal(policyApprovals.file.policy?.text, text);
     assert.match(warnings(bob).join(), flaw);
   }
-});
-
-test('an address with a wrong checksum allows nothing, and the rest of its list does', () => {
-  const rules = [{ name: 'payees', operation: 'sign', to: '@payees', approvals: 0 }];
-  const policy = parseAcceptedPolicy(textOf({ ...FLAWS[1]!.fields, rules }), 'it');
-  const decisions = [PAYEE, MISTYPED, MISTYPED.toLowerCase()].map((to) => {
-    const request = {
-      from: 'alice',
-      operation: 'sign',
-      messages: [{ kind: 'ethereum', facts: { to: [to] } }],
-    };
-    return judge(policy, request, [], { now: undefined, spent: () => '0' }).decision;
-  });
-  assert.deepEqual(decisions, ['approved', 'rejected', 'rejected']);
 });

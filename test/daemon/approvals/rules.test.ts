@@ -486,3 +486,15 @@ test('a rule refuses at once if the request stands at too few consoles', () => {
       'it needs 3 consoles, and the request stands at 2 only',
     ]);
 });
+
+test('enough consoles do not make up for a missing person', () => {
+  const policy = rules({ approvals: 3 });
+  assert.equal(judged(policy, request(), given('ann@alice', 'bea@bob'))[0], 'waiting');
+  assert.equal(judged(policy, request(), given('ann@alice', 'bea@bob', 'cleo@bob'))[0], 'approved');
+});
+
+test('a rule for one client serves neither another one nor the user of the party', () => {
+  const policy = rules({ from: 'alice', client: 'shop', approvals: 0 });
+  const decisions = ['shop', 'other', undefined].map((client) => judged(policy, request({ client }))[0]);
+  assert.deepEqual(decisions, ['approved', 'rejected', 'rejected']);
+});

@@ -14,7 +14,7 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/approvals/rules',
     edits: [['if (morePeople <= 0 && morePlaces', 'if (morePlaces']],
     test: 'daemon/approvals/rules',
-    named: 'who has left a group does not count',
+    named: 'do not make up for a missing person',
   },
   {
     name: 'people and consoles need not be independent',
@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/approvals/conditions',
     edits: [["yield* mustBeOne('client', request.client, rule.client);", '']],
     test: 'daemon/approvals/rules',
-    named: 'every condition must hold',
+    named: 'a rule for one client',
   },
   {
     name: 'the key is not judged',
@@ -195,7 +195,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a mistyped address in force is paid',
     file: 'daemon/approvals/conditions',
     edits: [['isMistyped(lists, text) ?', 'false ?']],
-    test: 'daemon/approvals/flawed-policy',
+    test: 'config/address-checksums',
     named: 'a wrong checksum allows nothing',
   },
   {

@@ -1,0 +1,121 @@
+/** Daemons judge by the names of their keys, and let no operation slip a key past a rule by its name. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { explain } from '#src/api/approvals.js';
+import { Secret } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import { nameAfter } from '#src/daemon/approvals/key-names.js';
+import { RecordedApprovals } from '#src/daemon/approvals/recorded-approvals.js';
+import { type OperationName, type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
+import type { AuditRecord } from '#src/storage/audit/record.js';
+import { isKeyName } from '#src/storage/keystore/terms.js';
+import { type Daemons, DaemonsWithKey, failure, nobody, recordsOf } from '../../support/daemons.js';
+import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../../support/named-keys.js';
+import { decisionAt, policyWith, waitingAt } from '../../support/people.js';
+import { until } from '../../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2);
+after(() => shared[Symbol.dispose]());
+
+/** Daemons whose key is called `treasury`. */
+async function start(...rules: Rule[]) {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy: policyWith(...rules) });
+  const call = (self: PartyName, name: string): void => {
+    const { keystore } = daemons.at(self);
+    keystore.changeTerms(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, name });
+  };
+  for (const self of PARTIES) call(self, 'treasury');
+  const nameAt = (self: PartyName) => daemons.at(self).keystore.key(sharing.keyId)?.terms.name;
+  return { daemons, sharing, call, nameAt };
+}
+
+const contentOf = <N extends OperationName>(daemons: Daemons, name: N, order: OrderOf<N>): Request =>
+  operationOf(name).requestOf(order, { ...daemons.at('alice').context, client: undefined });
+const askFor = <N extends OperationName>(daemons: Daemons, name: N, order: OrderOf<N>) =>
+  daemons.at('alice').daemon.ask(contentOf(daemons, name, order), nobody());
+
+test('one person cannot rename a key past its rule, and explain and the audit log say so', async () => {
+  const { daemons, nameAt } = await start(side('terms'), TREASURY, REHEARSALS, CHANGES);
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const renamed = askFor(daemons, 'terms', { key: 'treasury', name: 'rehearsal' });
+  const id = await waitingAt(bob);
+  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
+  await until(() => bob.context.policyApprovals.given(id).length === 1, 'bob has the approval of ann');
+  for (const at of [alice, bob]) {
+    const { decision, verdicts } = explain(at, { id });
+    assert.deepEqual(
+      [decision, verdicts[0]?.reasons[0]],
+      ['waiting', `${NEEDS} treasury and the name rehearsal`],
+    );
+  }
+  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  await renamed;
+  assert.equal(nameAt('alice'), 'rehearsal');
+
+  const records = recordsOf(daemons, 'bob').map((line) => JSON.parse(line) as AuditRecord);
+  const faultsIn = (all: readonly AuditRecord[]): string => {
+    const checker = new RecordedApprovals();
+    return all.flatMap((record) => checker.faultOf(record) ?? []).join('\n');
+  };
+  assert.equal(faultsIn(records), '');
+  const withoutBea = records.filter((record) => record.event !== 'approval' || record.person !== 'bea');
+  assert.match(
+    faultsIn(withoutBea),
+    /without the approvals that "side" needs: it needs the people of a rule for approvals/,
+  );
+  // A log of an earlier version does not say which names a request has changed.
+  assert.equal(faultsIn(withoutBea.map((record) => ({ ...record, names: undefined }))), '');
+  const otherRule = records.map((record) =>
+    record.event === 'decided' ? { ...record, rule: 'rehearsals' } : record,
+  );
+  assert.match(faultsIn(otherRule), /by "rehearsals", which is no rule for terms$/);
+});
+
+test('a daemon lets no deletion free a name without the people for approvals', async () => {
+  const { daemons } = await start(side('delete', { approvals: 0 }), TREASURY);
+  assert.match(
+    (await failure(askFor(daemons, 'delete', { key: 'treasury' }))).message,
+    new RegExp(`${NEEDS} treasury`),
+  );
+});
+
+test('a rule that names a key holds at a new holder', async () => {
+  const { daemons, nameAt } = await start(side('reshare', { key: 'treasury', approvals: 0 }));
+  const reshare = (of: string[]) =>
+    askFor(daemons, 'reshare', { key: 'treasury', policy: { threshold: 2, of } });
+  await reshare(['alice', 'bob']);
+  await until(() => nameAt('charlie') === undefined, 'charlie has left');
+  await reshare(PARTIES);
+  assert.equal(nameAt('charlie'), 'treasury');
+});
+
+test('a false name in a resharing gets past no holder, and renames the key nowhere', async () => {
+  const wide = side('reshare', { approvals: 0 });
+  const { daemons, call, nameAt } = await start({ ...wide, key: 'rehearsal' }, TREASURY);
+  call('alice', 'rehearsal');
+  const reshare = (of: string[]) =>
+    askFor(daemons, 'reshare', { key: 'rehearsal', policy: { threshold: 2, of } });
+  assert.match((await failure(reshare(['alice', 'bob']))).message, /the key treasury is not rehearsal/);
+  // A party with another name cannot keep the others from changing the holders.
+  for (const self of PARTIES) daemons.at(self).context.policyApprovals.install(policyWith(wide, TREASURY));
+  await reshare(['alice', 'bob']);
+  await until(() => nameAt('charlie') === undefined, 'charlie has left');
+  assert.match((await failure(reshare(PARTIES))).message, /bob has other terms for the key: treasury/);
+  assert.deepEqual([nameAt('bob'), nameAt('charlie')], ['treasury', undefined]);
+});
+
+test('an import is judged by the name that it gives, and no name passes for an id', async () => {
+  const { daemons, sharing } = await start(side('import', { key: 'legacy', approvals: 0 }));
+  using privateKey = Secret.own(new Uint8Array(32).fill(1));
+  const content = (name: string) => contentOf(daemons, 'import', { privateKey, curve: 'P-256', name });
+  const ask = (name: string) => daemons.at('alice').daemon.ask(content(name), { ...nobody(), privateKey });
+  assert.equal(nameAfter(content('other')), 'other');
+  assert.match((await failure(ask('other'))).message, /the key other is not legacy/);
+  await ask('legacy');
+  const id = `a${Buffer.from(sharing.keyId).toString('hex').slice(1)}`;
+  assert.equal(isKeyName(id), false);
+  for (const request of [content(id), contentOf(daemons, 'terms', { key: 'treasury', name: id })])
+    assert.equal(operationOf(request.operation).request.safeParse(request).success, false);
+});

@@ -1,0 +1,13 @@
+/** Rules that name keys, and one rule beside them for an operation that could change a name. */
+
+export type Rule = Record<string, unknown>;
+export const TREASURY = { name: 'treasury', operation: 'sign', key: 'treasury', approvals: 3 };
+export const REHEARSALS = { name: 'rehearsals', operation: 'sign', key: 'rehearsal', approvals: 1 };
+export const CHANGES = { name: 'changes', operation: 'approvals', approvals: 2 };
+export const side = (operation: string, more: Rule = {}): Rule => ({
+  name: 'side',
+  operation,
+  approvals: 1,
+  ...more,
+});
+export const NEEDS = 'needs the people of a rule for approvals, too: the key takes or gives up the name';
