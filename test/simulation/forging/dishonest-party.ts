@@ -25,7 +25,7 @@ import { Dice, type Distortion, type Sent, type Wires, type World } from '../wor
 import { checkKnown, Forger, fits, type Schema } from './forger.js';
 import { type Conduct, HONEST, type Plan } from './plan.js';
 import { Proofs } from './proofs.js';
-import { encodedIn, plainOf, Seen } from './seen.js';
+import { encodedIn, type Fields, plainOf, Seen } from './seen.js';
 
 export const SUBJECTS = Object.keys(CONTROL_SCHEMAS) as Subject[];
 
@@ -35,6 +35,8 @@ const HELLO = header.options[0].omit({ kind: true, operation: true, version: tru
 /** Peers make a party wait for up to 10 s when its requests have failed. */
 const ANSWER_MILLIS = 13_000;
 const RESERVE_MILLIS = 4_000;
+
+const CERTIFICATE_TRIES = 128;
 
 interface Surroundings {
   readonly plan: Plan;
@@ -54,6 +56,8 @@ export class DishonestParty implements Distortion {
   readonly #proofs: Proofs;
   /** Peers that have asked for a certificate during the present step. */
   readonly askers = new Set<PartyName>();
+  /** False records that it has proved, and to whom. */
+  readonly #lies = new Set<string>();
   #conduct = HONEST;
   /** Chooses where to cut and to lie in the present step. */
   #places = new Dice(0);
@@ -164,14 +168,29 @@ export class DishonestParty implements Distortion {
     return this.#around.world.dice.oneIn(4) ? () => true : passes;
   }
 
-  /** A certificate with the receiver's own proof tells it nothing false. Other ones that verify are kept, to be varied. */
   #forgeBody(to: PartyName, subject: Subject, body: Plain): Plain {
-    const schema = CONTROL_SCHEMAS[subject];
-    if (subject !== 'certificate' || !this.askers.has(to)) return this.forger.change(schema, body, subject);
-    const convinces = (forged: Plain): boolean => provedHolders(subject, forged)?.includes(to) === false;
-    const forged = this.forger.change(schema, body, subject, this.#mostly(convinces));
-    if (convinces(forged)) this.#seen.note(`convincing ${subject}`, forged);
-    return forged;
+    const isAwaited = subject === 'certificate' && this.askers.has(to);
+    const found = isAwaited ? this.#falseCertificate(to, body) : undefined;
+    return found ?? this.forger.change(CONTROL_SCHEMAS[subject], body, subject);
+  }
+
+  /**
+   * Goes from one certificate that verifies to the next, until one has a new record without `to`. A certificate with the
+   * receiver's own proof would tell it nothing false.
+   */
+  #falseCertificate(to: PartyName, first: Plain): Plain | undefined {
+    for (let tries = 0, last = first; tries < CERTIFICATE_TRIES; tries += 1) {
+      const forged = this.forger.vary(CONTROL_SCHEMAS.certificate, last, 'certificate');
+      const holders = provedHolders('certificate', forged);
+      if (holders === undefined) continue;
+      last = forged;
+      const lie = `${to} ${show((forged as Fields).sharing!)}`;
+      if (holders.includes(to) || this.#lies.has(lie)) continue;
+      this.#lies.add(lie);
+      this.#seen.note('convincing certificate', forged);
+      return forged;
+    }
+    return undefined;
   }
 
   #frame(to: PartyName, subject: Subject, body: Plain): Uint8Array {

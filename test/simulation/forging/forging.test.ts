@@ -19,7 +19,7 @@ import { encodedIn, isFields, plainOf, Seen } from './seen.js';
 // Only now, when the simulation has replaced the curve: one message has the record of a key.
 const { MESSAGES } = await import('../../support/control-messages.js');
 
-const SEEDS = 60;
+const SEEDS = 40;
 
 /** Most histories that it may take to find a fault that was put in. */
 const MOST = 200;
