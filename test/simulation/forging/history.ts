@@ -10,11 +10,11 @@ import type { Clock } from '#src/party/clock.js';
 import type { Outcome } from '#src/party/operations/operation.js';
 import { type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
-import type { AuditEvent } from '#src/storage/audit/record.js';
 import type { StoredKey } from '#src/storage/keystore/keystore.js';
+import { shareFile } from '#src/storage/keystore/manifest.js';
 import { type Disk, Machine, OPERATION_MILLIS, REQUEST_MILLIS } from '../machine.js';
 import { clusterOf, multiplication } from '../scenario.js';
-import { Dice, Wires, World } from '../world.js';
+import { Dice, type Sent, Wires, World } from '../world.js';
 import { DishonestParty } from './dishonest-party.js';
 import type { OperationName, Plan, Step } from './plan.js';
 
@@ -172,16 +172,29 @@ export class History extends Cluster {
     const broken = (error: unknown): void =>
       void this.faults.push(`the liar is broken: ${(error as Error).stack}`);
     this.liar = new DishonestParty({ plan, world, wires, machine, keyId: sharing.keyId, broken });
-    for (const each of this.honest) each.erasing = (file, synced) => this.#erasing(each.self, file, synced);
+    for (const each of this.honest) this.#watchErasures(each);
     this.noteChainCodes();
   }
 
-  #erasing(self: PartyName, file: string, synced: readonly AuditEvent[]): void {
-    const [key, shid, type] = file.split('.');
-    const names = (event: { readonly event: string; readonly key?: unknown; readonly sharing?: unknown }) =>
-      event.event.endsWith('erased') && event.key === key && String(event.sharing).startsWith(shid!);
-    if (type === 'share' && !synced.some(names))
-      this.unrecorded.push(`${self} erases its share of ${shid} without a record`);
+  /** A share counts once its party has said anything while it held the share. A crash may leave a file that never was one. */
+  #watchErasures(machine: Machine): void {
+    const held = new Set<string>();
+    const says = (sent: Sent): readonly Sent[] => {
+      for (const { keyId, sharings } of machine.life?.context.store.list() ?? [])
+        for (const { sharing } of sharings) held.add(shareFile(keyId, sharing.shid));
+      return [sent];
+    };
+    this.wires.liars.set(machine.self, { says, hears: (bytes) => bytes });
+    machine.erasing = (file, synced) => {
+      const [key, shid] = file.split('.');
+      const isOfIt = (event: {
+        readonly event: string;
+        readonly key?: unknown;
+        readonly sharing?: unknown;
+      }) => event.event.endsWith('erased') && event.key === key && String(event.sharing).startsWith(shid!);
+      if (held.has(file) && !synced.some(isOfIt))
+        this.unrecorded.push(`${machine.self} erases its share of ${shid} without a record`);
+    };
   }
 
   keyAt({ life }: Machine): StoredKey | undefined {
