@@ -262,7 +262,7 @@ export class PolicyApprovals {
     if (content.operation !== 'approvals') throw refused('this request changes no approval policy');
     const id = requestId(change.from, change.request);
     const inForce = this.#policy();
-    if (inForce.text === content.text) return;
+    if (inForce.text === content.text || this.file.hasMade(id)) return;
     const given = change.approvals
       .filter(({ decision }) => decision === 'approved')
       .map((approval) => ({

@@ -47,6 +47,8 @@ export class PolicyFile {
   /** Hash of the last file that is in the audit log. */
   #recorded: string | undefined;
   #policy: ApprovalPolicy | undefined;
+  /** Ids of the requests whose changes this daemon has put in force. */
+  readonly #made = new Set<string>();
   #warnings: readonly string[] = [];
   /** The last file that was proposed. One request needs it several times, and its tests can take a second. */
   #proposed: ApprovalPolicy | undefined;
@@ -133,7 +135,13 @@ export class PolicyFile {
     this.#context.record({ event: 'approval-policy', policy: hash, text, request: id, from, approvals });
     this.#recorded = hash;
     this.#write(policy, { name: changeFile(previous!), change });
+    this.#made.add(id);
     this.#use(policy, id);
+  }
+
+  /** Whether this daemon has made the change of the request `id`. Its operator may have gone back to the earlier file since. */
+  hasMade(id: string): boolean {
+    return this.#made.has(id);
   }
 
   /** The change of the file with this hash, if this party knows it. Throws `FILE` when it cannot be read. */

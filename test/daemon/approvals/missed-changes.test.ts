@@ -41,6 +41,13 @@ test('one peer brings a change whose approvals still count', async () => {
   assert.equal((await missed()).bring('alice'), true);
 });
 
+test('no peer brings a change again that the operator has undone by hand', async () => {
+  const { bob, bring } = await missed();
+  bring('alice');
+  bob.context.policyApprovals.install(FIRST);
+  assert.deepEqual(['alice', 'charlie'].map(bring), [false, false]);
+});
+
 test('rejections approve no change', async () => {
   const { bring } = await missed({}, { decision: 'rejected' });
   assert.throws(() => bring('alice'), { message: /is not approved: changes: waits for 2 more/ });
