@@ -225,7 +225,7 @@ function changingTerms(): Scenario<number> {
     rounds,
     act: (party) =>
       party.session({ operation: 'terms', rounds }, (run) =>
-        agreeOnNumber(run, party.self === 'alice' ? 5 : 4, 4),
+        agreeOnNumber(run, party.self === 'alice' ? 5 : 4, 1000),
       ),
     settle: sameFinding,
   };
