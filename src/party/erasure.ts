@@ -25,19 +25,16 @@ export class ShareEraser {
     this.#log = log;
   }
 
-  /**
-   * All parties of `sharing` have proved their shares: erases what it replaces. This party has a share of it, or has noted it.
-   * `isLast`: the party has just helped to make it.
-   */
-  replaced(sharing: Sharing, certificate: Certificate | undefined, isLast: boolean): void {
+  /** All parties of `sharing` have proved their shares: erases what it replaces. This party has a share of it, or has noted it. */
+  replaced(sharing: Sharing, certificate: Certificate | undefined): void {
     const why = sharing.parties.includes(this.#store.party) ? 'replaced' : 'left';
-    this.#confirm(sharing, certificate, isLast, { why, by: 'parties' });
+    this.#confirm(sharing, certificate, { why, by: 'parties' });
   }
 
   /** The operator gives up a key that is proved to have other holders. */
   forgotten({ sharing, certificate }: CertifiedSharing): void {
     this.#store.addSuccessor(sharing);
-    this.#confirm(sharing, certificate, true, { why: 'left', by: 'operator' });
+    this.#confirm(sharing, certificate, { why: 'left', by: 'operator' });
   }
 
   /** The days of a deleted key are over, as these peers say, or the operator. */
@@ -52,14 +49,12 @@ export class ShareEraser {
   #confirm(
     { keyId, shid, parties }: Sharing,
     certificate: Certificate | undefined,
-    isLast: boolean,
     { why, by }: Pick<Cause, 'why' | 'by'>,
   ): void {
     const cause = { why, by, successor: printId(shid), parties: [...parties] };
-    this.#store.confirmSharing(keyId, shid, certificate, {
-      isLast,
-      beforeErasing: (replaced, isAll) => this.#record(replaced, isAll, cause),
-    });
+    this.#store.confirmSharing(keyId, shid, certificate, (replaced, isAll) =>
+      this.#record(replaced, isAll, cause),
+    );
   }
 
   /** `isAll`: the party keeps no share of the key. */

@@ -106,13 +106,7 @@ export class KeyRing {
 
   /** All parties have confirmed this sharing, which this party has stored or noted: what it replaces is erased. */
   confirm(sharing: Sharing, certificate?: Certificate): void {
-    this.#eraser.replaced(sharing, certificate, false);
-    this.#changed(sharing.keyId);
-  }
-
-  /** The same for a sharing that the running operation has made. */
-  confirmMade(sharing: Sharing, certificate?: Certificate): void {
-    this.#eraser.replaced(sharing, certificate, true);
+    this.#eraser.replaced(sharing, certificate);
     this.#changed(sharing.keyId);
   }
 

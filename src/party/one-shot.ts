@@ -46,7 +46,7 @@ export async function runOneShot<N extends OperationName>(
     clock: systemClock,
     random: randomBytes,
   });
-  const participants = operation.participants(request, options);
+  const participants = operation.participants(request, { cluster, store, clock: systemClock });
   const { parties, sharing, hasSetup } = participants;
   const facts = operation.facts(request);
   const messages = await operation.read?.(request, options);

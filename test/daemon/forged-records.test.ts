@@ -258,13 +258,14 @@ test('new holders get no terms that allow more than those of a present one', asy
 test('a key takes no name that another key has here, by a change of terms or by a resharing', async (context) => {
   const holders = await key.start();
   const alice = holders.at('alice');
+  const asNewcomer = { lost: ['alice'] };
   const renamed = holders.request('bob', 'terms', { name: 'taken' });
   const { terms, ...stored } = holders.key('alice')!;
   const namesake = { ...stored, keyId: randomBytes(16), terms: { ...terms, name: 'taken' } };
   context.mock.method(alice.keystore, 'find', () => [namesake]);
   assert.throws(() => operationOf('terms').participants(renamed, alice.context), /another key named taken/);
   assert.match(
-    refusalOf(holders, (honest) => ({ terms: { ...honest.terms, name: 'taken' } })),
+    refusalOf(holders, (honest) => ({ terms: { ...honest.terms, name: 'taken' } }), asNewcomer),
     /another key named taken/,
   );
 });

@@ -4,7 +4,7 @@ import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { MAX_CUT_OFF } from '#src/party/operations/refresh.js';
-import type { Request } from '#src/party/operations/table.js';
+import { operationOf, type Request } from '#src/party/operations/table.js';
 import { highestNumber } from '#src/party/operations/terms.js';
 import { makeSharing } from '#src/protocol/key-share.js';
 import { TestClock } from '../support/clock.js';
@@ -97,7 +97,7 @@ test('a sharing whose epoch bob has driven to the limit is erased with the other
   const ahead = makeSharing({ ...holders.sharing, epoch: 1000 }, holders.sharing.history!);
   keystore.addSuccessor(ahead);
   holders.keepCertificates();
-  context.keys.confirmMade = () => {};
+  context.keys.confirm = () => {};
   await holders.cutOff(holders.request('bob', 'refresh', {}), { round: 'refresh/confirm' }, () =>
     HONEST.every((self) => holders.epochs(self) === '1000? 0'),
   );
@@ -128,6 +128,53 @@ test('a refresh follows the resharings that were only noted, so that none of the
     .keystore.addSuccessor(makeSharing({ ...holders.sharing, policy, epoch: 500 }, history));
   await holders.order('alice', 'refresh', {});
   assert.deepEqual([holders.epochs('charlie'), holders.key('charlie')!.successors], ['501', []]);
+});
+
+test('nobody forgets a newcomer that may have a share of a resharing which bob has cut off', async () => {
+  const holders = await key.start({}, [...HOLDERS, 'dave']);
+  holders.keepCertificates();
+  const content = holders.request('bob', 'reshare', { policy: { threshold: 2, of: [...HOLDERS, 'dave'] } });
+  const all = [...HONEST, 'dave'];
+  await holders.cutOff(content, { round: 'reshare/confirm', from: all }, () =>
+    all.every((self) => holders.epochs(self).startsWith('1?')),
+  );
+  const { context } = holders.at('alice');
+  const refresh = refreshContent(holders.sharing);
+  assert.throws(
+    () => operationOf('refresh').participants(refresh, context),
+    /dave may have a share from a resharing/,
+  );
+  const honest = holders.request('alice', 'reshare', WITHOUT_BOB);
+  const [read] = await operationOf('reshare').read!({ ...honest, parties: HONEST } as Request, context);
+  assert.match(read!.fields.find(({ value }) => value === 'dave')!.name, /may have a share of an attempt/);
+  await removeBob(holders);
+  assert.equal(holders.epochs('dave'), '');
+});
+
+test('a party that was away and gets a share again takes the terms that the holders have', async () => {
+  const holders = await key.start({}, ['alice', 'bob']);
+  await holders.order('alice', 'reshare', { policy: { and: ['alice', 'bob'] } });
+  await holders.order('alice', 'terms', { name: 'treasury', kinds: ['text'], state: 'disabled' });
+  await holders.daemons.start('charlie');
+  await holders.order('alice', 'reshare', { policy: { threshold: 2, of: HOLDERS } });
+  assert.deepEqual(holders.key('charlie')!.terms, holders.key('alice')!.terms);
+});
+
+test('a name that another key has at one holder does not keep the holders from removing bob', async (context) => {
+  const holders = await key.start();
+  const { keyId, terms, ...stored } = holders.key('alice')!;
+  holders.at('alice').keystore.changeTerms(keyId, { ...terms, name: 'taken' });
+  const namesake = { ...stored, keyId: randomBytes(16), terms: { ...terms, name: 'taken' } };
+  context.mock.method(holders.at('charlie').keystore, 'find', () => [namesake]);
+  await removeBob(holders);
+});
+
+test('a number of the terms that a wrong clock has let in binds nothing', async () => {
+  const holders = await key.start();
+  const { keyId, terms } = holders.key('alice')!;
+  holders.at('alice').keystore.changeTerms(keyId, { ...terms, state: 'disabled', number: 0xffffffff });
+  await holders.order('alice', 'terms', { state: 'enabled' });
+  await holders.assertSigns();
 });
 
 test('no attempt builds on an attempt beyond the limit of the sharing in force', async () => {

@@ -4,9 +4,11 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
 import { CommandLog, type KeyLog, NO_LOG } from '#src/party/key-log.js';
 import { KeyRing } from '#src/party/key-ring.js';
-import { printId } from '#src/protocol/key-share.js';
+import { makeSharing, printId } from '#src/protocol/key-share.js';
+import { recordOf } from '#src/protocol/stored-sharing.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import { replacedBy } from '#src/storage/keystore/replaced.js';
@@ -113,7 +115,7 @@ test('of sharings with the same epoch, a confirmed one erases the earlier ones a
   const stored = holders.key('alice')!.sharings;
   // A recovered share is stored when its user finds the backup.
   const recovered = stored.map((info) => ({ ...info, origin: 'backup' }) as const);
-  assert.deepEqual(replacedBy(third!, recovered, false), recovered.slice(3));
+  assert.deepEqual(replacedBy(third!, recovered, []), recovered.slice(3));
   keys.confirm(second!);
   assert.deepEqual(
     holders.key('alice')!.sharings.map(({ sharing }) => sharing),
@@ -126,13 +128,28 @@ test('of sharings with the same epoch, a confirmed one erases the earlier ones a
   );
 });
 
-test('a noted sharing of the same epoch may be the later one, unless the party has just made the confirmed one', async () => {
+test('a noted sharing of the same epoch is dropped if it is the earlier one, and kept if it is the later one', async () => {
   const holders = await key.start({}, ['alice']);
   const { keys, store } = holders.at('alice').context;
   store.addSuccessor(holders.attempt(1000, []));
   const sharing = holders.attempt(1000, ['alice']);
+  const later = holders.attempt(1000, []);
+  store.addSuccessor(later);
   keys.confirm(sharing);
-  assert.equal(holders.key('alice')!.successors.length, 1);
-  keys.confirmMade(sharing);
-  assert.equal(holders.key('alice')!.successors.length, 0);
+  assert.deepEqual(holders.key('alice')!.successors, [recordOf(later)]);
+});
+
+test('a party that leaves erases the earlier shares of the same epoch, and keeps a later one', async () => {
+  const holders = await key.start({}, ['charlie']);
+  const { keys, store } = holders.at('charlie').context;
+  const policy = parsePolicy({ and: ['alice', 'bob'] }, ['alice', 'bob']);
+  const without = makeSharing({ ...holders.sharing, policy, epoch: 1000 }, holders.sharing.history!);
+  holders.attempt(1000, ['charlie']);
+  store.addSuccessor(without);
+  const later = holders.attempt(1000, ['charlie']);
+  keys.confirm(without);
+  assert.deepEqual(
+    holders.key('charlie')!.sharings.map(({ sharing }) => sharing),
+    [later],
+  );
 });

@@ -27,7 +27,6 @@ test('a party that has left, and comes back, tells of the sharing that has repla
 // Lives in which it shows what a rule is for.
 for (const [rule, seed] of [
   ['noted first', 247],
-  ['highest epoch', 229],
   ['certificate first', 2],
   ['leavers keep the certificate', 200_567],
 ] as const)

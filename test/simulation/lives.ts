@@ -29,8 +29,6 @@ export type Rule =
   | 'noted first'
   /** Those who are absent must not be able to use the key. */
   | 'the absent do not suffice'
-  /** A new sharing has an epoch above all that are known. */
-  | 'highest epoch'
   /** Shares are erased only once all new ones are stored. */
   | 'certificate first'
   /** A party that leaves keeps the certificate of the sharing that has replaced its own. */
@@ -297,11 +295,7 @@ export class Life {
     const ignored = this.#without === 'the absent do not suffice' ? NAMES : lost;
     checkSuccession({ old, policy, holders: names(holders), lost: ignored }, names(all), told);
     const highest = Math.max(...told.map(({ sharing }) => sharing.epoch));
-    const next = sharingFor(
-      policy,
-      1 + (this.#without === 'highest epoch' ? old.epoch : highest),
-      this.#dice,
-    );
+    const next = sharingFor(policy, 1 + highest, this.#dice);
     this.#made.set(next, new Set());
 
     let steps = 0;

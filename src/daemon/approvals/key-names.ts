@@ -15,7 +15,7 @@ export function nameAfter(request: Request): Name | undefined {
     case 'import':
       return request.name;
     case 'reshare':
-      return request.terms.name;
+      return request.newcomers.length > 0 ? request.terms.name : undefined;
     case 'delete':
       return null;
     // A new key has no other name that it could leave, and completing a pending key keeps its name.
@@ -39,7 +39,7 @@ export interface KeyNames {
 /**
  * How this party sees the names in a request. `stored` are its terms of the key, and `after` is that of {@link nameAfter}.
  *
- * A party that does not hold the key yet takes the name from the request. A false name does not get past the holders: a
+ * A party that gets a share and brings none takes the name from the request. A false name does not get past the holders: a
  * resharing needs enough of them to sign, and each refuses to give new holders another name than its own.
  */
 export function namesOf(
@@ -47,10 +47,10 @@ export function namesOf(
   operation: string,
   after: Name | undefined,
 ): KeyNames {
-  if (stored === undefined) return { keyName: after ?? undefined, names: [] };
+  if (stored === undefined || (operation === 'reshare' && after !== undefined))
+    return { keyName: after ?? undefined, names: [] };
   const { name } = stored;
-  // In a resharing, a party that has the key keeps its terms.
-  const isKept = after === undefined || after === name || operation === 'reshare';
+  const isKept = after === undefined || after === name;
   return { keyName: name ?? undefined, names: isKept ? [] : [name, after].filter((each) => each !== null) };
 }
 

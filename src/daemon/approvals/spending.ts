@@ -71,12 +71,12 @@ function accountOf(policy: ApprovalPolicy, rule: string): Account {
   return account;
 }
 
-/** Whether the rule that has made `entry` is still in the file, under its title. */
+/** Whether the rule that has made `entry` is still in the file, under its title and with a limit. */
 function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
   const accounts = accountsOf(policy);
   const titled = accounts.get(entry.rule);
-  if (titled === undefined) return false;
-  if (entry.asset === undefined) return titled.hasLimit;
+  if (!titled?.hasLimit) return false;
+  if (entry.asset === undefined) return true;
   if (titled.asset !== entry.asset) return false;
   const isSame = ({ conditions }: Account): boolean => conditions === entry.conditions;
   // Other conditions mean that the rule was edited, unless it stands under another title.

@@ -11,7 +11,7 @@ import { checkParties, chooseKey } from '../choose-key.js';
 import { inForce, newestOf } from '../key-ring.js';
 import { askedBy, keyField } from './fields.js';
 import type { OrderedOperation } from './operation.js';
-import { changeFields, changeTerms, holdersOf } from './terms.js';
+import { changeFields, changeTerms, holdersOf, numberOf } from './terms.js';
 
 const DAY_MILLIS = 24 * 3_600_000;
 const DEFAULT_DAYS = 30;
@@ -37,7 +37,7 @@ export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest> =
   requestOf({ key, days = DEFAULT_DAYS }, { cluster, store, clock, random, client }) {
     const stored = chooseKey(store, key);
     checkParties(cluster, newestOf(stored).sharing);
-    const number = stored.terms.number + 1;
+    const number = numberOf(stored.terms, clock) + 1;
     return { operation: 'delete', ...askedBy({ clock, random, client }), key: stored.keyId, number, days };
   },
 

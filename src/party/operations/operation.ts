@@ -60,6 +60,7 @@ export interface ReadMessage extends Reading {
 export interface KeyHolder {
   readonly cluster: ClusterConfig;
   readonly store: Keystore;
+  readonly clock?: Pick<Clock, 'now'> | undefined;
   /** Of a daemon. */
   readonly policyApprovals?: ChangeablePolicy | undefined;
   /** Of a daemon: SHA-256 of the certificate of a party, if its link is up. */

@@ -11,7 +11,7 @@ import { factsOf } from '../sharing-facts.js';
 import { backUpStored, backupField, type MadeBackupFile, newTarget } from '../stored-backup.js';
 import { askedBy, askedFields, keyField, keyIdField, refused } from './fields.js';
 import type { KeyOutcome, OrderedOperation, RunContext } from './operation.js';
-import { knownOf } from './reshare.js';
+import { knownOf, outsidersOf } from './reshare.js';
 
 const order = z.strictObject({
   key: keyField,
@@ -48,6 +48,10 @@ export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest> =
     const { sharing } = newestOf(stored);
     checkParties(cluster, sharing);
     const { parties, curve, policy } = sharing;
+    // A refresh would erase the records of such attempts. Then nobody would have these parties erase their shares.
+    const outsiders = outsidersOf(stored, parties).join(', ');
+    if (outsiders !== '')
+      throw refused(`${outsiders} may have a share from a resharing that was cut off: run reshare first`);
     return { parties, curve, policy, sharing, hasSetup: false };
   },
 
@@ -122,6 +126,6 @@ async function renewShares(
   };
   using state = await openSession(session, plan, (run) => refreshSession(run, old, multiplication, store));
   const refreshed = state.share.sharing;
-  keys.confirmMade(refreshed, state.share.certificate);
+  keys.confirm(refreshed, state.share.certificate);
   return { refreshed, backup };
 }

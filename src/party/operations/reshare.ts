@@ -53,7 +53,7 @@ const request = z.strictObject({
   ...askedFields,
   /** The sharing in force. */
   sharing: recordField,
-  /** For parties that do not have the key yet. The others keep their own. No initiator can have anybody erase a share by them. */
+  /** For parties that get a share and bring none. The holders keep their own. No initiator can have anybody erase a share by them. */
   terms: termsSchema.extend({ state: stateField, deletedAt: z.null() }),
   policy: policyField,
   /** The parties that bring their present shares. */
@@ -140,7 +140,7 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest> =
           `${store.party} has other terms for the key: ${textOf(stored.terms)}; give the key to its present holders alone, then change its terms`,
         );
     }
-    const { name } = terms;
+    const name = added.includes(store.party) ? terms.name : null;
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
     if (namesake !== undefined && !equalBytes(namesake.keyId, keyId))
       throw refused(`${store.party} has another key named ${name}`);
@@ -152,8 +152,8 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest> =
     key: printId(sharing.keyId),
   }),
 
-  async read(asked) {
-    const fields = explain(asked);
+  async read(asked, { store }) {
+    const fields = explain(asked, store.key(asked.sharing.keyId));
     const summary = `other holders: ${formatPolicy(asked.policy)}`;
     return [
       {
@@ -179,24 +179,24 @@ const isWithin = ({ name, kinds, state }: KeyTerms, own: KeyTerms): boolean =>
   (state !== 'enabled' || own.state === 'enabled');
 
 /** What an approver must know, in whole words. */
-function explain({
-  sharing,
-  terms,
-  policy,
-  parties: present,
-  lost,
-  newcomers,
-}: ReshareRequest): readonly Field[] {
+function explain(
+  { sharing, terms, policy, parties: present, lost, newcomers }: ReshareRequest,
+  stored: StoredKey | undefined,
+): readonly Field[] {
   const { parties, publicKey, epoch } = sharing;
   const then = leaves(policy);
   const leaving = parties.filter((name) => !then.includes(name));
-  const absent = parties.filter((name) => !present.includes(name) && !lost.includes(name));
+  const isAbsent = (name: PartyName): boolean => !present.includes(name) && !lost.includes(name);
   const rows: readonly (readonly [string, readonly string[]])[] = [
     ['key', [`${printId(sharing.keyId)}, public key ${Buffer.from(publicKey.toBytes()).toString('hex')}`]],
     ['held now by', [formatPolicy(sharing.policy)]],
     ['held then by', [formatPolicy(policy)]],
     ['leaves, and erases its share', leaving.filter((name) => present.includes(name))],
-    ['not here, and keeps an old share', absent],
+    ['not here, and keeps an old share', parties.filter(isAbsent)],
+    [
+      'not here, and may have a share of an attempt that was cut off',
+      outsidersOf(stored, parties).filter(isAbsent),
+    ],
     ['said to have lost its share: whoever has it can use it with others', lost],
     [
       'gets a share, known by its certificate only: compare with what `certs check` shows there',
@@ -217,6 +217,14 @@ export const knownOf = ({ sharings, successors }: StoredKey): readonly KnownShar
   })),
   ...successors.map((record) => ({ sharing: sharingOfRecord(record), confirmed: false })),
 ];
+
+/** Parties beside `parties` that may have got a share of the key, in a resharing that was cut off. */
+export function outsidersOf(key: StoredKey | undefined, parties: readonly PartyName[]): readonly PartyName[] {
+  const attempts = key === undefined ? [] : knownOf(key).filter(({ confirmed }) => !confirmed);
+  return [...new Set(attempts.flatMap(({ sharing }) => sharing.parties))].filter(
+    (name) => !parties.includes(name),
+  );
+}
 
 /** What a party tells the others of a key's sharings. If it has left the key, it knows the one that has replaced its own. */
 export function toldOfKey(
@@ -272,13 +280,15 @@ async function change(context: RunContext, asked: ReshareRequest): Promise<KeyOu
       },
       store: async (share) => {
         const number = Math.min(terms.number, highestNumber(clock.now()));
+        // A party that comes back has missed the changes of the terms since it left.
+        if (stored !== undefined && held === undefined) keys.changeTerms(keyId, { ...terms, number });
         store.addSharing(share, 'reshare', undefined, { ...terms, number });
         if (backupTarget === undefined) return;
         const target = backupTarget(share);
         backup = await backUpStored(share, target, { ...session, store, emit, clock, beforeBackup });
       },
       confirm: (successor, certificate) => {
-        if (store.key(keyId) !== undefined) keys.confirmMade(successor, certificate);
+        if (store.key(keyId) !== undefined) keys.confirm(successor, certificate);
       },
     }),
   );

@@ -51,6 +51,13 @@ type TermsRequest = z.output<typeof request>;
 export const highestNumber = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
 
 /**
+ * The number that the next change must exceed. One that is more than a day above the limit was stored by a wrong clock, or by an
+ * earlier version on the word of a peer. It binds nothing, or no change could follow it.
+ */
+export const numberOf = ({ number }: KeyTerms, clock: KeyHolder['clock']): number =>
+  clock !== undefined && number > highestNumber(clock.now()) + 24 * 3_600 ? 0 : number;
+
+/**
  * Without daemons each party proposes a number of its own. A change that was cut off, or a recovery, lets them differ. It
  * is a broadcast, so that a peer cannot have others store different numbers.
  */
@@ -96,7 +103,7 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest> = {
       operation: 'terms',
       ...askedBy({ clock, random, client }),
       key: stored.keyId,
-      number: stored.terms.number + 1,
+      number: numberOf(stored.terms, clock) + 1,
       name: name ?? stored.terms.name,
       kinds: wanted,
       state: state ?? keptState(stored),
@@ -138,14 +145,14 @@ export function keptState(key: StoredKey): TermsRequest['state'] {
  */
 export function holdersOf(
   { key, number }: Pick<Change, 'key' | 'number'>,
-  { cluster, store }: KeyHolder,
+  { cluster, store, clock }: KeyHolder,
   isMade: (terms: KeyTerms) => boolean,
 ): Participants {
   const stored = store.key(key);
   if (stored === undefined) throw refused(`${store.party} has no key ${printId(key)}`);
   const { sharing } = newestOf(stored);
   checkParties(cluster, sharing);
-  const own = stored.terms.number;
+  const own = numberOf(stored.terms, clock);
   if (number < own || (number === own && !isMade(stored.terms)))
     throw refused(`${store.party} has newer terms for the key ${printId(key)}: ask at ${store.party}`);
   const { parties, curve, policy } = sharing;

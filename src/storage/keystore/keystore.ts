@@ -38,7 +38,7 @@ import {
   shareFile,
 } from './manifest.js';
 import { type KeystoreOptions, prepareFolder, unlockFolder } from './opening.js';
-import { mayFollow, replacedBy } from './replaced.js';
+import { mayFollow, notedAfter, replacedBy, withoutRecord } from './replaced.js';
 import { DEFAULT_TERMS, type KeyTerms } from './terms.js';
 
 export type { BackupRecord, ListedSharing, SetupInfo, SharingInfo } from './manifest.js';
@@ -50,7 +50,7 @@ export interface StoredKey {
   readonly terms: KeyTerms;
   /** Highest epoch first. Of the same epoch, the newest stored first. */
   readonly sharings: readonly SharingInfo[];
-  /** Records of sharings without this party that are to replace its own: changes of the parties that were cut off. */
+  /** Records of sharings that are to replace this party's own: changes of the parties that were cut off. */
   readonly successors: readonly Uint8Array[];
   /** Oldest first. */
   readonly backups: readonly BackupRecord[];
@@ -67,12 +67,8 @@ export interface CertifiedSharing {
   readonly certificate: Certificate;
 }
 
-export interface ConfirmOptions {
-  /** Whether the party knows that nothing of the key was made after this sharing. */
-  readonly isLast?: boolean;
-  /** Told which shares are about to go, and whether none is left then. If it throws, nothing is changed. */
-  readonly beforeErasing?: (replaced: readonly SharingInfo[], isAll: boolean) => void;
-}
+/** Told which shares are about to go, and whether none is left then. If it throws, nothing is changed. */
+export type BeforeErasing = (replaced: readonly SharingInfo[], isAll: boolean) => void;
 
 /** A set-up to store. Its secrets stay the caller's. */
 export interface NewSetup {
@@ -194,7 +190,7 @@ export class Keystore implements Disposable {
     using content = setup && this.#setupContent(info, setup);
     const secrets = new Map([[shareFile(keyId, shid), x]]);
     if (setup && content) secrets.set(setupFile(keyId, shid, setup.info.id), content);
-    const successors = withoutRecord(before.successors, sharing);
+    const successors = notedAfter(before.successors, sharing);
     this.#files.add(before, { ...before, sharings: [info, ...before.sharings], successors }, secrets);
     // This party will prove to the others that it holds the share: see that the disk has it.
     this.loadShare(keyId, shid)[Symbol.dispose]();
@@ -231,7 +227,7 @@ export class Keystore implements Disposable {
     keyId: Uint8Array,
     shid: Uint8Array,
     certificate: Certificate | null = null,
-    { isLast = false, beforeErasing }: ConfirmOptions = {},
+    beforeErasing?: BeforeErasing,
   ): void {
     const manifest = this.#manifest(keyId);
     const isThis = (sharing: Sharing): boolean => equalBytes(sharing.shid, shid);
@@ -239,8 +235,8 @@ export class Keystore implements Disposable {
     const known = manifest.successors.map(sharingOfRecord);
     const sharing = info?.sharing ?? known.find((each) => isThis(each) && !each.parties.includes(this.party));
     if (sharing === undefined) throw this.#unknown('sharing', shid);
-    const obsolete = replacedBy(sharing, manifest.sharings, isLast);
-    const successors = manifest.successors.filter((_, at) => mayFollow(sharing, known[at]!, isLast));
+    const obsolete = replacedBy(sharing, manifest.sharings, known);
+    const successors = manifest.successors.filter((_, at) => mayFollow(known[at]!, sharing, known));
     const isNew =
       info !== undefined && (!info.confirmed || (certificate !== null && info.certificate === null));
     if (!isNew && obsolete.length === 0 && successors.length === known.length) {
@@ -436,12 +432,6 @@ function inOrder<S extends ListedSharing>(
   const { keyId, terms, successors, backups } = manifest;
   const sharings = manifest.sharings.toSorted((a, b) => b.sharing.epoch - a.sharing.epoch);
   return { keyId, terms, sharings, successors, backups };
-}
-
-/** Records without that of `sharing`. */
-function withoutRecord(records: readonly Uint8Array[], sharing: Sharing): readonly Uint8Array[] {
-  const record = recordOf(sharing);
-  return records.filter((each) => !equalBytes(each, record));
 }
 
 /** The manifest with other set-ups of one sharing. */

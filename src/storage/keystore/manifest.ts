@@ -72,7 +72,7 @@ export interface Manifest {
   readonly terms: KeyTerms;
   /** Newest stored first. */
   readonly sharings: readonly SharingInfo[];
-  /** Records of sharings that this party has helped to make, and has no share of. Once confirmed, they replace its own. */
+  /** Records of sharings that this party has helped to make, newest first: see replaced.ts. Once confirmed, they replace its own. */
   readonly successors: readonly Uint8Array[];
   /** The sharing that has replaced this party's own without giving it a share. Null while it is one of the key's parties. */
   readonly departure: Departure | null;

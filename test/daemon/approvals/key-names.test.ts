@@ -114,3 +114,8 @@ test('tests of the file can give a key another name', () => {
     /tests\[0\]\.request\.name/,
   );
 });
+
+test('a party that comes back to a key judges the resharing by the name that it is given', () => {
+  assert.deepEqual(namesOf({ name: 'stale' }, 'reshare', 'treasury'), { keyName: 'treasury', names: [] });
+  assert.deepEqual(namesOf({ name: 'treasury' }, 'reshare', undefined), { keyName: 'treasury', names: [] });
+});

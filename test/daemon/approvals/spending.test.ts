@@ -75,6 +75,9 @@ test('amounts of a rule that is gone or renamed count for every rule of that cha
   // Its title goes to another rule.
   assert.deepEqual(after({ payments: others, others: payments }), ['payments 7', 'others 7']);
   assert.deepEqual(after({ payments: base }), ['others 7']);
+  // It is edited, too, and its title goes to a rule without a limit.
+  const unlimited = { ...payments, perDay: undefined };
+  assert.ok(after({ payments: unlimited, edited: { ...payments, perDay: '9' } }).includes('edited 7'));
 });
 
 test('a rule that is edited keeps its amounts, and so does a token under another symbol', () => {

@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a new holder knows no name',
     file: 'daemon/approvals/key-names',
-    edits: [['return request.terms.name;', 'return undefined;']],
+    edits: [['return request.newcomers.length > 0 ? request.terms.name : undefined;', 'return undefined;']],
     test: 'daemon/approvals/renaming',
     named: 'holds at a new holder',
   },

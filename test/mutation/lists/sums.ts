@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rule without a limit takes amounts of version 1 away',
     file: 'daemon/approvals/spending',
-    edits: [['return titled.hasLimit;', 'return true;']],
+    edits: [['!titled?.hasLimit', '!titled']],
     test: 'daemon/approvals/spending',
     named: 'a file of version 1 opens',
   },
