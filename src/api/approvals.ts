@@ -19,7 +19,7 @@ export function describeApprovalPolicy({
 }: Target): CommandResult<'approval-policy'> {
   const { file, people } = policyApprovals;
   const { policy } = file;
-  const { suspensions } = people;
+  const { suspensions, ignored } = people;
   return {
     event: 'approval-policy',
     party: self,
@@ -33,6 +33,7 @@ export function describeApprovalPolicy({
       passkeys: [...passkeys],
       suspended: suspensions.some(({ person }) => person === name),
       suspendedBy: suspensions.flatMap(({ person, by }) => (person === name ? [by] : [])),
+      ignored: ignored.flatMap(({ person, by }) => (person === name ? [by] : [])),
     })),
     warnings: [...file.warnings],
     rules: policy?.rules.map(({ name }) => name) ?? [],

@@ -327,7 +327,9 @@ export const COMMANDS = {
           /** Whether the person's approvals do not count for now. */
           suspended: z.boolean(),
           /** The parties that have suspended the person. */
-          suspendedBy: z.array(party),
+          suspendedBy: z.array(party).optional(),
+          /** The parties whose suspensions of the person do not count here. */
+          ignored: z.array(party).optional(),
         }),
       ),
       /** Their names. */
@@ -426,7 +428,7 @@ export const COMMANDS = {
     order: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('forgotten'), party, keyId: z.string() }),
   },
-  /** Has no approval of a person count at any daemon, or lets them count again here. */
+  /** Has no approval of a person count at any daemon, or lifts that: this party's suspension everywhere, others here. */
   suspend: {
     order: z.strictObject({
       person: personField,

@@ -352,12 +352,12 @@ export class Initiator {
       if (peer !== sender) this.#context.post(peer, 'approvals', { id: own!.id, approvals: [...approvals] });
   }
 
-  /** Ends the request `id`, which a person has rejected, and any in its place. Throws `USAGE` when it is too late. */
-  refuse(id: string, reason: string): void {
+  /** Ends the request `id`, which `person` has rejected, and any in its place. Throws `USAGE` when it is too late. */
+  refuse(id: string, reason: string, person?: string): void {
     const { self, audit } = this.#context;
     const series = this.#series.get(id);
     if (series === undefined) return;
-    series.rejection ??= rejected(self, reason);
+    series.rejection ??= rejected(self, reason, person);
     const own = this.#own.get(series.last);
     if (own === undefined || own.isRejected) return;
     if (own.isReleased || !audit.unfinished().has(series.last))
@@ -727,10 +727,10 @@ const tooLong = (): MpcError =>
     hint: 'stop the daemons and run `sign` at all parties of the quorum: that signs longer messages',
   });
 
-const rejected = (peer: PartyName, reason = 'it gives no reason'): MpcError =>
+const rejected = (peer: PartyName, reason = 'it gives no reason', person?: string): MpcError =>
   new MpcError('REJECTED', `${peer} does not take part: ${reason}`, {
     culprits: [peer],
-    hint: `ask those who run ${peer}`,
+    hint: person === undefined ? `ask those who run ${peer}` : `ask ${person} why`,
   });
 
 const unknown = (peer: PartyName): MpcError =>

@@ -221,6 +221,20 @@ test('a signed request is carried out once', TIMEOUT, async () => {
   assert.deepEqual(await call(port, '/v1/sign', sign), first);
 });
 
+test('a refusal says whether a client can be given the right', TIMEOUT, async () => {
+  const port = await serve();
+  for (const [name, hint] of [
+    ['backup', /`ecdsa-mpc clients add`/],
+    ['delete', /^only the user of the daemon/],
+    ['suspend', /^only the user of the daemon/],
+    ['nonsense', /^there is no such command/],
+  ] as const) {
+    const { status, body: error } = await call(port, `/v1/${name}`, { headers: bearer(shop), body: '{}' });
+    assert.deepEqual([status, error.code], [403, 'FORBIDDEN']);
+    assert.match(String(error.hint), hint);
+  }
+});
+
 test('a client that may refresh a key cannot have its share backed up', TIMEOUT, async () => {
   const port = await serve();
   const body = JSON.stringify({ backup: { to: 'a key', file: '/tmp/share' } });

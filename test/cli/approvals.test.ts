@@ -106,7 +106,11 @@ test('from the first file to a change that people approve', async () => {
   await says('alice', 'init', 'first.json');
   const { consoles } = JSON.parse(readFileSync(join(folder, 'first.json'), 'utf8'));
   assert.deepEqual(consoles, { alice: 'http://localhost:9001', bob: `http://localhost:${port}` });
+  const unended = readFileSync(join(folder, 'first.json'), 'utf8').trimEnd();
+  writeFileSync(join(folder, 'first.json'), unended);
   const first = await install('first.json');
+  const [printed, summary = ''] = await says('alice', 'show');
+  assert.deepEqual([printed, summary.split('\n', 2)], [unended, ['', `hash ${first}`]]);
 
   const end = Date.now() + 3_600_000;
   const decided = (person: string, policy: string) =>
@@ -163,7 +167,14 @@ test('from the first file to a change that people approve', async () => {
   const again = await says('alice', 'suspend', 'ann', '--off');
   assert.deepEqual(again, ['approvals of ann count again at alice\n', '']);
   assert.equal(await shown(), 'hash HASH\nbob: the same\n');
-  await says('alice', 'suspend', 'ann', '--off', '--ignore', 'bob');
+  await says('alice', 'suspend', '--off', '--ignore', 'bob,bob', 'ann');
+  assert.equal(await shown(), 'hash HASH\nbob: the same\nignored: suspensions of ann by bob\n');
+  const { people } = JSON.parse((await says('alice', 'show', '--json'))[0]!);
+  assert.deepEqual([people[0].ignored, people[1].ignored], [['bob'], []]);
+  assert.deepEqual(await says('bob', 'suspend', 'ann', '--off'), [
+    'approvals of ann count again at all parties; a suspension by another party ends at bob only\n',
+    '',
+  ]);
   const { stdout: log } = await daemons.run('alice', 'audit', 'show');
   assert.match(log, / suspension person=ann by=alice suspended=false ignored=bob\n/);
   await daemons.stopAll();

@@ -183,7 +183,8 @@ export const orderSchema = z.looseObject({
 export type Order = z.output<typeof orderSchema>;
 
 /** The error for what `client` was not given the right to do. */
-export const forbidden = ({ name }: Client, what: string): MpcError =>
-  new MpcError('FORBIDDEN', `the client ${name} may not ${what}`, {
-    hint: 'its rights are given by `ecdsa-mpc clients add`, where the daemon runs',
-  });
+export const forbidden = (
+  { name }: Client,
+  what: string,
+  hint = 'its rights are given by `ecdsa-mpc clients add`, where the daemon runs',
+): MpcError => new MpcError('FORBIDDEN', `the client ${name} may not ${what}`, { hint });

@@ -74,9 +74,17 @@ function rightOf<R extends Right>(
   client: Client,
   name: string,
 ): R {
-  const right = Object.hasOwn(table, name) ? table[name] : NEVER;
-  if (right !== NEVER && (right.needs === 'nothing' || client.may.includes(right.needs))) return right;
-  throw forbidden(client, printable(name, 80));
+  if (!Object.hasOwn(table, name))
+    throw forbidden(client, printable(name, 80), 'there is no such command: see GET /v1/openapi.json');
+  const right = table[name];
+  if (right === NEVER)
+    throw forbidden(
+      client,
+      name,
+      'only the user of the daemon can do this; no client can be given this right',
+    );
+  if (right.needs === 'nothing' || client.may.includes(right.needs)) return right;
+  throw forbidden(client, name);
 }
 
 /**

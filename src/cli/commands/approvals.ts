@@ -7,10 +7,15 @@ import { folded, terminalSafe } from '../../core/untrusted.js';
 import type { Policy } from '../../crypto/access/policy.js';
 import { findDaemon, requireDaemon, runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
-import type { CommandContext, SharedOptions } from '../options.js';
+import { type CommandContext, namesOption, type SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { printJson, printLine, tellResult } from '../ui.js';
 import { requestOption } from './requests.js';
+
+interface SuspendOptions extends SharedOptions {
+  readonly off?: boolean;
+  readonly ignore?: string[];
+}
 
 const EXAMPLES = `  $ ecdsa-mpc approvals init approvals.json --self alice
   $ ecdsa-mpc approvals check approvals.json
@@ -94,23 +99,13 @@ export function approvalsCommand(context: CommandContext): Command {
         'everywhere, and those by other parties here.',
     )
     .argument('<person>', 'as the approval policy names the person')
-    .option('--off', 'let the approvals count again, at this party')
+    .option('--off', 'lift the suspension by this party at all parties, and those by other parties here')
     .option(
-      '--ignore <party...>',
-      'with --off: later suspensions of the person by these parties do not count here',
+      '--ignore <parties>',
+      'with --off: parties whose later suspensions of the person do not count here, separated by commas',
+      namesOption,
     )
-    .action(
-      async (
-        person: string,
-        { off = false, ignore }: { off?: boolean; ignore?: string[] },
-        self: Command,
-      ) => {
-        const options = self.optsWithGlobals<SharedOptions>();
-        const told = await run(options, 'suspend', { person, on: !off, ignore });
-        if (options.json) printJson(told);
-        else printLine(`approvals of ${person} ${off ? `count again at ${told.party}` : 'count no more'}`);
-      },
-    );
+    .action((person: string, _options, self: Command) => suspendPerson(person, self.optsWithGlobals(), run));
 
   const command = new Command('approvals')
     .summary('say which people must approve what')
@@ -225,6 +220,7 @@ async function showFile(options: SharedOptions, run: Run): Promise<void> {
   const { party, hash, text = '', peers, people } = found;
   // As it is, so that a copy has the same hash. It is ASCII without control characters.
   process.stdout.write(text);
+  if (text !== '' && !text.endsWith('\n')) process.stderr.write('\n');
   const tell = (line: string) => process.stderr.write(`${terminalSafe(line)}\n`);
   tell(hash === undefined ? `${party} has no approval policy` : `hash ${hash}`);
   for (const { peer, hash: other } of peers)
@@ -232,6 +228,22 @@ async function showFile(options: SharedOptions, run: Run): Promise<void> {
   for (const warning of found.warnings ?? []) tell(`warning: ${warning}`);
   const suspended = people.filter((person) => person.suspended).map(({ name }) => name);
   if (suspended.length > 0) tell(`suspended: ${suspended.join(', ')}`);
+  for (const { name, ignored = [] } of people)
+    if (ignored.length > 0) tell(`ignored: suspensions of ${name} by ${ignored.join(', ')}`);
+}
+
+async function suspendPerson(person: string, options: SuspendOptions, run: Run): Promise<void> {
+  const { off = false, ignore, json } = options;
+  const before = off && !json ? (await run(options, 'approval-policy', {})).people : [];
+  const told = await run(options, 'suspend', { person, on: !off, ignore });
+  if (json) return printJson(told);
+  const { party } = told;
+  if (!off) return printLine(`approvals of ${person} count no more`);
+  if (before.some(({ name, suspendedBy }) => name === person && suspendedBy?.includes(party)))
+    printLine(
+      `approvals of ${person} count again at all parties; a suspension by another party ends at ${party} only`,
+    );
+  else printLine(`approvals of ${person} count again at ${party}`);
 }
 
 async function explainRequest(id: string, options: SharedOptions, run: Run): Promise<void> {

@@ -1,5 +1,5 @@
 /** `ecdsa-mpc clients`: which programs may use the daemon over the network, and for what. */
-import { Command, Option } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import type { Permission } from '../../api/clients/clients.js';
 import type { CommandName, CommandOrder, CommandResult } from '../../api/schemas.js';
 import type { KindName } from '../../content/content.js';
@@ -21,6 +21,26 @@ const EXAMPLES = `  $ ecdsa-mpc clients add shop --self alice --keys treasury --
   $ ecdsa-mpc clients list --self alice
   shop      MPCK…  may sign ethereum with treasury
   $ ecdsa-mpc clients remove shop --self alice`;
+
+/** All rights of clients, without the daemon's code: help needs the names only. */
+const RIGHTS: readonly string[] = Object.keys({
+  sign: true,
+  keygen: true,
+  refresh: true,
+  backup: true,
+  status: true,
+  requests: true,
+  approve: true,
+  reject: true,
+} satisfies Record<Permission, true>);
+
+function rightsArgument(text: string): Permission[] {
+  const names = [...new Set(namesOption(text))];
+  if (names.every((name): name is Permission => RIGHTS.includes(name))) return names;
+  throw new InvalidArgumentError(
+    `choose from ${RIGHTS.join(', ')}; only the user of the daemon can do anything else`,
+  );
+}
 
 export function clientsCommand(context: CommandContext): Command {
   const run = async <N extends CommandName>(self: Command, name: N, order: CommandOrder<N>) => {
@@ -48,8 +68,8 @@ export function clientsCommand(context: CommandContext): Command {
     )
     .addOption(kindsOption('all that these keys sign'))
     .addOption(
-      new Option('--may <commands>', 'what it may do, separated by commas')
-        .argParser(namesOption)
+      new Option('--may <commands>', `what it may do, separated by commas, of ${RIGHTS.join(', ')}`)
+        .argParser(rightsArgument)
         .default(['sign'], 'sign'),
     )
     .action(async (name: string, _options, self: Command) => {

@@ -290,7 +290,7 @@ export class ApprovalExchange {
     }
     if (approval.decision !== 'rejected') return;
     const reason = `${approval.person} has rejected it`;
-    if (from === undefined) initiator.refuse(id, reason);
+    if (from === undefined) initiator.refuse(id, reason, approval.person);
     // The initiator of a change ends it, unless it knows of a suspension that is still on its way here. Meanwhile the
     // rejection keeps this party from taking part.
     else if (!isPassedUp || !policyApprovals.isChange(id)) participant.refuse(id, reason);

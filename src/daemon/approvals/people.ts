@@ -158,6 +158,11 @@ export class People {
     return this.#suspensions.standing;
   }
 
+  /** Which peers the operator has had ignored, and about whom. */
+  get ignored(): readonly Suspension[] {
+    return this.#suspensions.all.filter(({ state }) => state === 'ignored');
+  }
+
   /** Whom this party has suspended, as its greetings list them. */
   get suspendedHere(): readonly string[] {
     return this.#suspensions.list;

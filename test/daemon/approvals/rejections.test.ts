@@ -38,7 +38,7 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
 const POLICY = policyWith(TWO_PEOPLE);
-const REJECTED = ['REJECTED', 'alice does not take part: cleo has rejected it'];
+const REJECTED = ['REJECTED', 'alice does not take part: cleo has rejected it', 'ask cleo why'];
 
 async function started(settings: DaemonSettings = { policy: POLICY }) {
   const { daemons, sharing } = await shared.make();
@@ -57,7 +57,7 @@ function order({ daemon }: TestDaemon, sharing: Sharing) {
   const outcome = daemon.ask(without(new Set()), { ...nobody(), emit, without });
   const end = outcome.then(
     () => ['signed'],
-    ({ code, message }: MpcError) => [code, message],
+    ({ code, message, hint }: MpcError) => [code, message, hint],
   );
   return { ids, end };
 }

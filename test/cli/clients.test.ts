@@ -1,0 +1,15 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { PERMISSIONS } from '#src/api/clients/clients.js';
+import { command, REPOSITORY } from '../support/command.js';
+
+test('clients add names the rights that there are, before it looks for a daemon', async () => {
+  const args = ['clients', 'add', 'shop', '--keys=treasury', '--may=sign,delete'];
+  const { status, stderr } = await command(args, { cwd: REPOSITORY });
+  assert.equal(status, 2);
+  assert.match(stderr, /'sign,delete' is invalid/);
+  assert.ok(
+    stderr.includes(`hint: choose from ${PERMISSIONS.join(', ')}; only the user of the daemon`),
+    stderr,
+  );
+});
