@@ -132,7 +132,7 @@ export class KilledParties {
     return keys;
   }
 
-  /** Throws when a state folder holds anything but what its keys need, or is locked. */
+  /** Throws when a state folder holds anything but what its keys need and the log of erased shares, or is locked. */
   async assertTidy(self: PartyName): Promise<void> {
     const folder = this.stateOf(self);
     const names = readdirSync(folder);
@@ -146,7 +146,9 @@ export class KilledParties {
       (sum, { sharings }) => sum + 1 + sharings.reduce((files, { setups }) => files + 1 + setups.length, 0),
       0,
     );
-    const found = names.filter((name) => name !== 'keystore.json' && !locks.includes(name));
+    const found = names.filter(
+      (name) => !['keystore.json', 'audit.log'].includes(name) && !locks.includes(name),
+    );
     assert.equal(found.length, needed, names.join(' '));
   }
 
