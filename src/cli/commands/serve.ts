@@ -13,7 +13,7 @@ import { programVersion } from '../version.js';
 
 const EXAMPLES = `  $ ecdsa-mpc serve --self alice
   [alice] Listening on 127.0.0.1:7001, waiting for bob, charlie, dave
-  [alice] Serving (version 0.2.1); requests of peers are decided on by: manual
+  [alice] Serving (version 0.3.0); requests of peers are decided on by: manual
   …
   $ ecdsa-mpc sign --self alice --message "first of March"      asks that daemon, and through it the others
   $ ecdsa-mpc requests --self bob                               what waits for bob's approval

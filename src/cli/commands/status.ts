@@ -9,10 +9,10 @@ import { requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
 
 const EXAMPLES = `  $ ecdsa-mpc status --self alice
-  Party:         alice, version 0.2.1, up since 2026-11-22T10:02:03.456Z
+  Party:         alice, version 0.3.0, up since 2026-11-22T10:02:03.456Z
   Certificate:   until 2028-02-25
   Approval:      manual
-  Link:          bob is up, 0.4 ms, version 0.2.1, certificate until 2028-02-25
+  Link:          bob is up, 0.4 ms, version 0.3.0, certificate until 2028-02-25
   …`;
 
 export function statusCommand(context: CommandContext): Command {
