@@ -129,6 +129,10 @@ export const CONTROL_SCHEMAS = {
   unconfirmed: z.strictObject({ key: keyIdField, above: epochField }),
   /** All parties of the sharing have proved that they have stored their shares. */
   certificate: z.strictObject({ sharing: recordField, certificate: certificateSchema }),
+  /** The days of a deleted key ended `at` this time, milliseconds since 1970, by the sender's clock. Does the receiver agree? */
+  deletion: z.strictObject({ id, key: keyIdField, at: z.int().min(0) }),
+  /** It does. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */
+  'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
   /** Make presignatures now, for the sender to use. */
   presign: z.strictObject({
     id,

@@ -87,6 +87,7 @@ export class Daemon implements Disposable {
     this.exchange.linkUp(peer);
     this.coverage.linkUp(peer);
     this.certificates.linkUp(peer);
+    this.deletions.linkUp(peer);
     this.initiator.linkUp(peer);
     this.#refiller.look();
   }
@@ -180,6 +181,10 @@ export class Daemon implements Disposable {
         return this.certificates.asked(from, body);
       case 'certificate':
         return await this.certificates.received(from, body);
+      case 'deletion':
+        return this.deletions.asked(from, body);
+      case 'deletion-answer':
+        return this.deletions.answered(from, body);
       case 'presign':
         await this.#refiller.help(from, body);
         return this.#refiller.look();

@@ -3,7 +3,7 @@
  * is erased, why, and on whose word. A party's last share of a key goes only
  *
  * - for a resharing that the party has approved and noted,
- * - for a deletion that it has approved, when the time has come for its peers, too, or
+ * - for a deletion that it has approved, when the days are over for its peers, too, or
  * - on the command of its operator.
  */
 import { invariant, type PartyName } from '../core/errors.js';

@@ -115,7 +115,7 @@ test('a deleted key waits; one clock erases nothing, and the operator does so wh
   assert.match((await failure(erase())).message, /waits until 20/);
   clock.pass(HOUR);
   await settled();
-  assert.match(warnings.join(), /are over by the clock of this machine.*ecdsa-mpc keys erase/);
+  assert.match(warnings.join(), /by the clock of this machine, but \w+ says that they are not.*keys erase/);
   // Nothing is erased that an operation is using.
   const using = context.locks.of(printId(sharing.keyId)).join();
   const erased = erase();

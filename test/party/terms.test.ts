@@ -8,6 +8,7 @@ import { systemClock } from '#src/party/clock.js';
 import { terms } from '#src/party/operations/terms.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
+import { failing } from '../support/failing-store.js';
 import { errorAt, type Intercept, valuesOf } from '../support/memory-network.js';
 import { type Home, Homes } from '../support/stores.js';
 
@@ -49,6 +50,24 @@ async function change(
 test('parties that have counted differently agree on the highest number', async () => {
   const outcomes = await homes.command((home) => change(home, home.self === 'alice' ? 4 : 0));
   assert.deepEqual(valuesOf(outcomes), [5, 5, 5]);
+});
+
+test('a change succeeds only when every party has stored it', async () => {
+  const outcomes = await homes.command(
+    ({ keys, work }) => {
+      const content = terms.requestOf(
+        { state: 'disabled' },
+        { ...work.session, store: keys.ring.store, clock: systemClock },
+      );
+      return terms.run({ ...work, name: 'terms', keys: keys.ring, clock: systemClock }, content);
+    },
+    { store: failing('charlie', 'changeTerms', 'before') },
+  );
+  for (const self of ['alice', 'bob'])
+    assert.equal(
+      errorAt(outcomes, self).hint,
+      `${self} has stored the change, and other parties may not have: repeat it`,
+    );
 });
 
 test('a peer cannot use up the numbers', async () => {

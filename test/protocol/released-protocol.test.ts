@@ -7,7 +7,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { CONTROL_SCHEMAS } from '#src/daemon/control-messages.js';
 import { helloSchema, TRANSPORT_VERSION } from '#src/network/hello.js';
-import { numberRound } from '#src/party/operations/terms.js';
+import { numberRound, storedRound } from '#src/party/operations/terms.js';
 import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { dkgRounds } from '#src/protocol/dkg.js';
 import { importRounds } from '#src/protocol/import.js';
@@ -32,6 +32,7 @@ const policy = parsePolicy({ threshold: 2, of: parties }, parties);
 const rounds: readonly AnyRound[] = [
   confirmRound('agree', 'confirm'),
   numberRound,
+  storedRound,
   ...agreeOnSharingRounds(curve),
   ...pendingRounds(curve),
   ...dkgRounds({ curve, policy }),

@@ -97,6 +97,8 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   'backed-up': { anew: true, shares: [{ key: common.key, shid: id }] },
   unconfirmed: { key: common.key, above: 1 },
   certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },
+  deletion: { id, key: common.key, at: 1_800_000_000_000 },
+  'deletion-answer': { id, key: common.key, answer: 'agreed' },
   presign: { id, key: common.key, quorum: ['alice', 'bob'], count: 8 },
 };
 

@@ -9,7 +9,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import type { Signature } from '#src/crypto/curve/ecdsa.js';
-import { agreeOnNumber, numberRound } from '#src/party/operations/terms.js';
+import { agreeOnNumber, numberRound, storedRound } from '#src/party/operations/terms.js';
 import { type AgreedSharing, agreeOnSharing, agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { dkg, dkgRounds } from '#src/protocol/dkg.js';
 import { importKey, importRounds } from '#src/protocol/import.js';
@@ -218,15 +218,17 @@ function agreement(): Scenario<Uint8Array> {
 
 /** A change of a key's terms (src/party/operations/terms.ts). */
 function changingTerms(): Scenario<number> {
-  const rounds = [numberRound];
+  const rounds = [numberRound, storedRound];
   return {
     name: 'changing the terms of a key',
     parties: three,
     rounds,
     act: (party) =>
-      party.session({ operation: 'terms', rounds }, (run) =>
-        agreeOnNumber(run, party.self === 'alice' ? 5 : 4, 1000),
-      ),
+      party.session({ operation: 'terms', rounds }, async (run) => {
+        const number = await agreeOnNumber(run, party.self === 'alice' ? 5 : 4, 1000);
+        await run.confirm(storedRound, run.sid);
+        return number;
+      }),
     settle: sameFinding,
   };
 }

@@ -60,6 +60,7 @@ const NOBODY_NAMED = [
   /\/confirm\.direct\.digest$/,
   / echo\./,
   /^reshare\/(noted|confirmed)\./,
+  /^terms\/stored\./,
   /^presign\/open\.direct\.echo$/,
   // ψ_ij is tied to nothing but the signature that comes out.
   /^presign\/open\.direct\.items\.\d+\.psi$/,

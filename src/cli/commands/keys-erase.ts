@@ -36,7 +36,7 @@ export function eraseCommand(context: CommandContext): Command {
     .summary("erase this party's share of a deleted key whose days of waiting are over")
     .description(
       'Erase the share of a key that all parties have agreed to delete. The days of waiting must be over by the clock of ' +
-        'this machine: see that its date is right. Works with and without a running daemon.',
+        'this machine: see that its date is right. A daemon needs this command only if its peers do not agree. Works with and without a running daemon.',
     )
     .argument('<key>', 'name of the key, or the first digits of its id')
     .action((key: string, _options, self: Command) =>

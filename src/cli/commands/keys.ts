@@ -137,7 +137,7 @@ function deleteCommand(context: CommandContext): Command {
   const command = new Command('delete')
     .summary('have all parties erase their shares of a key, after some days')
     .description(
-      'Delete a key. It signs nothing from now on. After the days of waiting, every party erases its share; ' +
+      'Delete a key. It signs nothing from now on. After the days of waiting, every daemon erases its share, or `keys erase` does; ' +
         `until then \`keys enable\` cancels it. Backups still open. ${ALL_AGREE}`,
     )
     .argument('<key>', 'name of the key, or the first digits of its id')

@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import { checkKinds } from '../../content/content.js';
 import { equalBytes } from '../../core/bytes.js';
-import { invariant, MpcError } from '../../core/errors.js';
+import { asMpcError, invariant, MpcError } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
-import { broadcastRound, type Run } from '../../protocol/session/run.js';
+import { broadcastRound, confirmRound, type Run } from '../../protocol/session/run.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { type KeyTerms, nameOf } from '../../storage/keystore/terms.js';
 import { checkParties, chooseKey } from '../choose-key.js';
@@ -67,6 +67,9 @@ export const numberRound = broadcastRound({
   broadcast: z.strictObject({ number: changeFields.number }),
   maxBytes: 16,
 });
+
+/** The sender has stored the new terms. */
+export const storedRound = confirmRound('terms', 'stored');
 
 /** The highest number that a participant proposes. None may be above `limit`. */
 export async function agreeOnNumber(run: Run, proposed: number, limit: number): Promise<number> {
@@ -159,7 +162,10 @@ export function holdersOf(
   return { parties, curve, policy, sharing, hasSetup: true };
 }
 
-/** All parties agree on the change that `text` describes. Then this one stores `changed` in place of what it had. */
+/**
+ * All parties agree on the change that `text` describes. Then this one stores `changed` in place of what it had. Succeeds only when
+ * all have stored it.
+ */
 export async function changeTerms(
   { keys, session, name: id, clock }: Pick<RunContext, 'keys' | 'session' | 'name' | 'clock'>,
   { key, number }: Pick<Change, 'key' | 'number'>,
@@ -175,15 +181,26 @@ export async function changeTerms(
     keyId: key,
     // After a refresh that was cut off, not all participants hold the newest one.
     sharings,
-    rounds: [numberRound],
+    rounds: [numberRound, storedRound],
     terms: { terms: text },
   };
-  const { highest, common } = await openSession(session, plan, async (run) => ({
-    highest: await agreeOnNumber(run, number, highestNumber(clock.now())),
-    common: run.sharing,
-  }));
-  const sharing = sharings.find(({ shid }) => common !== undefined && equalBytes(shid, common.shid));
-  invariant(sharing, 'the session chose a sharing that this party does not hold');
-  keys.changeTerms(key, { ...stored.terms, ...changed, number: highest });
-  return { sharing };
+  let isStored = false;
+  try {
+    return await openSession(session, plan, async (run) => {
+      const sharing = sharings.find(
+        ({ shid }) => run.sharing !== undefined && equalBytes(shid, run.sharing.shid),
+      );
+      invariant(sharing, 'the session chose a sharing that this party does not hold');
+      const highest = await agreeOnNumber(run, number, highestNumber(clock.now()));
+      keys.changeTerms(key, { ...stored.terms, ...changed, number: highest });
+      isStored = true;
+      await run.confirm(storedRound, run.sid);
+      return { sharing };
+    });
+  } catch (cause) {
+    if (!isStored) throw cause;
+    const { code, message, culprits } = asMpcError(cause);
+    const hint = `${keys.self} has stored the change, and other parties may not have: repeat it`;
+    throw new MpcError(code, message, { culprits, hint, cause });
+  }
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encode } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
-import { encodeFrame } from '#src/protocol/session/frames.js';
+import { encodeFrame, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
 import type { Descriptor, SessionOptions } from '#src/protocol/session/session.js';
 import {
   errorAt,
@@ -126,14 +126,14 @@ test('different protocol versions: every side names both', async () => {
     assert.equal(errorAt(outcomes, name).code, 'DISAGREEMENT');
     assert.equal(
       errorAt(outcomes, name).message,
-      'bob speaks version 3 of the protocol, this party version 2',
+      `bob speaks version 99 of the protocol, this party version ${PROTOCOL_VERSION}`,
     );
   }
 });
 
 /** A hello of a later version: it has the common fields and others that this version does not know. */
 function otherVersion(hello: Uint8Array): Uint8Array {
-  const head = encode({ kind: 'hello', operation: 'test', version: 3, capabilities: ['new'] });
+  const head = encode({ kind: 'hello', operation: 'test', version: 99, capabilities: ['new'] });
   assert(hello.length > head.length);
   const length = new Uint8Array(4);
   new DataView(length.buffer).setUint32(0, head.length);
