@@ -35,7 +35,7 @@ import {
   refused,
 } from './fields.js';
 import { setUpKey } from './keygen.js';
-import type { KeyOutcome, OrderedOperation, RunContext } from './operation.js';
+import type { KeyHolder, KeyOutcome, OrderedOperation, RunContext } from './operation.js';
 import { highestNumber, keptState, stateField, textOf } from './terms.js';
 
 const order = z.strictObject({
@@ -152,8 +152,8 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest> =
     key: printId(sharing.keyId),
   }),
 
-  async read(asked, { store }) {
-    const fields = explain(asked, store.key(asked.sharing.keyId));
+  async read(asked, party?: KeyHolder) {
+    const fields = explain(asked, party?.store.key(asked.sharing.keyId));
     const summary = `other holders: ${formatPolicy(asked.policy)}`;
     return [
       {
