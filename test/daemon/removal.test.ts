@@ -85,7 +85,8 @@ test('a resharing gives a new holder no number of the terms that nothing can fol
   const holders = await key.start({ clock }, [...HOLDERS, 'dave']);
   const honest = holders.request('bob', 'reshare', { policy: { and: ['alice', 'dave'] } });
   assert.ok(honest.operation === 'reshare');
-  await holders.run('bob', { ...honest, terms: { ...honest.terms, number: 0xffffffff } });
+  const number = highestNumber(clock.now()) + 3_600;
+  await holders.run('bob', { ...honest, terms: { ...honest.terms, number } });
   clock.pass(1000);
   await holders.order('dave', 'terms', { state: 'disabled' });
   assert.equal(stateAt(holders, 'alice'), 'disabled');

@@ -119,3 +119,7 @@ test('a party that comes back to a key judges the resharing by the name that it 
   assert.deepEqual(namesOf({ name: 'stale' }, 'reshare', 'treasury'), { keyName: 'treasury', names: [] });
   assert.deepEqual(namesOf({ name: 'treasury' }, 'reshare', undefined), { keyName: 'treasury', names: [] });
 });
+
+test('a change of terms is judged by the name that the key has, not by the one that it gets', () => {
+  assert.equal(namesOf({ name: 'treasury' }, 'terms', 'rehearsal').keyName, 'treasury');
+});

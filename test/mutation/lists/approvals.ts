@@ -241,7 +241,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a request is not judged again before the share leaves',
     file: 'daemon/run-operation',
-    edits: [['policyApprovals.confirm(approved, true);', ';']],
+    edits: [['counted = policyApprovals.confirm(approved, true);', '']],
     test: 'daemon/approvals/last-checks',
     named: 'before the share leaves',
   },

@@ -40,9 +40,16 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a holder judges by the name in the request',
     file: 'daemon/approvals/key-names',
-    edits: [['keyName: name ?? undefined', 'keyName: after ?? name ?? undefined']],
+    edits: [['request.newcomers.length > 0', 'true']],
     test: 'daemon/approvals/renaming',
     named: 'a false name in a resharing',
+  },
+  {
+    name: 'a change of terms is judged by the new name',
+    file: 'daemon/approvals/key-names',
+    edits: [['keyName: name ?? undefined', 'keyName: after ?? name ?? undefined']],
+    test: 'daemon/approvals/key-names',
+    named: 'a change of terms is judged by the name that the key has',
   },
   {
     name: 'a new holder knows no name',
