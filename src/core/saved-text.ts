@@ -1,0 +1,118 @@
+/**
+ * The one reader for text that people save. Editors, shells and mail change the encoding and the line ends of a file, and
+ * wrap or indent its lines. Secrets pass through here: no function throws, so no error can quote one, and every copy in
+ * bytes is wiped. Strings cannot be wiped.
+ */
+import { isUtf8 } from 'node:buffer';
+import { fromHex, viewOf } from './bytes.js';
+
+const [TAB, LF, CR, SPACE] = [0x09, 0x0a, 0x0d, 0x20];
+const REPLACEMENT = 0xfffd;
+
+export type Encoding = 'UTF-8' | 'UTF-16LE' | 'UTF-16BE';
+
+/** The encoding of a text. UTF-16 without a byte order mark shows by its zero bytes, which no text in UTF-8 has. */
+export function encodingOf(saved: Uint8Array): Encoding {
+  if (saved[0] === 0xff && saved[1] === 0xfe) return 'UTF-16LE';
+  if (saved[0] === 0xfe && saved[1] === 0xff) return 'UTF-16BE';
+  if (saved.length % 2 !== 0 || !saved.includes(0)) return 'UTF-8';
+  let [little, big] = [0, 0];
+  for (let at = 0; at < saved.length; at += 2) {
+    if (saved[at + 1] === 0) little += 1;
+    if (saved[at] === 0) big += 1;
+  }
+  // A few zeros are damage in UTF-8. In UTF-16 each ASCII character has one, always on the same side.
+  if (Math.abs(little - big) * 8 < saved.length) return 'UTF-8';
+  return little > big ? 'UTF-16LE' : 'UTF-16BE';
+}
+
+/**
+ * A text as UTF-8 with LF as its line end and without byte order marks. The result is always a new array, which the
+ * caller can wipe. Lines keep their numbers and their spaces.
+ */
+export function savedBytes(saved: Uint8Array): Uint8Array {
+  const encoding = encodingOf(saved);
+  const text = encoding === 'UTF-8' ? new Uint8Array(saved) : fromUtf16(saved, encoding === 'UTF-16LE');
+  let length = 0;
+  for (let at = 0; at < text.length; at += 1) {
+    const byte = text[at]!;
+    // Files that were joined have a mark at the start of a later line, too.
+    if (
+      byte === 0xef &&
+      text[at + 1] === 0xbb &&
+      text[at + 2] === 0xbf &&
+      (!length || text[length - 1] === LF)
+    )
+      at += 2;
+    else if (byte !== CR) text[length++] = byte;
+    else if (text[at + 1] !== LF) text[length++] = LF;
+  }
+  return length === text.length ? text : firstOf(text, length);
+}
+
+/** {@link savedBytes} as a string. Bytes that are no text become U+FFFD. */
+export function savedText(saved: Uint8Array): string {
+  const bytes = savedBytes(saved);
+  const text = new TextDecoder().decode(bytes);
+  bytes.fill(0);
+  return text;
+}
+
+/** Whether a file is text in one of the encodings, and not binary data such as DER or a raw transaction. */
+export function isSavedText(saved: Uint8Array): boolean {
+  const bytes = savedBytes(saved);
+  const isText =
+    isUtf8(bytes) &&
+    bytes.every((byte) => byte >= SPACE || byte === LF || byte === TAB) &&
+    !Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes('\ufffd');
+  bytes.fill(0);
+  return isText;
+}
+
+/** `text` without any white space, also without the invisible characters that web pages and mail put into long words. */
+export const unwrapped = (text: string): string => text.replace(/[\s\u00ad\u200b-\u200d\u2060]+/g, '');
+
+/** The bytes of hex in either case, with or without `0x`, on any number of lines. `undefined` for other or empty text. */
+export function savedHex(text: string): Uint8Array | undefined {
+  const digits = unwrapped(text).replace(/^0x/i, '');
+  return digits === '' ? undefined : fromHex(digits);
+}
+
+/** The bytes of base64 or base64url, with or without padding, on any number of lines. `undefined` for other or empty text. */
+export function savedBase64(text: string): Uint8Array | undefined {
+  const padded = unwrapped(text);
+  const digits = padded.length % 4 === 0 ? padded.replace(/==?$/, '') : padded;
+  if (digits === '' || digits.length % 4 === 1 || /[^\w+/-]/.test(digits)) return undefined;
+  // `Buffer.from(text)` would leave a copy in Node's shared pool.
+  const bytes = new Uint8Array(Math.floor((digits.length * 3) / 4));
+  Buffer.from(bytes.buffer).write(digits, 'base64');
+  return bytes;
+}
+
+function fromUtf16(saved: Uint8Array, isLittle: boolean): Uint8Array {
+  const view = viewOf(saved);
+  const unitAt = (at: number): number => (at + 1 < saved.length ? view.getUint16(at, isLittle) : REPLACEMENT);
+  const text = new Uint8Array(Math.ceil(saved.length / 2) * 3);
+  let length = 0;
+  for (let at = 0; at < saved.length; at += 2) {
+    let point = unitAt(at);
+    if (point >> 10 === 0x36 && unitAt(at + 2) >> 10 === 0x37) {
+      at += 2;
+      point = 0x10000 + ((point & 0x3ff) << 10) + (unitAt(at) & 0x3ff);
+    } else if (point >> 11 === 0x1b) point = REPLACEMENT;
+    const more = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
+    text[length++] = FIRST_BYTE[more]! | (point >> (6 * more));
+    for (let left = more - 1; left >= 0; left -= 1) text[length++] = 0x80 | ((point >> (6 * left)) & 0x3f);
+  }
+  return firstOf(text, length);
+}
+
+/** The high bits of a character's first byte in UTF-8, by the number of bytes that follow. */
+const FIRST_BYTE = [0x00, 0xc0, 0xe0, 0xf0];
+
+/** A copy of the first `length` bytes. Wipes `bytes`. */
+function firstOf(bytes: Uint8Array, length: number): Uint8Array {
+  const first = bytes.slice(0, length);
+  bytes.fill(0);
+  return first;
+}

@@ -1,0 +1,28 @@
+/** A text as editors, shells and mail save it. */
+
+const crlf = (text: string): string => text.replaceAll('\n', '\r\n');
+const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
+
+/** Other encodings and line ends of `text`, by name. */
+export const encodedForms = (text: string): [string, Buffer][] => [
+  ['BOM', Buffer.from(`\ufeff${text}`)],
+  ['CRLF', Buffer.from(crlf(text))],
+  ['CR', Buffer.from(text.replaceAll('\n', '\r'))],
+  ['UTF-16LE with BOM and CRLF', utf16(`\ufeff${crlf(text)}`)],
+  ['UTF-16BE with BOM', utf16(`\ufeff${text}`).swap16()],
+  ['UTF-16LE', utf16(text)],
+  ['UTF-16BE', utf16(text).swap16()],
+];
+
+/** {@link encodedForms}, and `text` with other white space around its lines. */
+export const savedForms = (text: string): [string, Buffer][] => [
+  ...encodedForms(text),
+  ['blank lines', Buffer.from(`\n${text.replaceAll('\n', '\n\n')}\n \n`)],
+  ['trailing spaces', Buffer.from(text.replace(/$/gm, ' \t'))],
+  ['indented', Buffer.from(text.replace(/^/gm, '    '))],
+  ['no last newline', Buffer.from(text.trimEnd())],
+];
+
+/** `text` with no line longer than `width`. */
+export const wrapped = (text: string, width: number): string =>
+  text.replace(new RegExp(`.{${width}}(?=.)`, 'g'), '$&\n');
