@@ -33,7 +33,7 @@ run() {
 echo 'Making four parties, each with a folder, a TLS key and settings:'
 head -c 24 /dev/urandom | base64 >passphrase
 export ECDSA_MPC_PASSPHRASE_FILE=$folder/passphrase
-for party in $parties; do run init --self "$party" --multiplication ot; done
+for party in $parties; do run init --self "$party"; done
 run certs
 
 echo 'Making a key, while somebody sits at each machine:'

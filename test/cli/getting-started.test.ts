@@ -81,8 +81,7 @@ test('docs/getting-started.md leads from nothing to a signature, and the program
   const [init = ''] = next('ecdsa-mpc init --self alice ');
   for (const party of PARTIES) {
     mkdirSync(folderOf(party));
-    // It takes a tenth of the time, and prints the same.
-    const text = await run(party, `${init.replace('--self alice', `--self ${party}`)} --multiplication ot`);
+    const text = await run(party, init.replace('--self alice', `--self ${party}`));
     if (party === alice) shows(text);
   }
 

@@ -1,10 +1,10 @@
 // `init` makes what a new party needs, and replaces nothing.
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadCluster } from '#src/config/cluster.js';
-import { command, type Ended } from '../support/command.js';
+import { command, type Ended, REPOSITORY } from '../support/command.js';
 import { PASSPHRASE, temporaryFolder } from '../support/stored-keys.js';
 
 const { folder: cwd, remove } = temporaryFolder();
@@ -64,4 +64,18 @@ test('what is there stays as it is', async () => {
   assert.deepEqual(JSON.parse(stdout), { event: 'init', party: 'yan', files });
   assert.equal(read('certs/yan-key.pem'), key);
   assert.deepEqual(kept.map(read), before);
+});
+
+test('a new cluster file gets the fast multiplication, unless the other one is asked for', async () => {
+  assert.equal(loadCluster(join(cwd, 'cluster.json')).multiplication, 'ot');
+  mkdirSync(join(cwd, 'other'));
+  const args = ['init', '--self=alice', '--multiplication=paillier', '--config=other/cluster.json'];
+  assert.equal((await run(...args)).status, 0);
+  assert.equal(loadCluster(join(cwd, 'other/cluster.json')).multiplication, 'paillier');
+});
+
+test("the ceremony's cluster file keeps Paillier, as does every file without the field", () => {
+  const path = join(REPOSITORY, 'cluster.json');
+  assert.equal(JSON.parse(readFileSync(path, 'utf8')).multiplication, undefined);
+  assert.equal(loadCluster(path).multiplication, 'paillier');
 });

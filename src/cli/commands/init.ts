@@ -23,7 +23,8 @@ export function initCommand(context: CommandContext): Command {
       'Make what the party --self does not have yet: the cluster file, its TLS key with a request for its certificate, ' +
         'its state folder, encrypted under a new passphrase, and the settings of its daemon. Nothing is replaced. `serve` ' +
         'makes no state folder: without its keys, as when a disk is not mounted, a party must not start as a new one. ' +
-        'Without daemons, `keygen` makes the folder.',
+        'Without daemons, `keygen` makes the folder. A new cluster file gets the fast multiplication, `ot`, unless ' +
+        '--multiplication names the other one.',
     )
     .option(
       '--parties <list>',
@@ -97,7 +98,7 @@ type Made = (path: string) => void;
 
 /** Writes a new cluster file. Returns its path. Throws `USAGE` when --parties does not fit. */
 async function makeCluster(
-  { config, multiplication, parties = ON_THIS_MACHINE }: InitOptions,
+  { config, multiplication = 'ot', parties = ON_THIS_MACHINE }: InitOptions,
   self: PartyName,
 ): Promise<string> {
   const [{ parseAddress }, { isPartyName }, { PUBLIC, writeNewFile }] = await Promise.all([
@@ -128,6 +129,7 @@ async function makeCluster(
       cert: `certs/${name}-cert.pem`,
       key: `certs/${name}-key.pem`,
     })),
+    // Written out, because a file without this field means Paillier.
     multiplication,
     // One machine may be lost, and keys can still sign.
     policy: { threshold: Math.max(2, names.length - 1), of: names },
