@@ -175,7 +175,7 @@ export const clusterSchema = z.strictObject({
     .describe(
       'how two parties multiply their secrets: `"paillier"`, by Paillier encryption, or `"ot"`, by oblivious ' +
         'transfer, which takes a tenth of the computation and five times the bytes for a signature, searches no ' +
-        'safe primes, and does not depend on `security`',
+        'safe primes, and does not depend on `security`. `init` writes `"ot"`',
     ),
   policy: z.unknown().optional().describe('who can sign; without it all parties together'),
   tokens: tokenList
