@@ -1,8 +1,9 @@
 /** A local Ethereum node: anvil, of Foundry. The node mines a block for each transaction. */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { REPOSITORY } from './command.js';
 
 export interface Anvil {
   /** Such as `http://127.0.0.1:40123`. */
@@ -16,10 +17,20 @@ export interface Anvil {
   stop(): Promise<void>;
 }
 
-/** The native program. The package's own command is a wrapper, which can end and leave the node running. */
+const PROGRAMS = join(REPOSITORY, 'test/programs');
+
+/** The path of the native program, which the first caller installs. Those who only build the project need not fetch it. */
 function program(): string {
   const system = `${process.platform}-${process.arch === 'x64' ? 'amd64' : process.arch}`;
-  return createRequire(import.meta.url).resolve(`@foundry-rs/anvil-${system}/bin/anvil`);
+  const path = `node_modules/@foundry-rs/anvil-${system}/bin/anvil`;
+  // Test files run at the same time: one installs, and the others wait and find the stamp.
+  const install = `test -x ${path} -a node_modules/.stamp -nt package-lock.json ||
+    { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && touch node_modules/.stamp; }`;
+  execFileSync(process.execPath, [join(REPOSITORY, 'scripts/alone.js'), 'sh', '-c', install], {
+    cwd: PROGRAMS,
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
+  return join(PROGRAMS, path);
 }
 
 /** Starts a node on a free port of the loopback interface. */
