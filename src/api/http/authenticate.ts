@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { Sha256 } from '@smithy/core/checksum';
-import { SignatureV4 } from '@smithy/signature-v4';
+import { ALGORITHM_IDENTIFIER, createScope, getCanonicalHeaders, SignatureV4 } from '@smithy/signature-v4';
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { type Client, type Clients, secretText } from '../clients/clients.js';
@@ -101,13 +101,14 @@ export async function checkSignature(
   const [, id = '', date = '', region = '', service = '', names = '', signature = ''] =
     SIGNED.exec(headers.authorization ?? '') ?? [];
   const signed = new Set(names.split(';'));
-  const signingDate = timeOf(headers['x-amz-date']);
+  const dated = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
+  const signingDate = timeOf(headers[dated]);
   // Without TLS, somebody on the way could make another command of a signed one.
-  const needed = ['host', 'x-amz-date', ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
+  const needed = ['host', dated, ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
   if (signature === '' || signingDate === undefined || !needed.every((name) => signed.has(name)))
     throw new AuthenticationError(
       'IncompleteSignatureException',
-      'the signature does not have the form of AWS Signature Version 4 with host, x-amz-date and x-amz-target',
+      'the signature does not have the form of AWS Signature Version 4 with host, x-amz-date or date, and x-amz-target',
       'use a client of AWS',
     );
   const difference = signingDate.getTime() - now.getTime();
@@ -115,50 +116,58 @@ export async function checkSignature(
   if (Math.abs(difference) > MAX_SKEW_MILLIS)
     throw invalid(
       difference < 0
-        ? `Signature expired: ${headers['x-amz-date']} is too long ago`
-        : `Signature not yet current: ${headers['x-amz-date']} is in the future`,
+        ? `Signature expired: ${headers[dated]} is too long ago`
+        : `Signature not yet current: ${headers[dated]} is in the future`,
       'set the clocks of both machines',
     );
   const hash = createHash('sha256').update(body).digest('hex');
   const claimed = headers['x-amz-content-sha256'] ?? hash;
   if (claimed !== hash) throw invalid('the body is not the one that was signed', 'sign the whole body');
-  const { path, query } = splitUrl(url);
-  const signer = new SignatureV4({
-    credentials: { accessKeyId: id, secretAccessKey: secretText(client) },
-    region,
-    service,
-    sha256: Sha256,
-    applyChecksum: false,
-  });
   const values = Object.entries(headers).filter(([name]) => signed.has(name));
-  const again = await signer.sign(
-    {
-      method,
-      protocol: 'https:',
-      hostname: 'localhost',
-      path,
-      query,
-      headers: Object.fromEntries(values.map(([name, value]) => [name, String(value)])),
-      body,
-    },
-    { signingDate, signableHeaders: signed },
-  );
-  const [, , expectedDate, , , expectedNames, expected = ''] =
-    SIGNED.exec(again.headers.authorization ?? '') ?? [];
-  const isSame = equalBytes(Buffer.from(expected, 'hex'), Buffer.from(signature, 'hex'));
-  if (isSame && expectedDate === date && expectedNames === names) return { signature, time: signingDate };
+  const request = {
+    method,
+    protocol: 'https:',
+    hostname: 'localhost',
+    ...splitUrl(url),
+    headers: Object.fromEntries(values.map(([name, value]) => [name, String(value)])),
+  };
+  const credentials = { accessKeyId: id, secretAccessKey: secretText(client) };
+  const signer = new Resigner({ credentials, region, service, sha256: Sha256 });
+  const expected = await signer.again(request, hash, signingDate);
+  const isSame = equalBytes(Buffer.from(expected.signature, 'hex'), Buffer.from(signature, 'hex'));
+  if (isSame && expected.date === date && expected.names === names) return { signature, time: signingDate };
   throw invalid(
     'The request signature we calculated does not match the signature you provided',
     'check the secret, and that nothing on the way changes the request',
   );
 }
 
-/** `20261217T213659Z` as a time. */
-function timeOf(text: unknown): Date | undefined {
-  const match = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/.exec(String(text));
-  if (match === null) return undefined;
-  const [, year, month, day, hour, minute, second] = match;
-  const time = new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
+/** Signs exactly the headers of a request. The library's own `sign` drops `date`, and adds `x-amz-date`. */
+class Resigner extends SignatureV4 {
+  async again(
+    request: Parameters<typeof getCanonicalHeaders>[0],
+    bodyHash: string,
+    signingDate: Date,
+  ): Promise<{ readonly signature: string; readonly date: string; readonly names: string }> {
+    const headers = getCanonicalHeaders(request, undefined, new Set(Object.keys(request.headers)));
+    const { longDate, shortDate } = this.formatDate(signingDate);
+    const scope = createScope(shortDate, await this.regionProvider(), this.service);
+    const canonical = this.createCanonicalRequest(request, headers, bodyHash);
+    const text = await this.createStringToSign(longDate, scope, canonical, ALGORITHM_IDENTIFIER);
+    const signature = await this.sign(text, { signingDate });
+    return { signature, date: shortDate, names: this.getCanonicalHeaderList(headers) };
+  }
+}
+
+/** `Thu, 17 Dec 2026 21:36:59 GMT`. boto3 writes the zone as `-0000`. */
+const HTTP_DATE = /^[A-Z][a-z]{2}, \d\d? [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d (GMT|UTC|[+-]\d{4})$/;
+
+/** `20261217T213659Z`, or a date of HTTP, as a time. */
+function timeOf(header: unknown): Date | undefined {
+  const text = String(header);
+  const iso = text.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z');
+  if (iso === text && !HTTP_DATE.test(text)) return undefined;
+  const time = new Date(iso);
   return Number.isNaN(time.getTime()) ? undefined : time;
 }
 

@@ -20,7 +20,8 @@ export class ReplayGuard {
   constructor(clock: Clock, count = MAX_REMEMBERED) {
     this.#room = new Room({ count, bytes: 0 });
     this.#clock = clock;
-    this.#since = clock.now();
+    // A signature tells its time in whole seconds.
+    this.#since = new Date(Math.floor(clock.now().getTime() / 1000) * 1000);
   }
 
   /**
