@@ -78,6 +78,8 @@ export interface Caller {
   readonly backupTarget?: RunContext['backupTarget'];
   /** What the caller wants to import. Stays the caller's. */
   readonly privateKey?: RunContext['privateKey'];
+  /** Told of the key that the caller makes. */
+  readonly maker?: RunContext['maker'];
   /** What the caller wants, for a quorum without these parties if it has named none. Throws when there is no such quorum. */
   readonly without?: (failed: ReadonlySet<PartyName>) => Request;
 }
@@ -648,6 +650,7 @@ export class Initiator {
         released: () => running.released(),
         backupTarget: caller.backupTarget,
         privateKey: caller.privateKey,
+        maker: caller.maker,
       });
     });
   }

@@ -37,6 +37,7 @@ export interface Attempt {
   readonly backupTarget?: RunContext['backupTarget'];
   /** What the caller wants to import. */
   readonly privateKey?: RunContext['privateKey'];
+  readonly maker?: RunContext['maker'];
 }
 
 /** Takes part in what `requests` ask for, all in one session, and records each if it ends well. Returns their outcomes. */
@@ -57,6 +58,7 @@ export async function runOperation(
     released,
     backupTarget = context.backups.target,
     privateKey,
+    maker,
   }: Attempt,
 ): Promise<readonly Outcome[]> {
   const { record, running, self, keys, policyApprovals } = context;
@@ -106,6 +108,7 @@ export async function runOperation(
         clock: context.clock,
         backupTarget,
         privateKey,
+        maker,
         beforeBackup: context.backups.before,
         changePolicy: () => policyApprovals.change(first),
       },

@@ -101,7 +101,7 @@ test('a key without a name has no alias', async () => {
   using store = Keystore.inMemory('alice');
   using share = testKey().share(0);
   store.addSharing(share, 'keygen');
-  const client = { keys: [share.sharing.keyId] } as unknown as Client;
+  const client = { keys: [share.sharing.keyId], made: [] } as unknown as Client;
   const session = { key: (name: string) => keyNamed(client, store, name) } as unknown as ClientSession;
   const asked = answerKms(session, 'TrentService.ListResourceTags', { KeyId: 'alias/null' });
   await assert.rejects(asked, { type: 'NotFoundException' });
@@ -130,7 +130,7 @@ test('the client after the last that fits is refused in plain words', () => {
   const order = { name: 'shop', keys: [printId(share.sharing.keyId)], may: [] };
   const client = new Clients(store).add(order);
   const clients = Array.from({ length: 1_000 }, (_, i) => ({ ...client, name: `shop-${i}` }));
-  using content = Secret.own(encodeAs(clientsSchema, { version: 1, clients }));
+  using content = Secret.own(encodeAs(clientsSchema, { version: 2, clients }));
   store.writeClients(content);
   assert.throws(() => new Clients(store).add(order), { code: 'USAGE', message: /at most 1000 clients/ });
 });

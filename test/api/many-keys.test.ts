@@ -70,6 +70,9 @@ test('a client finds its keys by name and whole id, and no others, also if one i
     keys: [own!.keyId, damaged],
     kinds: [],
     may: [],
+    made: [],
+    begun: [],
+    limitsMade: true,
   };
   const found = (text: string) => keyNamed(client, store, text)?.keyId;
   assert.deepEqual(found(own!.terms.name!), own!.keyId);

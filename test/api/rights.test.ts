@@ -145,7 +145,7 @@ test('a client learns nothing of another key that is damaged', () => {
     throw new MpcError('FILE', 'a file of treasury is damaged');
   };
   const store = { find: damaged, key: damaged } as unknown as Keystore;
-  const client = { keys: [fromHex(quick)] } as Client;
+  const client = { keys: [fromHex(quick)], made: [] } as unknown as Client;
   for (const key of ['treasury', treasury]) assert.equal(keyNamed(client, store, key), undefined);
   assert.throws(() => keyNamed(client, store, quick), { code: 'FILE' });
 });

@@ -1,57 +1,32 @@
 /**
  * The clients of a daemon: programs that ask it for signatures over the network, and what each of them may do. A client uses
- * the keys that it was given, and no others.
+ * the keys that it was given and those that it has made, and no others.
  *
  * They are stored in the state folder, sealed like shares. The daemon has to keep the secret by which a client proves itself:
  * signatures of clients of AWS are made with it.
  */
 import { z } from 'zod';
 import { isKindName } from '../../content/content.js';
-import { equalBytes, fromHex, randomBytes, Secret } from '../../core/bytes.js';
-import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
+import { equalBytes, fromHex, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { chooseKey } from '../../party/choose-key.js';
 import { clientNameField, kindsField } from '../../party/operations/fields.js';
+import type { KeyMaker } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { isKeyName } from '../../storage/keystore/terms.js';
+import {
+  type Client,
+  MAX_CLIENTS,
+  MAX_KEYS,
+  MAX_MADE,
+  PERMISSIONS,
+  readClients,
+  SECRET_BYTES,
+  writeClients,
+} from './clients-file.js';
 
-/** What a client may be allowed to do. Every client may list its keys. */
-export const PERMISSIONS = [
-  'sign',
-  'keygen',
-  'refresh',
-  'backup',
-  'status',
-  'requests',
-  'approve',
-  'reject',
-] as const;
-export type Permission = (typeof PERMISSIONS)[number];
-
-const MAX_CLIENTS = 1_000;
-const MAX_KEYS = 1_000;
-const MAX_BYTES = 16 * 1024 * 1024;
-/** As text, 40 characters. */
-const SECRET_BYTES = 30;
-
-const clientSchema = z.strictObject({
-  name: clientNameField,
-  /** Names the client where it proves itself. */
-  accessKeyId: z.string().regex(/^[A-Z2-7]{20}$/),
-  secret: bytesField(SECRET_BYTES),
-  keys: z.array(bytesField(16)).min(1).max(MAX_KEYS),
-  /** What it may have signed, as far as its keys sign it. */
-  kinds: kindsField,
-  may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
-});
-/** The file in the state folder. */
-export const clientsSchema = z.strictObject({
-  version: z.literal(1),
-  clients: z.array(clientSchema).max(MAX_CLIENTS),
-});
-
-export type Client = z.output<typeof clientSchema>;
+export { type Client, clientsSchema, PERMISSIONS, type Permission } from './clients-file.js';
 
 /** The secret as its client has it: 40 letters, digits, `-` and `_`. */
 export const secretText = ({ secret }: Client): string => Buffer.from(secret).toString('base64url');
@@ -64,7 +39,7 @@ export const newClient = z.strictObject({
   name: clientNameField.refine((name) => name !== SSH_AGENT, 'is the name of the ssh-agent'),
   /** Names of keys, or the first digits of their ids. */
   keys: z.array(z.string().max(80)).min(1).max(MAX_KEYS),
-  /** Default: all that these keys sign. */
+  /** Default: all that these keys sign, and all that a key of its own making signs. */
   kinds: kindsField.optional(),
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
 });
@@ -77,17 +52,15 @@ export class Clients {
 
   constructor(store: Keystore) {
     this.#store = store;
-    using content = store.readClients();
-    this.#clients =
-      content === undefined ? [] : decodeAs(clientsSchema, content.bytes, MAX_BYTES, Infinity).clients;
+    this.#clients = readClients(store);
   }
 
   /** All clients, without their secrets. */
   describe() {
-    return this.#clients.map(({ name, accessKeyId, keys, kinds, may }) => ({
+    return this.#clients.map(({ name, accessKeyId, keys, made, kinds, may }) => ({
       name,
       accessKeyId,
-      keys: keys.map((keyId) => this.#store.list([keyId])[0]?.terms.name ?? printId(keyId)),
+      keys: [...keys, ...made].map((keyId) => this.#store.list([keyId])[0]?.terms.name ?? printId(keyId)),
       kinds,
       may,
     }));
@@ -124,6 +97,9 @@ export class Clients {
       keys: chosen.map(({ keyId }) => keyId),
       kinds: [...(kinds ?? signed)],
       may: [...may],
+      made: [],
+      begun: [],
+      limitsMade: kinds !== undefined,
     };
     this.#write([...this.#clients, client]);
     return client;
@@ -139,9 +115,50 @@ export class Clients {
     this.#removals.delete(client.accessKeyId);
   }
 
+  /**
+   * Gives `client` the key that its request makes. A `keygen` may also complete a key whose making was cut off. The client
+   * gets a key only if it has both begun and completed that key. Throws `USAGE` when the client has made too many.
+   */
+  makerFor(client: Client): KeyMaker {
+    this.#makeRoom(client);
+    return {
+      begins: (keyId) => {
+        this.#makeRoom(client);
+        this.#change(client, { made: client.made, begun: [...client.begun, keyId] });
+      },
+      completed: (keyId) => {
+        if (!has(client.begun, keyId)) return;
+        const begun = client.begun.filter((each) => !equalBytes(each, keyId));
+        this.#change(client, { made: [...client.made, keyId], begun });
+      },
+    };
+  }
+
+  /** Keys that were erased give way to a new one. */
+  #makeRoom(client: Client): void {
+    const isFull = (): boolean => client.made.length + client.begun.length >= MAX_MADE;
+    // A damaged key is not listed, and may be mended.
+    if (isFull() && this.#store.faults.length === 0) {
+      const stored = (ids: readonly Uint8Array[]) => this.#store.list(ids).map(({ keyId }) => keyId);
+      this.#change(client, { made: stored(client.made), begun: stored(client.begun) });
+    }
+    if (isFull())
+      throw new MpcError('USAGE', `a client makes at most ${MAX_MADE} keys`, {
+        hint: 'delete keys that are not used, or add another client',
+      });
+  }
+
+  /** Changes `client` in place, since its open sessions hold it. Of a removed client nothing is stored. */
+  #change(client: Client, keys: Pick<Client, 'made' | 'begun'>): void {
+    writeClients(
+      this.#store,
+      this.#clients.map((each) => (each === client ? { ...client, ...keys } : each)),
+    );
+    Object.assign(client, keys);
+  }
+
   #write(clients: readonly Client[]): void {
-    using content = Secret.own(encodeAs(clientsSchema, { version: 1, clients: [...clients] }));
-    this.#store.writeClients(content);
+    writeClients(this.#store, clients);
     this.#clients = clients;
   }
 }
@@ -152,13 +169,21 @@ const removed = ({ name }: Client): MpcError => new MpcError('FORBIDDEN', `the c
 const newAccessKeyId = (): string =>
   `MPCK${Array.from(randomBytes(16), (byte) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'[byte & 31]).join('')}`;
 
+const has = (ids: readonly Uint8Array[], keyId: Uint8Array): boolean =>
+  ids.some((each) => equalBytes(each, keyId));
+
+/** The ids of the keys that `client` was given or has made. */
+export const keyIdsOf = ({ keys, made }: Client): readonly Uint8Array[] => keys.concat(made);
+
+export const hasMade = ({ made }: Client, keyId: Uint8Array): boolean => has(made, keyId);
+
 /** What is listed of the keys of `client` that are stored here. */
-export const keysOf = ({ keys }: Client, store: Keystore): readonly ListedKey[] => store.list(keys);
+export const keysOf = (client: Client, store: Keystore): readonly ListedKey[] => store.list(keyIdsOf(client));
 
 /** The key of `client` with that name or whole id. Throws `FILE` when the key of that id is the client's, and damaged. */
-export function keyNamed({ keys }: Client, store: Keystore, wanted: string): StoredKey | undefined {
+export function keyNamed(client: Client, store: Keystore, wanted: string): StoredKey | undefined {
   const keyId = isKeyName(wanted) ? idOfName(store, wanted) : fromHex(wanted);
-  return keyId && keys.some((own) => equalBytes(own, keyId)) ? store.key(keyId) : undefined;
+  return keyId && (has(client.keys, keyId) || hasMade(client, keyId)) ? store.key(keyId) : undefined;
 }
 
 /** A damaged key has no name: its error would tell a client of a key that it may not have. */
@@ -172,8 +197,12 @@ function idOfName(store: Keystore, name: string): Uint8Array | undefined {
 }
 
 /** The kinds of content that `client` may have signed with `key`. */
-export const kindsOf = ({ kinds }: Client, { terms }: StoredKey): readonly string[] =>
-  terms.kinds.filter((kind) => isKindName(kind) && kinds.includes(kind));
+export const kindsOf = (client: Client, { keyId, terms }: StoredKey): readonly string[] =>
+  terms.kinds.filter((kind) => isKindName(kind) && allowsKind(client, keyId, kind));
+
+/** Whether the rights of `client` cover `kind` with one of its keys. */
+export const allowsKind = (client: Client, keyId: Uint8Array, kind: string): boolean =>
+  client.kinds.some((own) => own === kind) || (!client.limitsMade && hasMade(client, keyId));
 
 /** The part of an order on which it depends whether a client may give it. */
 export const orderSchema = z.looseObject({

@@ -9,7 +9,7 @@ import { printId } from '../../protocol/key-share.js';
 import { parse } from '../commands.js';
 import { COMMANDS, type CommandName, type CommandResult, type Status } from '../schemas.js';
 import { backUpFor, checkBackup } from './backups.js';
-import { type Client, forbidden, kindsOf, type Order, type Permission } from './clients.js';
+import { allowsKind, type Client, forbidden, kindsOf, type Order, type Permission } from './clients.js';
 import type { ClientView } from './view.js';
 
 /** Only the user of the daemon may do this. */
@@ -35,7 +35,7 @@ interface CommandRight extends Right {
 
 const OPERATION_RIGHTS: Readonly<Record<OperationName, OperationRight | typeof NEVER>> = {
   sign: { needs: 'sign', order: signing },
-  // The new key does not become one of the client's.
+  // The new key becomes one of the client's: see `Clients.makerFor`.
   keygen: { needs: 'keygen', order: (_view, asked) => asked },
   refresh: { needs: 'refresh', order: refreshing },
   approvals: NEVER,
@@ -67,6 +67,12 @@ const COMMAND_RIGHTS: Readonly<Record<CommandName, CommandRight | typeof NEVER>>
   request: NEVER,
   suspend: NEVER,
 };
+
+/** Whether some client can be given the command or operation `name`. */
+export const isForClients = (name: string): boolean =>
+  Object.entries({ ...OPERATION_RIGHTS, ...COMMAND_RIGHTS }).some(
+    ([each, right]) => each === name && right !== NEVER,
+  );
 
 /** The line of `name` in a table. Throws `FORBIDDEN` unless the client has that right. */
 function rightOf<R extends Right>(
@@ -150,8 +156,8 @@ function approve(view: ClientView, asked: Order, run: Run): Promise<object> {
   checkSeen(view, id);
   const content = commands.daemon.participant.list().find(({ request }) => request.id === id)
     ?.request.content;
-  const items = content?.operation === 'sign' ? content.items : [];
-  const other = items.find(({ kind }) => !client.kinds.includes(kind));
+  if (content?.operation !== 'sign') return run({ id });
+  const other = content.items.find(({ kind }) => !allowsKind(client, content.key, kind));
   if (other !== undefined) throw forbidden(client, `approve ${other.kind}, but ${client.kinds.join(', ')}`);
   return run({ id });
 }

@@ -148,7 +148,13 @@ export class ClientSession {
     // Last, so that nothing in the order can name another command.
     const line = { ...order, do: command };
     try {
-      return await handleCommand(commands, line, { emit, signal: ending.signal, client: this.client.name });
+      const maker = command === 'keygen' ? commands.clients.makerFor(this.client) : undefined;
+      return await handleCommand(commands, line, {
+        emit,
+        signal: ending.signal,
+        client: this.client.name,
+        maker,
+      });
     } catch (error) {
       throw withoutOtherKeys(error);
     }

@@ -6,7 +6,7 @@ import { nameOf } from '../../storage/keystore/terms.js';
 import type { CommandContext } from '../commands.js';
 import { describeBackups, describeKeys, describeRequests } from '../describe.js';
 import type { RequestDescription, Status } from '../schemas.js';
-import { type Client, keyNamed, keysOf } from './clients.js';
+import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 
 /** So many keys are named in an error. */
 const MAX_TOLD = 20;
@@ -21,7 +21,7 @@ export class ClientView {
     return keysOf(this.client, this.commands.context.store);
   }
 
-  /** The client's key with that name or whole id; without `wanted` its only one. Throws `USAGE`, the same for all other keys. */
+  /** The client's key with that name or whole id; without `wanted` the only one that it was given. Throws `USAGE`, the same for all other keys. */
   key(wanted: string | undefined): StoredKey {
     const { client } = this;
     const [only, another] = client.keys;
@@ -82,7 +82,7 @@ export class ClientView {
 
   /** Tells whether something is about one of the client's keys. */
   #isOwnKey(): (about: { readonly key?: string | undefined }) => boolean {
-    const ids = new Set(this.client.keys.map(printId));
+    const ids = new Set(keyIdsOf(this.client).map(printId));
     return ({ key }) => key !== undefined && ids.has(key);
   }
 }

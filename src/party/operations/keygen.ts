@@ -95,6 +95,7 @@ export async function makeKey(context: RunContext, terms: KeyTerms = DEFAULT_TER
     isWanted: ({ epoch }) => epoch === 0,
   });
   const sharing = completed ?? (await generate(context, terms));
+  context.maker?.completed(sharing.keyId);
   const { keyId, epoch, curve, publicKey } = factsOf(sharing);
   const event = { event: 'key', party: context.keys.self, keyId, epoch, curve, publicKey } as const;
   context.emit(completed === undefined ? event : { ...event, completed: true });
@@ -155,7 +156,7 @@ export async function complete(
   return sharing;
 }
 
-async function generate({ keys, session, name }: RunContext, terms: KeyTerms): Promise<Sharing> {
+async function generate({ keys, session, name, maker }: RunContext, terms: KeyTerms): Promise<Sharing> {
   const parties = partiesUnder(session.policy);
   const plan = {
     id: `${name} keygen`,
@@ -165,7 +166,10 @@ async function generate({ keys, session, name }: RunContext, terms: KeyTerms): P
     terms: { terms: termsText(terms) },
   };
   using share = await openSession(session, plan, (run) =>
-    dkg(run, session, async (pending) => keys.store.addSharing(pending, 'keygen', undefined, terms)),
+    dkg(run, session, async (pending) => {
+      maker?.begins(pending.sharing.keyId);
+      keys.store.addSharing(pending, 'keygen', undefined, terms);
+    }),
   );
   keys.confirm(share.sharing, share.certificate);
   return share.sharing;

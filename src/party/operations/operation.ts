@@ -132,6 +132,8 @@ export interface RunContext extends OperationContext {
   readonly beforeBackup?: BackupContext['beforeBackup'];
   /** What this party's user wants to import. Stays the caller's. */
   readonly privateKey?: Secret | undefined;
+  /** Told of the key that this party's user makes. */
+  readonly maker?: KeyMaker | undefined;
   /** Puts the approval policy of the request in force. Missing where there is none. */
   readonly changePolicy?: (() => void) | undefined;
 }
@@ -162,4 +164,12 @@ export interface Outcome {
 /** That of an operation on a key. */
 export interface KeyOutcome extends Outcome {
   readonly sharing: Sharing;
+}
+
+/** Whoever has asked for a new key, and is to get it. */
+export interface KeyMaker {
+  /** The new key is about to be stored. If this throws, no key is made. */
+  begins(keyId: Uint8Array): void;
+  /** The key is confirmed. An earlier request may have begun it, also that of somebody else. */
+  completed(keyId: Uint8Array): void;
 }
