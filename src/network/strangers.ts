@@ -35,16 +35,17 @@ export class Strangers {
     this.#options = options;
   }
 
-  add(socket: Socket): void {
+  /** `millis` is the time of this connection, from now on. */
+  add(socket: Socket, millis: number = this.#options.millis): void {
     const name = connectionName(socket);
     const { remoteAddress: address } = socket;
-    if (address === undefined) {
+    if (address === undefined || socket.destroyed) {
       socket.destroy(); // It is closed already.
       return;
     }
     this.#forget(name);
     const late = () => this.#drop(name, 'not identified in time');
-    const timer = setTimeout(late, this.#options.millis).unref();
+    const timer = setTimeout(late, millis).unref();
     const closed = () => this.#drop(name);
     const reason = 'closed before it was identified';
     this.#strangers.set(name, { socket, address, timer, closed, reason });

@@ -1,7 +1,8 @@
 // The door for applications: what strangers and clients can cost a daemon, and what becomes of requests that come twice.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { request } from 'node:https';
+import type { IncomingMessage } from 'node:http';
+import { Agent, request } from 'node:https';
 import { connect as connectTcp } from 'node:net';
 import { after, before, test } from 'node:test';
 import { connect } from 'node:tls';
@@ -154,9 +155,9 @@ test('a client that waits for many answers keeps no other client waiting', TIMEO
 
 test('requests of a client end when it is removed', TIMEOUT, async () => {
   const port = await serve();
-  await hasRequests(bob, 0);
   const keys = patient.keys.map(toHex);
   alice.clients.remove('patient');
+  await hasRequests(bob, 0);
   patient = alice.clients.add({ name: 'patient', keys, may: ['sign'] });
   const waiting = call(port, '/v1/sign', { headers: bearer(patient), body: orderOf('5') });
   await hasRequests(bob, 1);
@@ -240,4 +241,71 @@ test('a client that may refresh a key cannot have its share backed up', TIMEOUT,
   const body = JSON.stringify({ backup: { to: 'a key', file: '/tmp/share' } });
   const { status, body: error } = await call(port, '/v1/refresh', { headers: bearer(shop), body });
   assert.deepEqual([status, error.message], [403, 'the client shop may not backup']);
+});
+
+/** The response to a request without a body, and the text of the response. */
+const respond = (port: number, method: string, path: string, headers = {}, agent: Agent | false = false) =>
+  new Promise<{ response: IncomingMessage; text: string; isReused: boolean }>((resolve, reject) => {
+    const options = { method, ca, host: HOST, servername: 'localhost', port, path, headers, agent };
+    const asking = request(options, async (response) => {
+      resolve({ response, text: (await response.toArray()).join(''), isReused: asking.reusedSocket });
+    });
+    asking.on('error', reject).end();
+  });
+
+test('the scheme of a token may be in any case, and status 401 names the scheme', TIMEOUT, async () => {
+  const port = await serve();
+  const token = `${shop.accessKeyId}.${secretText(shop)}`;
+  for (const [authorization, status, challenge] of [
+    [`bearer ${token}`, 200, undefined],
+    [`BEARER  ${token}`, 200, undefined],
+    [`bearer ${token.toLowerCase()}`, 401, 'Bearer realm="ecdsa-mpc", error="invalid_token"'],
+    [`bEARER ${token}x`, 401, 'Bearer realm="ecdsa-mpc", error="invalid_token"'],
+    ['', 401, 'Bearer realm="ecdsa-mpc"'],
+  ] as const) {
+    const { response } = await respond(port, 'GET', '/v1/keys', { authorization });
+    assert.deepEqual([response.statusCode, response.headers['www-authenticate']], [status, challenge]);
+  }
+});
+
+test('a wrong method gets status 405 with the right ones, and HEAD gets no body', TIMEOUT, async () => {
+  const port = await serve();
+  for (const [method, path, status, allow] of [
+    ['GET', '/v1/sign', 405, 'POST'],
+    ['GET', '/', 405, 'POST'],
+    ['PUT', '/v1/messages', 405, 'POST'],
+    ['DELETE', '/v1/keys', 405, 'GET, HEAD, POST'],
+    ['DELETE', '/v1/keys/any', 405, 'GET, HEAD'],
+    ['POST', '/v1/requests/any', 405, 'GET, HEAD'],
+    ['POST', '/v1/openapi.json', 405, 'GET, HEAD'],
+    ['GET', '/v1/nonsense', 404, undefined],
+    ['HEAD', '/v1/keys', 200, undefined],
+  ] as const) {
+    const { response, text } = await respond(port, method, path, bearer(shop));
+    assert.deepEqual([response.statusCode, response.headers.allow], [status, allow], `${method} ${path}`);
+    assert.equal(response.headers['content-type'], 'application/json');
+    assert.equal(text && JSON.parse(text).code, method === 'HEAD' ? '' : 'USAGE');
+  }
+});
+
+test('the description for programs says that each POST needs a body', TIMEOUT, async () => {
+  const { text } = await respond(await serve(), 'GET', '/v1/openapi.json');
+  const paths: { post?: { requestBody: { required?: boolean } } }[] = Object.values(JSON.parse(text).paths);
+  const required = paths.flatMap(({ post }) => (post === undefined ? [] : [post.requestBody.required]));
+  assert.deepEqual(new Set(required), new Set([true]));
+});
+
+test('an idle connection outlasts those of load balancers, and a flood of strangers', TIMEOUT, async () => {
+  const port = await serve({ strangers: 4, strangerMillis: 2_000 });
+  const [own, anonymous] = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })];
+  const { response } = await respond(port, 'GET', '/v1/keys', bearer(shop), own);
+  assert.equal(response.headers['keep-alive'], 'timeout=620');
+  await respond(port, 'GET', '/v1/keys', {}, anonymous);
+  const stranger = () =>
+    new Promise((closed) => connectTcp(port, HOST).on('error', closed).on('close', closed));
+  // The time of a new connection passes.
+  await stranger();
+  assert.ok((await respond(port, 'GET', '/v1/keys', {}, anonymous)).isReused);
+  await Promise.race(Array.from({ length: 20 }, stranger));
+  assert.ok((await respond(port, 'GET', '/v1/keys', bearer(shop), own)).isReused);
 });

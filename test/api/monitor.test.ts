@@ -104,7 +104,8 @@ test('a token stands in a file that nobody else can read, and is long', (context
   const text = 'abcDEF0123456789-._~+/==';
   writeFileSync(path, `${text}\n`);
   const token = readToken(path);
-  assert.ok(hasToken({ authorization: `Bearer ${text}` }, token));
+  for (const scheme of ['Bearer', 'bearer'])
+    assert.ok(hasToken({ authorization: `${scheme} ${text}` }, token));
   for (const authorization of [undefined, '', 'Bearer', 'Bearer ', text, `Bearer ${text}=`, `Basic ${text}`])
     assert.ok(!hasToken({ ...(authorization !== undefined && { authorization }) }, token), authorization);
   chmodSync(path, 0o640);

@@ -10,6 +10,7 @@ import { ALGORITHM_IDENTIFIER, createScope, getCanonicalHeaders, SignatureV4 } f
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { type Client, type Clients, secretText } from '../clients/clients.js';
+import { bearerToken } from './token.js';
 
 /** How far the clock of a client may differ. Older signatures are not accepted. */
 export const MAX_SKEW_MILLIS = 5 * 60_000;
@@ -44,8 +45,7 @@ export interface Signed {
 }
 
 /** Whether a request with these headers proves who sends it by a secret, and not by a signature. */
-export const isBearer = ({ authorization = '' }: IncomingHttpHeaders): boolean =>
-  authorization.startsWith('Bearer ');
+export const isBearer = (headers: IncomingHttpHeaders): boolean => bearerToken(headers) !== undefined;
 
 /**
  * The client that sends a request with these headers, of which a bearer token is proof. A signature has yet to be checked,
@@ -53,7 +53,7 @@ export const isBearer = ({ authorization = '' }: IncomingHttpHeaders): boolean =
  */
 export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecure: boolean): Client {
   const { authorization = '' } = headers;
-  const [, id] = /^(?:Bearer |AWS4-HMAC-SHA256 +Credential=)([^./, ]+)/.exec(authorization) ?? [];
+  const [, id] = /^(?:Bearer +|AWS4-HMAC-SHA256 +Credential=)([^./, ]+)/i.exec(authorization) ?? [];
   if (id === undefined)
     throw new AuthenticationError(
       'MissingAuthenticationTokenException',

@@ -8,7 +8,7 @@ import type { BlankSchema, Env } from 'hono/types';
 import { MpcError } from '../../core/errors.js';
 import type { Strangers } from '../../network/strangers.js';
 
-const MAX_CONNECTIONS = 2_048;
+const MAX_CONNECTIONS = 2_560;
 
 /** A certificate and its private key, PEM. */
 export interface TlsIdentity {
@@ -25,6 +25,8 @@ export interface HttpOptions<E extends Env> {
   readonly setting: string;
   /** Gets each new connection. `app` tells it whose they are. */
   readonly strangers?: Strangers | undefined;
+  /** How long a connection stays open for a further request. Default: five seconds. */
+  readonly keepAliveMillis?: number | undefined;
 }
 
 export class HttpServer {
@@ -48,11 +50,13 @@ export class HttpServer {
     app,
     setting,
     strangers,
+    keepAliveMillis = 5_000,
   }: HttpOptions<E>): Promise<HttpServer> {
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
     const limits = {
       headersTimeout: 10_000,
       requestTimeout: 30_000,
+      keepAliveTimeout: keepAliveMillis,
       connectionsCheckingInterval: 1_000,
       maxHeaderSize: 16 * 1024,
     };

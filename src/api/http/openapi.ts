@@ -36,6 +36,8 @@ const schemaOf = (schema: z.ZodType, io: 'input' | 'output' = 'output'): object 
 };
 
 const json = (schema: object) => ({ content: { 'application/json': { schema } } });
+/** Also an order without fields has a body: `{}`. */
+const body = (schema: object) => ({ required: true, ...json(schema) });
 const answer = (schema: object) => ({ description: 'the result', ...json(schema) });
 const parameter = (name: string, at: 'path' | 'query', description: string) => ({
   name,
@@ -53,7 +55,12 @@ const failed = {
   description: 'an error',
   ...json({
     type: 'object',
-    properties: { code: { type: 'string' }, message: { type: 'string' }, hint: { type: 'string' } },
+    properties: {
+      code: { type: 'string' },
+      message: { type: 'string' },
+      hint: { type: 'string' },
+      culprits: { type: 'array', items: { type: 'string' } },
+    },
     required: ['code', 'message'],
   }),
 };
@@ -63,14 +70,14 @@ export function openApi(version: string): object {
   const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
     const order = schemaOf(ORDERS[name] ?? operationOf(name as keyof typeof OPERATIONS).order, 'input');
     const responses = { 200: answer(result), 202: waiting, default: failed };
-    return [`/v1/${name}`, { post: { summary, requestBody: json(order), responses } }];
+    return [`/v1/${name}`, { post: { summary, requestBody: body(order), responses } }];
   });
   const posted = Object.entries(POSTED).map(([name, summary]) => {
     const command = COMMANDS[name as keyof typeof POSTED];
     const responses = { 200: answer(schemaOf(command.result)), default: failed };
     return [
       `/v1/${name}`,
-      { post: { summary, requestBody: json(schemaOf(ORDERS[name] ?? command.order, 'input')), responses } },
+      { post: { summary, requestBody: body(schemaOf(ORDERS[name] ?? command.order, 'input')), responses } },
     ];
   });
   return {
@@ -109,7 +116,7 @@ export function openApi(version: string): object {
       '/v1/messages': {
         post: {
           summary: 'Tell the message of a digest that a client of AWS will ask to have signed',
-          requestBody: json(schemaOf(announcement, 'input')),
+          requestBody: body(schemaOf(announcement, 'input')),
           responses: {
             200: answer({
               type: 'object',

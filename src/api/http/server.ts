@@ -16,6 +16,7 @@ import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { isOperation } from '../../party/operations/table.js';
 import { type Order, orderSchema } from '../clients/clients.js';
+import { isForClients } from '../clients/rights.js';
 import { type Place, Room } from '../clients/room.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
 import { parse } from '../commands.js';
@@ -34,16 +35,24 @@ const MAX_MARKS = 2_000;
 /** Longest time that `GET /v1/requests/ID?wait=…` waits. */
 const MAX_WAIT_SECONDS = 60;
 
+/**
+ * How long a connection stays open for a further request. A load balancer must be the one that closes it, or it may send a
+ * request at that very moment. Those of AWS keep a connection for 60 seconds, of Azure for 240, and of Google for 600.
+ */
+const KEEP_ALIVE_MILLIS = 620_000;
+/** Clients are told {@link KEEP_ALIVE_MILLIS}; a request that they send at the last moment still has time to arrive. */
+const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
+
 /** Commands that change nothing, and `sign`, which gets the first answer again. A repeated request does no harm. */
 const REPEATABLE: readonly string[] = ['sign', 'status', 'requests', 'public-key'];
 
 export interface ApiLimits {
   /**
-   * Connections on which no request is being answered that a client has proved to be its own. Further ones push out older ones:
-   * see network/strangers.ts.
+   * Connections that are new, or whose last request was of no client. Further ones push out older ones: see
+   * network/strangers.ts. As many idle connections of clients are kept apart, where strangers cannot push them out.
    */
   readonly strangers: number;
-  /** How long such a connection may last. */
+  /** How long a new connection may take until its first request is answered, or known to be a client's. */
   readonly strangerMillis: number;
   /** Requests of one client that are answered at a time, so that it keeps nobody else waiting. */
   readonly ofClient: number;
@@ -91,6 +100,7 @@ export function serveApplications(options: ApiOptions): Promise<HttpServer> {
     app: appOf(options, limits, strangers),
     setting: 'api',
     strangers,
+    keepAliveMillis: KEEP_ALIVE_MILLIS,
   });
 }
 
@@ -111,11 +121,19 @@ function appOf(
   const { clock } = context.commands.context;
   const replays = new ReplayGuard(clock);
   const answered = new Room(limits);
+  const idle = new Strangers({ most: limits.strangers, millis: IDLE_MILLIS });
   const app = new Hono<Env>();
 
   app.use(async (call, next) => {
     const start = clock.millis();
+    const { socket } = call.env.incoming;
+    call.env.outgoing.once('close', () => {
+      const [from, to] = call.get('session') === undefined ? [idle, strangers] : [strangers, idle];
+      from.identified(connectionName(socket));
+      to.add(socket, IDLE_MILLIS);
+    });
     await next();
+    if (call.res.status === 401) call.header('WWW-Authenticate', challenge(call, identity !== undefined));
     call.header('Cache-Control', 'no-store');
     call.header('X-Content-Type-Options', 'nosniff');
     log({
@@ -127,8 +145,9 @@ function appOf(
     });
   });
   app.get('/v1/openapi.json', (call) => call.json(openApi(version)));
+  app.all('/v1/openapi.json', only(READS));
   app.use(async (call, next) => {
-    const { incoming, outgoing } = call.env;
+    const { incoming } = call.env;
     const { url = '', headers } = incoming;
     // Before the body is read: strangers cannot fill the memory.
     const client = clientOf(headers, clients, identity !== undefined);
@@ -139,9 +158,7 @@ function appOf(
     const sent = { method: call.req.method, url, headers, body };
     const signed = isProved ? undefined : await checkSignature(client, sent, clock.now());
     using _checked = isProved ? undefined : answered.take(client.accessKeyId, body.length);
-    strangers.identified(connectionName(incoming.socket));
-    // Once the answer has left, it may be anybody's again.
-    outgoing.once('close', () => strangers.add(incoming.socket));
+    for (const each of [strangers, idle]) each.identified(connectionName(incoming.socket));
     call.set('session', new ClientSession(context, client));
     call.set('body', body);
     call.set('signed', signed);
@@ -185,6 +202,13 @@ function appOf(
     return answer(call, request.id, await session.answerTo(request));
   });
 
+  for (const path of ['/', '/v1/messages']) app.all(path, only('POST'));
+  for (const path of ['/v1/keys/:key', '/v1/requests/:id']) app.all(path, only(READS));
+  app.all('/v1/keys', only(`${READS}, POST`));
+  app.all('/v1/:command', (call) =>
+    isForClients(call.req.param('command')) ? only('POST')(call) : call.notFound(),
+  );
+
   app.notFound(() => fail(404, 'there is nothing at this path'));
   app.onError((error, call) => {
     if (error instanceof HTTPException)
@@ -200,9 +224,25 @@ function appOf(
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const KMS_TYPE = { 'Content-Type': 'application/x-amz-json-1.1' };
 
-const fail = (status: 400 | 404 | 413, message: string): never => {
+const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
   throw new HTTPException(status, { message });
 };
+
+const READS = 'GET, HEAD';
+
+/** Refuses a request to a path that takes these methods only (RFC 9110 §15.5.6). */
+const only =
+  (methods: string) =>
+  (call: Call): never => {
+    call.header('Allow', methods);
+    return fail(405, `this path takes ${methods}, not ${call.req.method}`);
+  };
+
+/** How a client can prove who it is (RFC 9110 §11.6.1, RFC 6750 §3). Without TLS, no client is asked for its secret. */
+function challenge(call: Call, isSecure: boolean): string {
+  if (!isSecure) return 'AWS4-HMAC-SHA256 realm="ecdsa-mpc"';
+  return `Bearer realm="ecdsa-mpc"${isBearer(call.env.incoming.headers) ? ', error="invalid_token"' : ''}`;
+}
 
 /** `[`, `{`, `:` and `,` stand before each entry, level and field of JSON. Messages are base64, which has none of them. */
 const MARKS = new Set([0x5b, 0x7b, 0x3a, 0x2c]);

@@ -6,10 +6,14 @@ import { MpcError } from '../../core/errors.js';
 import { displayPath, readText } from '../../storage/files/files.js';
 import { checkPrivateFile } from '../../storage/files/private.js';
 
-/** SHA-256 of the header `Authorization` with a token. */
+/** SHA-256 of a token. */
 export type TokenHash = Uint8Array;
 
-const hashOf = (authorization: string): TokenHash => createHash('sha256').update(authorization).digest();
+const hashOf = (token: string): TokenHash => createHash('sha256').update(token).digest();
+
+/** The bearer token of a request. The name of a scheme may be written in any case (RFC 9110 §11.1). */
+export const bearerToken = ({ authorization = '' }: IncomingHttpHeaders): string | undefined =>
+  /^bearer +(.*)$/i.exec(authorization)?.[1];
 
 /** That of the token in the file at `path`. Throws `FILE` when there is none, or others can read it. */
 export function readToken(path: string): TokenHash {
@@ -17,10 +21,10 @@ export function readToken(path: string): TokenHash {
   const hint = `make a token: (umask 077; openssl rand -hex 32 > ${shown})`;
   checkPrivateFile(path, hint);
   const token = readText(path).trimEnd();
-  if (/^[\w.~+/-]{16,}=*$/.test(token)) return hashOf(`Bearer ${token}`);
+  if (/^[\w.~+/-]{16,}=*$/.test(token)) return hashOf(token);
   throw new MpcError('FILE', `${shown} does not hold a token of 16 or more letters and digits`, { hint });
 }
 
 /** Whether a request shows the token. Hashes are compared, so that the time tells nothing of it. */
-export const hasToken = ({ authorization = '' }: IncomingHttpHeaders, token: TokenHash): boolean =>
-  equalBytes(hashOf(authorization), token);
+export const hasToken = (headers: IncomingHttpHeaders, token: TokenHash): boolean =>
+  equalBytes(hashOf(bearerToken(headers) ?? ''), token);
