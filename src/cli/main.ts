@@ -14,12 +14,29 @@ const GRACE_MILLIS = 800;
 const interruption = new AbortController();
 /** Set by a command that runs as a service. */
 let service: ServiceControl | undefined;
+/** What the command is, once that is known. */
+let command: 'serve' | 'other' | undefined;
+/** A SIGHUP has come, and waits until the command is known or the service has started. */
+let isHungUp = false;
 const program = buildProgram({
   signal: interruption.signal,
   becomeService: (given) => {
     service = given;
+    if (isHungUp) hangUp();
   },
 });
+
+program.hook('preAction', (_program, chosen) => {
+  command = chosen.name() === 'serve' ? 'serve' : 'other';
+  if (isHungUp) hangUp();
+});
+
+/** SIGHUP has a daemon read its files again, which may have changed since its start read them. It ends other commands. */
+function hangUp(): void {
+  isHungUp = service === undefined && command !== 'other';
+  if (service !== undefined) service.reload();
+  else if (command === 'other') interrupt();
+}
 
 function interrupt(): void {
   if (!interruption.signal.aborted) endSoon(new MpcError('INTERRUPTED', 'interrupted'));
@@ -64,7 +81,7 @@ function outputFailed({ code }: NodeJS.ErrnoException): void {
 }
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, interrupt);
-process.on('SIGHUP', () => (service === undefined ? interrupt() : service.reload()));
+process.on('SIGHUP', hangUp);
 // Otherwise Node.js starts its debugger, and everybody who reaches its port can read all memory.
 process.on('SIGUSR1', () => {});
 if (process.channel) {
