@@ -1,5 +1,6 @@
 /** The options of commands that make a new share, and back it up before it is in force. */
 import type { Command } from 'commander';
+import type { OperationResult } from '../api/schemas.js';
 import { MpcError } from '../core/errors.js';
 import { backupPlace } from './daemon.js';
 
@@ -21,3 +22,7 @@ export async function backupOf({ backupTo, backupOut }: NewShareOptions) {
     });
   return await backupPlace(backupTo, backupOut);
 }
+
+/** Tells where the new share was backed up: as the user has named the file, or as the settings of the daemon have. */
+export const backupLines = ({ epoch, backup }: OperationResult, { backupOut }: NewShareOptions): string[] =>
+  backup === undefined ? [] : [`  Backup of epoch ${epoch} written to ${backupOut ?? backup.file}`];

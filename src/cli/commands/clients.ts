@@ -91,7 +91,7 @@ export function clientsCommand(context: CommandContext): Command {
 
   const remove = new Command('remove')
     .summary('refuse a program from now on')
-    .description('Refuse a program from now on. Requests that it has made go on.')
+    .description('Refuse a program from now on, and end its open requests.')
     .argument('<name>', 'the name of the program')
     .action(async (name: string, _options, self: Command) => {
       tell(self, await run(self, 'remove-client', { name }), [`removed ${name}`]);

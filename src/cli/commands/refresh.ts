@@ -1,6 +1,6 @@
 /** `ecdsa-mpc refresh`: new shares of a stored key, under the same public key. */
 import { Command } from 'commander';
-import { backupOf, type NewShareOptions, withBackupOptions } from '../backup-options.js';
+import { backupLines, backupOf, type NewShareOptions, withBackupOptions } from '../backup-options.js';
 import { runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, type SharedOptions } from '../options.js';
@@ -37,8 +37,6 @@ async function refresh(options: RefreshCommandOptions, context: CommandContext):
   await asParty(self, options, async (emit) => {
     const order = { key: options.key, backup: await backupOf(options) };
     const result = await runOperation('refresh', order, { self, options, context, emit });
-    const { epoch, backup } = result;
-    const lines = backup === undefined ? [] : [`  Backup of epoch ${epoch} written to ${options.backupOut}`];
-    tellResult(result, lines, options);
+    tellResult(result, backupLines(result, options), options);
   });
 }

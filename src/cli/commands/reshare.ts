@@ -1,6 +1,6 @@
 /** `ecdsa-mpc reshare`: other holders of a key, under the same public key. */
 import { Command } from 'commander';
-import { backupOf, type NewShareOptions, withBackupOptions } from '../backup-options.js';
+import { backupLines, backupOf, type NewShareOptions, withBackupOptions } from '../backup-options.js';
 import { runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, parseJson, type SharedOptions } from '../options.js';
@@ -45,6 +45,6 @@ async function reshare(options: ReshareOptions, context: CommandContext): Promis
       backup: await backupOf(options),
     };
     const result = await runOperation('reshare', order, { self, options, context, emit });
-    tellResult(result, [], options);
+    tellResult(result, backupLines(result, options), options);
   });
 }
