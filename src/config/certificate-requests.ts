@@ -7,6 +7,7 @@ import { createPublicKey, type KeyObject, verify, X509Certificate } from 'node:c
 import { dirname, join, resolve } from 'node:path';
 import type { Pkcs10CertificateRequest } from '@peculiar/x509';
 import { equalBytes } from '../core/bytes.js';
+import { sequenceOf } from '../core/der.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
 import {
@@ -31,7 +32,6 @@ import {
 } from './certificate-files.js';
 import { newKey } from './certs.js';
 import { type ClusterConfig, type ClusterParty, clusterParty } from './cluster.js';
-import { sequenceOf } from './der.js';
 import {
   DAY_MILLIS,
   isIpAddress,

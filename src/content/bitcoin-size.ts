@@ -48,10 +48,14 @@ function partsOf(transaction: Uint8Array): number {
 }
 
 /** Goes through Bitcoin's encoding, and stops at the end of the data. */
-class Cursor {
+export class Cursor {
   #at = 0;
 
   constructor(private readonly data: Uint8Array) {}
+
+  get at(): number {
+    return this.#at;
+  }
 
   get isAtEnd(): boolean {
     return this.#at >= this.data.length;

@@ -6,13 +6,16 @@ import type { Transaction } from '@scure/btc-signer';
 import { concatBytes, equalBytes, toHex } from '../core/bytes.js';
 import type { Path } from '../crypto/curve/derivation.js';
 import { decimal } from './amount.js';
+import { PSBT_MAGIC, type SignedInput, withSignatures } from './bitcoin-signed.js';
 import { checkSize } from './bitcoin-size.js';
+import { BASE64, HEX } from './forms.js';
 import {
   countOf,
   type Digest,
   type Field,
   type Kind,
   refusal,
+  type Signer,
   type SigningKey,
   sha256,
   timeText,
@@ -22,13 +25,15 @@ export const bitcoin: Kind = {
   about: 'a Bitcoin transaction as a PSBT with all previous transactions',
   hash: 'double SHA-256',
   curves: ['secp256k1'],
+  forms: {
+    fits: (message) => equalBytes(message.subarray(0, PSBT_MAGIC.length), PSBT_MAGIC),
+    texts: [HEX, BASE64],
+  },
+  signed: { write: signedPsbt },
   read: async (message, context) => {
     if (context.path !== undefined && context.path.length > 0)
       throw refusal('a PSBT names the derived keys itself', 'leave out the path');
-    const [library, { ripemd160 }] = await Promise.all([
-      import('@scure/btc-signer'),
-      import('@noble/hashes/legacy.js'),
-    ]);
+    const [library, { ripemd160 }] = await load();
     const transaction = parse(message, library);
     const wallet = new Wallet(context.key, library, ripemd160);
     const inputs = inputsOf(transaction, wallet);
@@ -63,6 +68,33 @@ export const bitcoin: Kind = {
 
 type Library = typeof import('@scure/btc-signer');
 
+type Ripemd160 = (message: Uint8Array) => Uint8Array;
+
+const load = () => Promise.all([import('@scure/btc-signer'), import('@noble/hashes/legacy.js')]);
+
+/** The PSBT in base64 with its signatures. The signers have derived each key that the PSBT names, and compared it. */
+async function signedPsbt(message: Uint8Array, { next, publicKey: own }: Signer): Promise<string> {
+  const [library, { ripemd160 }] = await load();
+  const transaction = parse(message, library);
+  const inputs = Array.from({ length: transaction.inputsLength }, (_, at): SignedInput => {
+    const { nonWitnessUtxo, index = 0, bip32Derivation = [] } = transaction.getInput(at);
+    const isSpent = (script: Uint8Array) => equalBytes(script, nonWitnessUtxo!.outputs[index]!.script);
+    const keys = [own, ...bip32Derivation.map(([key]) => key)];
+    const publicKey = keys.find((key) => scriptsOf(key, ripemd160).some(isSpent))!;
+    const plain = scriptsOf(publicKey, ripemd160)[0]!;
+    const signature = concatBytes(next().der, Uint8Array.of(SIGHASH_ALL));
+    return { publicKey, signature, redeemScript: isSpent(plain) ? undefined : plain };
+  });
+  return Buffer.from(withSignatures(message, inputs)).toString('base64');
+}
+
+/** P2WPKH of the key, plain and in P2SH (BIP-141). */
+function scriptsOf(publicKey: Uint8Array, ripemd160: Ripemd160): readonly Uint8Array[] {
+  if (publicKey.length !== 33) return [];
+  const plain = concatBytes(Uint8Array.of(0, 20), ripemd160(sha256(publicKey)));
+  return [plain, concatBytes(Uint8Array.of(0xa9, 20), ripemd160(sha256(plain)), Uint8Array.of(0x87))];
+}
+
 const coins = (amount: bigint): string => `${decimal(amount, 8)} BTC`;
 const sum = (items: readonly { readonly amount: bigint }[]): bigint =>
   items.reduce((total, { amount }) => total + amount, 0n);
@@ -81,7 +113,7 @@ function parse(message: Uint8Array, { Transaction }: Library): Transaction {
   } catch (error) {
     throw refusal(
       'the message is not a PSBT that can be read',
-      'give the bytes of a PSBT (not base64), without fields that BIP-174 and BIP-370 do not know',
+      'give a PSBT, not a raw transaction, and without fields that BIP-174 and BIP-370 do not know',
       error,
     );
   }
@@ -104,32 +136,21 @@ class Wallet {
   constructor(
     private readonly key: SigningKey,
     private readonly library: Library,
-    private readonly ripemd160: (message: Uint8Array) => Uint8Array,
+    private readonly ripemd160: Ripemd160,
   ) {
     const own = key.publicKey([]);
-    this.#own = own === undefined ? [] : this.#scriptsOf(own);
+    this.#own = own === undefined ? [] : scriptsOf(own, ripemd160);
   }
 
   /** The path of the key that can spend what stands under `script`: this one, or one that `derivations` name. */
   pathOf(script: Uint8Array, derivations: Derivations = []): Path | undefined {
     const isScript = (other: Uint8Array) => equalBytes(other, script);
     if (this.#own.some(isScript)) return [];
-    const named = derivations.find(([publicKey]) => this.#scriptsOf(publicKey).some(isScript));
+    const named = derivations.find(([publicKey]) => scriptsOf(publicKey, this.ripemd160).some(isScript));
     if (named === undefined) return undefined;
     const [publicKey, { path }] = named;
     const derived = this.key.publicKey(path);
     return derived !== undefined && equalBytes(publicKey, derived) ? path : undefined;
-  }
-
-  /** P2WPKH of the key, plain and in P2SH (BIP-141). */
-  #scriptsOf(publicKey: Uint8Array): readonly Uint8Array[] {
-    if (publicKey.length !== 33) return [];
-    const plain = concatBytes(Uint8Array.of(0, 20), this.#hash160(publicKey));
-    return [plain, concatBytes(Uint8Array.of(0xa9, 20), this.#hash160(plain), Uint8Array.of(0x87))];
-  }
-
-  #hash160(bytes: Uint8Array): Uint8Array {
-    return this.ripemd160(sha256(bytes));
   }
 
   /** What the key signs for an input (BIP-143). */

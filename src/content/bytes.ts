@@ -11,6 +11,8 @@ export const bytes: Kind = {
   about: 'any bytes',
   hash: 'SHA-256',
   anything: true,
+  forms: undefined,
+  signed: undefined,
   read: (message, context) => {
     const digest = sha256(message);
     const text = message.length <= MAX_TEXT_BYTES ? utf8(message) : undefined;

@@ -1,13 +1,17 @@
 /** `certificate-request`: the CertificationRequestInfo (RFC 2986 §4.1) by which this key asks for a certificate of itself. */
 import { type Kind, one, refusal, sha256 } from './kind.js';
 import { type Asn1, exactly, holderOf, isSigningKey, keyText, loadAsn1, namesText, readKey } from './x509.js';
+import { checkUnsigned, formsOf, signedAs } from './x509-forms.js';
 
 const EXTENSION_REQUEST = '1.2.840.113549.1.9.14';
 
 export const certificateRequest: Kind = {
   about: 'a request for a certificate without its signature: the DER of a CertificationRequestInfo',
   hash: 'SHA-256',
+  forms: formsOf('request'),
+  signed: signedAs('CERTIFICATE REQUEST'),
   read: async (message, context) => {
+    checkUnsigned(message, 'request');
     const [asn1, { CertificationRequestInfo }] = await Promise.all([
       loadAsn1(),
       import('@peculiar/asn1-csr'),

@@ -3,6 +3,7 @@ import { toHex } from '../core/bytes.js';
 import { type Kind, one, refusal, sha256, timeText } from './kind.js';
 import { ANY_PURPOSE } from './purposes.js';
 import {
+  ECDSA_WITH_SHA256,
   exactly,
   holderOf,
   isSigningKey,
@@ -12,15 +13,18 @@ import {
   namesText,
   readKey,
 } from './x509.js';
+import { checkUnsigned, formsOf, signedAs } from './x509-forms.js';
 
-const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 const V3 = 2;
 const DAY_MILLIS = 24 * 60 * 60 * 1000;
 
 export const certificate: Kind = {
   about: 'a certificate without its signature: the DER of a TBSCertificate',
   hash: 'SHA-256',
+  forms: formsOf('certificate'),
+  signed: signedAs('CERTIFICATE'),
   read: async (message, context) => {
+    checkUnsigned(message, 'certificate');
     const asn1 = await loadAsn1();
     const content = exactly(asn1, message, asn1.TBSCertificate, 'the certificate');
     const { version, signature, issuer, subject, extensions } = content;

@@ -22,8 +22,9 @@ import { digest } from './digest.js';
 import { ethereum } from './ethereum.js';
 import { ethereumMessage } from './ethereum-message.js';
 import { ethereumTypedData } from './ethereum-typed-data.js';
+import { decoded, faultOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
-import { type Context, type Kind, type Reading, refusal } from './kind.js';
+import { type Context, type Forms, type Kind, type Reading, refusal } from './kind.js';
 import { ssh } from './ssh.js';
 import { text } from './text.js';
 
@@ -53,6 +54,45 @@ const ALL = Object.entries(KINDS) as readonly (readonly [KindName, Kind])[];
 export const isKindName = (name: string): name is KindName => Object.hasOwn(KINDS, name);
 
 /**
+ * The bytes of a message of kind `name` that a tool has written in one of its forms, such as hex. Any other message comes
+ * back as it is, for the reader to judge. Only the party that asks converts: its peers get the result.
+ */
+export function plainMessage(name: KindName, message: Uint8Array): Uint8Array {
+  const { forms }: Kind = KINDS[name];
+  if (forms === undefined || forms.fits(message)) return message;
+  return decoded(forms, textIn(message)) ?? message;
+}
+
+/** The kind that `message` has the shape of, in any form. For errors only: no kind is ever chosen by looks. */
+export function kindByLooks(message: Uint8Array): KindName | undefined {
+  const text = textIn(message);
+  // Any 32 bytes fit a digest.
+  const isOf = (name: KindName, forms: Forms) =>
+    (name !== 'digest' && forms.fits(message)) || decoded(forms, text) !== undefined;
+  return ALL.find(([name, { forms }]) => forms !== undefined && isOf(name, forms))?.[0];
+}
+
+/** A reader's refusal, with the cause that the shape of the message shows. */
+function explained(error: MpcError, name: KindName, message: Uint8Array): MpcError {
+  const { forms }: Kind = KINDS[name];
+  const other = kindByLooks(message);
+  if (other === name) return error;
+  if (other !== undefined)
+    return refusal(
+      `${error.message}; the message looks like one of kind ${other}`,
+      other === 'digest'
+        ? 'give the whole message, not its hash'
+        : `sign it as kind ${other}, with a key that signs this kind`,
+      error,
+    );
+  const text = textIn(message);
+  const fault = forms === undefined || text === undefined ? undefined : faultOf(forms, text);
+  return fault === undefined
+    ? error
+    : new MpcError('CONTENT', `${error.message}; ${fault}`, { hint: error.hint, cause: error });
+}
+
+/**
  * What `message` is as one of `name`. The caller has checked that the key signs that kind.
  * Throws `CONTENT` when the reader does not understand all of it, or when it could pass for something else.
  */
@@ -69,7 +109,12 @@ export async function readContent(name: KindName, message: Uint8Array, context: 
   for (const [other, { hash, resembles }] of ALL)
     if (other !== name && !kind.anything && hash === kind.hash && resembles?.(message))
       throw refusal(`the message could be taken for one of kind ${other}`, `sign it as kind ${other}`);
-  return await kind.read(message, context);
+  try {
+    return await kind.read(message, context);
+  } catch (error) {
+    const isMisfit = error instanceof MpcError && error.code === 'CONTENT' && !kind.forms?.fits(message);
+    throw isMisfit ? explained(error, name, message) : error;
+  }
 }
 
 /**

@@ -1,16 +1,20 @@
 /** `digest`: 32 bytes that are signed as they are. Nobody can show what they stand for. */
 import { toHex } from '../core/bytes.js';
+import { HEX } from './forms.js';
 import { countOf, type Kind, one, refusal } from './kind.js';
 
 export const digest: Kind = {
   about: 'a digest of 32 bytes, signed as it is: nobody sees what it stands for',
   hash: 'none',
   anything: true,
+  // No base64: 43 hex digits would be 32 bytes in it.
+  forms: { fits: (message) => message.length === 32, texts: [HEX] },
+  signed: undefined,
   read: (message, context) => {
     if (message.length !== 32)
       throw refusal(
         `a digest has 32 bytes, this message ${countOf(message.length, 'byte')}`,
-        'give the 32 bytes that the hash function made',
+        'give the 32 bytes that the hash function made, or their 64 hex digits',
       );
     return {
       summary: `the bare digest ${toHex(message)}; nobody can show you what it stands for`,

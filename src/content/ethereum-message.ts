@@ -1,13 +1,19 @@
 /** `ethereum-message`: a text for people, signed as wallets do it on `personal_sign` (EIP-191, version 0x45). */
-import { concatBytes } from '../core/bytes.js';
+import { concatBytes, toHex } from '../core/bytes.js';
 import { visible } from '../core/untrusted.js';
-import { excerpt, type Kind, one, refusal } from './kind.js';
+import { excerpt, type Kind, one, refusal, type SignedForm } from './kind.js';
 import { readText } from './text.js';
+
+/** What wallets return: r, s and v in hex. */
+export const walletSignature: SignedForm = { write: (_message, { next }) => `0x${toHex(next().ethereum)}` };
 
 export const ethereumMessage: Kind = {
   about: 'a text, signed as Ethereum wallets sign messages',
   hash: 'Keccak-256',
   curves: ['secp256k1'],
+  // A text such as 0x1234 is signed as these six characters.
+  forms: undefined,
+  signed: walletSignature,
   read: async (message, context) => {
     // A hash that is also a readable text can be found by trying.
     if (message.length === 32)

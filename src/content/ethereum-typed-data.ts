@@ -7,6 +7,8 @@ import type { MpcError } from '../core/errors.js';
 import { visible } from '../core/untrusted.js';
 import { decimal } from './amount.js';
 import { chainName, tokenAt, tokens } from './ethereum-assets.js';
+import { walletSignature } from './ethereum-message.js';
+import { matches, TEXT } from './forms.js';
 import { isObject, type Json, type JsonObject, readObject } from './json.js';
 import { type Context, excerpt, type Field, type Kind, one, refusal, utf8 } from './kind.js';
 
@@ -14,6 +16,8 @@ export const ethereumTypedData: Kind = {
   about: 'typed data (EIP-712), as the JSON that wallets are given',
   hash: 'Keccak-256',
   curves: ['secp256k1'],
+  forms: { fits: looksTyped, texts: [TEXT] },
+  signed: walletSignature,
   read: async (message, context) => {
     const [{ addr }, { keccak_256 }] = await Promise.all([
       import('micro-eth-signer'),
@@ -34,6 +38,11 @@ export const ethereumTypedData: Kind = {
     };
   },
 };
+
+/** Whether `message` is a JSON object in UTF-8 that names a part of typed data. */
+function looksTyped(message: Uint8Array): boolean {
+  return matches(message, /^[ \t\r\n]*\{.*?"(?:types|primaryType|domain)"/s);
+}
 
 interface Member {
   readonly name: string;

@@ -6,6 +6,7 @@
 import { bytesToBigint, equalBytes, fromHex, toHex } from '../core/bytes.js';
 import { decimal } from './amount.js';
 import { chainName, chainText, coinAmount, coinOf, coins, tokenAt, tokens } from './ethereum-assets.js';
+import { HEX } from './forms.js';
 import {
   type Context,
   countOf,
@@ -22,6 +23,15 @@ export const ethereum: Kind = {
   about: 'an unsigned Ethereum transaction: type 2, type 1, or legacy with chain id',
   hash: 'Keccak-256',
   curves: ['secp256k1'],
+  forms: { fits: isEnvelope, texts: [HEX] },
+  signed: {
+    write: async (message, { next }) => {
+      const { Transaction } = await import('micro-eth-signer');
+      const { type, raw } = Transaction.fromBytes(message);
+      const { r, s, recovery } = next();
+      return new Transaction(type, { ...raw, r, s, yParity: recovery }, { strict: false }).toHex();
+    },
+  },
   read: async (message, context) => {
     const [library, { keccak_256 }] = await Promise.all([
       import('micro-eth-signer'),
@@ -45,6 +55,15 @@ export const ethereum: Kind = {
     };
   },
 };
+
+/** Whether `message` is one list of RLP, with or without a type before it (EIP-2718). */
+function isEnvelope(message: Uint8Array): boolean {
+  const list = message.subarray(message[0]! < 0x20 ? 1 : 0);
+  const [first = 0] = list;
+  if (first <= 0xf7) return first > 0xc0 && list.length === 1 + first - 0xc0;
+  const start = 1 + first - 0xf7;
+  return list.length > start && BigInt(list.length - start) === bytesToBigint(list.subarray(1, start));
+}
 
 type Library = typeof import('micro-eth-signer');
 
@@ -76,7 +95,7 @@ function readTransaction(message: Uint8Array, { Transaction }: Library): Transac
   } catch (error) {
     throw refusal(
       'the message is not an Ethereum transaction',
-      'give the bytes that are hashed for signing: the transaction without signature, neither in hex nor as its hash',
+      'give the serialized transaction without signature, as bytes or in hex; neither its fields nor its hash',
       error,
     );
   }

@@ -3,6 +3,7 @@
  * signed with ES256 (RFC 7518 §3.4) or ES256K (RFC 8812).
  */
 import { visible } from '../core/untrusted.js';
+import { matches, TOKEN } from './forms.js';
 import { type Json, type JsonObject, readObject } from './json.js';
 import {
   type Context,
@@ -20,6 +21,13 @@ export const jwt: Kind = {
   about: 'a JSON Web Token without its signature: base64url(header).base64url(claims)',
   hash: 'SHA-256',
   resembles: startsLikeToken,
+  forms: {
+    fits: (message) => matches(message, /^[\w+/=-]+\.[\w+/=-]+(?:\.[\w+/=-]+)?$/) && startsLikeToken(message),
+    texts: [TOKEN],
+  },
+  signed: {
+    write: (message, { next }) => `${utf8(message)}.${Buffer.from(next().compact).toString('base64url')}`,
+  },
   read: (message, context) => {
     const [header, claims] = partsOf(message);
     checkHeader(header, context);
@@ -67,6 +75,11 @@ function startsLikeToken(message: Uint8Array): boolean {
 /** Header and claims. */
 function partsOf(message: Uint8Array): readonly [JsonObject, JsonObject] {
   const parts = utf8(message)?.split('.') ?? [];
+  if (parts.length === 3 && /^[\w-]{43,}$/.test(parts[2]!))
+    throw refusal(
+      'the message is not a token without signature: it is signed already',
+      'give header and claims only',
+    );
   if (parts.length !== 2)
     throw refusal(
       'the message is not a token without signature',

@@ -5,6 +5,7 @@ import { MpcError } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import type { Path } from '../crypto/curve/derivation.js';
+import type { Signature } from '../crypto/curve/ecdsa.js';
 
 /** The key that is asked to sign, as far as readers need it; `signingKeyOf` makes it of the key of a sharing. */
 export interface SigningKey {
@@ -107,6 +108,37 @@ export interface Reading {
 /** The function that makes the digest. Messages of kinds that share one can be mistaken for one another. */
 export type HashName = 'SHA-256' | 'Keccak-256' | 'double SHA-256' | 'none';
 
+/** A text that stands for the bytes of a message. */
+export interface TextForm {
+  readonly name: string;
+  /** `undefined` for a text of another form. */
+  readonly decode: (text: string) => Uint8Array | undefined;
+}
+
+/** How tools write the messages of a kind. */
+export interface Forms {
+  /** Whether bytes have the outer shape of this kind, signed or not. No text that stands for such bytes may fit. */
+  readonly fits: (message: Uint8Array) => boolean;
+  /** What is taken in place of those bytes, in any encoding and with any line ends. */
+  readonly texts: readonly TextForm[];
+}
+
+/** What a message is finished with. */
+export interface Signer {
+  /** Takes the next signature. A message has one for each of its digests. */
+  readonly next: () => Signature;
+  /** Of the key or derived key that the request names, SEC 1 compressed. */
+  readonly publicKey: Uint8Array;
+}
+
+/** A message together with its signatures, as the next tool takes it. */
+export interface SignedForm {
+  /** What the message is called, if it is one of its kind without a signed form. */
+  readonly lackedBy?: (message: Uint8Array) => string | undefined;
+  /** The reader has accepted `message`. */
+  readonly write: (message: Uint8Array, signer: Signer) => string | Promise<string>;
+}
+
 export interface Kind {
   /** What a message is, for help and documentation. */
   readonly about: string;
@@ -120,6 +152,10 @@ export interface Kind {
    * same digests signs it then.
    */
   readonly resembles?: (message: Uint8Array) => boolean;
+  /** `undefined`: each byte belongs to the message, so that nothing is ever converted. */
+  readonly forms: Forms | undefined;
+  /** `undefined`: the signature stands beside the message. */
+  readonly signed: SignedForm | undefined;
   /** Reads the whole message. Throws `CONTENT` unless it understands all of it. */
   readonly read: (message: Uint8Array, context: Context) => Reading | Promise<Reading>;
 }

@@ -5,6 +5,7 @@
 import { createHash, ECDH } from 'node:crypto';
 import { concatBytes, equalBytes, toHex } from '../core/bytes.js';
 import { printable, visible } from '../core/untrusted.js';
+import { armored } from './forms.js';
 import {
   type Context,
   excerpt,
@@ -13,6 +14,7 @@ import {
   publicKeyOf,
   type Reading,
   refusal,
+  type Signer,
   sha256,
   utf8,
 } from './kind.js';
@@ -20,6 +22,7 @@ import {
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 const SIGNATURE = encode('SSHSIG');
+const VERSION = Uint8Array.of(0, 0, 0, 1);
 const USERAUTH_REQUEST = 50;
 const HOSTBOUND = 'publickey-hostbound-v00@openssh.com';
 const ALGORITHM = 'ecdsa-sha2-nistp256';
@@ -30,13 +33,32 @@ export const ssh: Kind = {
   about: 'what an ssh-agent is asked to sign: a login, or a signature of git or ssh-keygen',
   hash: 'SHA-256',
   curves: ['P-256'],
+  // Only programs write these messages, and they need the signature of the bytes that they have sent.
+  forms: undefined,
+  signed: {
+    lackedBy: (message) =>
+      isForFile(message) ? undefined : 'an SSH message that does not begin with SSHSIG, such as a login,',
+    write: signatureFile,
+  },
   read: (message, context) => ({
-    ...(equalBytes(message.subarray(0, SIGNATURE.length), SIGNATURE)
-      ? readSignature(message)
-      : readLogin(message, context)),
+    ...(isForFile(message) ? readSignature(message) : readLogin(message, context)),
     digests: one(sha256(message), context),
   }),
 };
+
+const isForFile = (message: Uint8Array): boolean =>
+  equalBytes(message.subarray(0, SIGNATURE.length), SIGNATURE);
+
+/** The file that `ssh-keygen -Y verify` and git read. */
+function signatureFile(message: Uint8Array, { next, publicKey }: Signer): string {
+  const fields = new Fields(message.subarray(SIGNATURE.length));
+  const [namespace, reserved, algorithm] = [fields.string(), fields.string(), fields.string()];
+  const { compact } = next();
+  const numbers = concatBytes(integer(compact.subarray(0, 32)), integer(compact.subarray(32)));
+  const signature = concatBytes(string(ALGORITHM), string(numbers));
+  const parts = [keyBlob(publicKey), namespace, reserved, algorithm, signature].map(string);
+  return armored('SSH SIGNATURE', concatBytes(SIGNATURE, VERSION, ...parts), 70);
+}
 
 function readSignature(message: Uint8Array): Omit<Reading, 'digests'> {
   const fields = new Fields(message.subarray(SIGNATURE.length));

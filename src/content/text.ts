@@ -1,10 +1,13 @@
 /** `text`: UTF-8 that people can read, with no control characters but tabs and line breaks. */
+import { encodingOf, isSavedText } from '../core/saved-text.js';
 import { visible } from '../core/untrusted.js';
 import { excerpt, type Kind, one, refusal, sha256, utf8 } from './kind.js';
 
 export const text: Kind = {
   about: 'a text in UTF-8',
   hash: 'SHA-256',
+  forms: undefined,
+  signed: undefined,
   read: (message, context) => {
     const content = readText(message);
     return {
@@ -19,6 +22,15 @@ export const text: Kind = {
 /** The text that `message` is. Throws `CONTENT` unless it is UTF-8 without control characters but tab and newline. */
 export function readText(message: Uint8Array): string {
   const content = utf8(message);
+  if (
+    (content === undefined || content.includes('\0')) &&
+    encodingOf(message) !== 'UTF-8' &&
+    isSavedText(message)
+  )
+    throw refusal(
+      'the text is in UTF-16, which is not valid UTF-8',
+      'save it as UTF-8: a text is signed byte for byte',
+    );
   if (content === undefined)
     throw refusal('the message is not a text: it is not valid UTF-8', 'convert it to UTF-8');
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this is about
@@ -26,7 +38,9 @@ export function readText(message: Uint8Array): string {
   if (control !== undefined)
     throw refusal(
       `the text has the control character U+${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
-      'remove it; of control characters, a text has only tabs and line breaks (LF)',
+      control === '\r'
+        ? 'save it with LF as line ends, not CRLF: a text is signed byte for byte'
+        : 'remove it; of control characters, a text has only tabs and line breaks (LF)',
     );
   return content;
 }

@@ -16,6 +16,8 @@ import { visible } from '../core/untrusted.js';
 import { type Context, excerpt, type Field, publicKeyOf, refusal } from './kind.js';
 import { CRL_PURPOSE, purposeName, purposeWords } from './purposes.js';
 
+export const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
+
 /** The library for ASN.1 and X.509. */
 export type Asn1 = typeof import('@peculiar/asn1-schema') & typeof import('@peculiar/asn1-x509');
 
@@ -26,7 +28,7 @@ export const loadAsn1 = async (): Promise<Asn1> => ({
 });
 
 /** Enough for thousands of names. The library can take 350 bytes of memory for each byte. */
-const MAX_BYTES = 128 * 1024;
+export const MAX_BYTES = 128 * 1024;
 
 /**
  * `der` as a value of `type`. Throws `CONTENT` unless it is the one encoding of it: what the library has overlooked is

@@ -22,11 +22,11 @@ import {
   serializeTransaction,
 } from 'viem';
 import type { ClusterParty } from '#src/config/cluster.js';
-import { sequenceOf } from '#src/config/der.js';
 import { issueAuthority, issueParty, issueRequest } from '#src/config/issue.js';
 import { describe, KINDS, type KindName, readContent } from '#src/content/content.js';
 import type { Context, Reading } from '#src/content/kind.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';
+import { sequenceOf } from '#src/core/der.js';
 import { keyOn, utf8 } from '../support/content.js';
 import { anythingFor, cases, refusalWith, spoiledText } from '../support/fuzz.js';
 

@@ -1,7 +1,7 @@
 /** Signs messages with a stored key (docs/protocol.md §8). Every signer reads each message and makes its digest itself. */
 import { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
-import { type KindName, readContent } from '../../content/content.js';
+import { type KindName, kindByLooks, plainMessage, readContent } from '../../content/content.js';
 import { refusal } from '../../content/kind.js';
 import { signingKeyOf } from '../../content/signing-key.js';
 import { bytesToBigint, concatBytes, equalBytes, toHex } from '../../core/bytes.js';
@@ -94,19 +94,13 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest> = {
         ? resolveQuorum(parties, policy, wanted, receiver)
         : chooseQuorum(sharing, store.party, { isUp, failuresOf }, { quorum: wanted, receiver });
     const { kinds } = stored.terms;
-    const [only = 'bytes'] = kinds.length === 1 ? (kinds as KindName[]) : [];
     return {
       operation: 'sign',
       ...askedBy({ clock, random, client }),
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
-      items: items.map((item) => {
-        const { kind = only } = item;
-        if (!kinds.includes(kind))
-          throw item.kind === undefined ? unnamedKind(kinds) : otherKinds(kind, kinds);
-        return orderedItem(item, kind);
-      }),
+      items: items.map((item) => orderedItem(item, kindOf(item, kinds))),
     };
   },
 
@@ -140,15 +134,23 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest> = {
       : signPrepared(context, context.presignatures, asked),
 };
 
+/** The kind of an item for a key that signs `kinds`. Throws `USAGE` unless the key signs it. */
+export function kindOf({ kind, message }: z.output<typeof itemOrder>, kinds: readonly string[]): KindName {
+  const chosen = kind ?? (kinds.length === 1 ? (kinds[0] as KindName) : 'bytes');
+  if (kinds.includes(chosen)) return chosen;
+  throw kind === undefined ? unnamedKind(kinds, kindByLooks(message)) : otherKinds(kind, kinds);
+}
+
+/** The orders of all doors pass here, so that peers, approvers and logs get a message in its plain bytes only. */
 const orderedItem = ({ message, path }: z.output<typeof itemOrder>, kind: KindName): Item => ({
   kind,
-  message,
+  message: plainMessage(kind, message),
   path: path === undefined ? [] : [...parsePath(path)],
 });
 
-const unnamedKind = (kinds: readonly string[]): MpcError =>
+const unnamedKind = (kinds: readonly string[], likely: KindName | undefined): MpcError =>
   new MpcError('USAGE', `the key signs several kinds: ${kinds.join(', ')}`, {
-    hint: 'say with --kind which of them the message is',
+    hint: `say with --kind which of them the message is${likely === undefined ? '' : `; it looks like ${likely}`}`,
   });
 
 const otherKinds = (kind: string, kinds: readonly string[]): MpcError =>

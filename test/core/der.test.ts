@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sequenceOf } from '#src/config/der.js';
+import { element, sequenceOf } from '#src/core/der.js';
 
 const read = (hex: string) =>
   sequenceOf(Buffer.from(hex, 'hex'))?.map(({ tag, content, whole }) => [tag, content.length, whole.length]);
@@ -13,6 +13,16 @@ test('the elements of a sequence, by X.690 §8.1 and §10.1', () => {
   ]);
   assert.deepEqual(read(`308183048180${'ab'.repeat(128)}`), [[4, 128, 131]]);
   assert.deepEqual(read(`3082010404820100${'ab'.repeat(256)}`), [[4, 256, 260]]);
+});
+
+test('what is written is read again, with lengths of each size', () => {
+  for (const length of [0, 127, 128, 255, 256, 65_535, 65_536]) {
+    const elements = sequenceOf(element(0x30, element(4, new Uint8Array(length))));
+    assert.deepEqual(
+      elements?.map(({ content }) => content.length),
+      [length],
+    );
+  }
 });
 
 test('anything else is no sequence', () => {

@@ -1,0 +1,142 @@
+/** Messages as tools write them give their plain bytes, or an error that names the cause. */
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { test } from 'node:test';
+import { Transaction, Wallet } from 'ethers';
+import { KINDS, type KindName, plainMessage, readContent } from '#src/content/content.js';
+import { toHex } from '#src/core/bytes.js';
+import { keyOn, lacks, refused, utf8 } from '../support/content.js';
+import { opensslDraft, psbtSpending, runWith, signingInput, TYPED_DATA } from '../support/drafts.js';
+import { encodedForms, savedForms, wrapped } from '../support/saved-forms.js';
+import { toBeSigned } from '../support/ssh.js';
+
+const skip = lacks('openssl');
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+const inHex = (bytes: Uint8Array): string[] =>
+  [toHex(bytes), toHex(bytes).toUpperCase()].flatMap((hex) => [hex, `0x${hex}`]);
+
+const payment = { chainId: 1, to: `0x${'35'.repeat(20)}`, value: 1, gasLimit: 21_000 };
+const unsigned = (fields: object): Buffer =>
+  Buffer.from(Transaction.from({ ...payment, ...fields }).unsignedSerialized.slice(2), 'hex');
+const transaction = unsigned({ type: 2 });
+const psbt = psbtSpending([{ pubkey: keyOn('secp256k1').publicKey([])! }]).toBuffer();
+const token = signingInput({ sub: 'ann' });
+const typed = `${JSON.stringify(TYPED_DATA, null, 2)}\n`;
+const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+
+/** Asserts that each text gives `plain`, however it is wrapped and saved. */
+function assertTaken(kind: KindName, plain: Uint8Array, texts: readonly string[]): void {
+  assert.equal(plainMessage(kind, plain), plain);
+  for (const text of texts.flatMap((each) => (each.includes('\n') ? [each] : [each, wrapped(each, 30)])))
+    for (const [how, saved] of savedForms(`${text}\n`))
+      assert.equal(toHex(plainMessage(kind, saved)), toHex(plain), `${how}: ${text}`);
+}
+
+/** Asserts that `message`, given by a user as one of `kind`, is refused for that cause. */
+function assertRefused(kind: KindName, message: string | Uint8Array, why: RegExp): Promise<void> {
+  const key = keyOn(kind === 'ssh' || kind === 'jwt' ? 'P-256' : 'secp256k1');
+  return refused(
+    kind,
+    plainMessage(kind, typeof message === 'string' ? utf8(message) : message),
+    { key },
+    why,
+  );
+}
+
+test('an Ethereum transaction is taken in hex', () => {
+  const long = { type: 2, data: `0x${'ab'.repeat(300)}` };
+  for (const plain of [{ type: 0 }, { type: 1 }, { type: 2 }, long].map(unsigned))
+    assertTaken('ethereum', plain, inHex(plain));
+});
+
+test('a PSBT is taken in base64 and hex', () => {
+  assertTaken('bitcoin', psbt, [base64(psbt), base64(psbt).replace(/=+$/, ''), ...inHex(psbt)]);
+});
+
+test('typed data is taken in every encoding, and stays as it is where a reader takes it', () => {
+  for (const [how, saved] of encodedForms(typed))
+    assert.equal(
+      toHex(plainMessage('ethereum-typed-data', saved)),
+      toHex(how.startsWith('CR') ? saved : utf8(typed)),
+      how,
+    );
+});
+
+test('a token is taken with line ends, and with the point before its signature', () => {
+  assertTaken('jwt', utf8(token), [token, `${token}.`]);
+});
+
+test('certificates and requests are taken in hex, base64 and PEM', { skip }, () => {
+  for (const [kind, args] of [
+    ['certificate', ['-x509']],
+    ['certificate-request', []],
+  ] as const) {
+    const { content } = opensslDraft(privateKey, ...args);
+    const pem = `Draft\n-----BEGIN TBS-----\n${wrapped(base64(content), 64)}\n-----END TBS-----`;
+    assertTaken(kind, content, [...inHex(content), base64(content), pem]);
+    const two = utf8(`${pem}\n${pem}`);
+    assert.equal(plainMessage(kind, two), two);
+  }
+});
+
+test('a digest is taken in hex, and any 32 bytes are the digest itself', () => {
+  const digest = Buffer.alloc(32, 0xab);
+  assertTaken('digest', digest, inHex(digest));
+  for (const kept of ['a'.repeat(32), 'a'.repeat(43), 'a'.repeat(62)].map(utf8))
+    assert.equal(plainMessage('digest', kept), kept);
+});
+
+test('kinds whose bytes are the message are never converted', () => {
+  const exact = Object.entries(KINDS).flatMap(([name, { forms }]) => (forms ? [] : [name as KindName]));
+  assert.deepEqual(exact, ['bytes', 'text', 'ssh', 'ethereum-message']);
+  const texts = ['0x1234', base64(toBeSigned('git', 'sha256', Buffer.alloc(32))), typed];
+  for (const kind of exact)
+    for (const [, saved] of texts.flatMap(savedForms)) assert.equal(plainMessage(kind, saved), saved);
+});
+
+test('a message of another kind is refused with the kind that it looks like', async () => {
+  const cases: readonly (readonly [given: KindName, message: string | Uint8Array, is: KindName])[] = [
+    ['ethereum', base64(psbt), 'bitcoin'],
+    ['ethereum', `\ufeff${typed}`, 'ethereum-typed-data'],
+    ['ethereum', `0x${'ab'.repeat(32)}`, 'digest'],
+    ['bitcoin', `0x${toHex(transaction)}\n`, 'ethereum'],
+    ['ethereum-message', transaction, 'ethereum'],
+    ['ethereum-typed-data', token, 'jwt'],
+    ['digest', psbt, 'bitcoin'],
+  ];
+  for (const [given, message, is] of cases)
+    await assertRefused(given, message, new RegExp(`looks like one of kind ${is}$`));
+});
+
+test('a signed or damaged message is refused with the cause', async () => {
+  const hex = `0x${toHex(transaction)}`;
+  for (const type of [0, 2])
+    await assertRefused(
+      'ethereum',
+      await Wallet.createRandom().signTransaction({ ...payment, type }),
+      /signed already$/,
+    );
+  await assertRefused('jwt', `${token}.${'A'.repeat(86)}\n`, /signed already$/);
+  await assertRefused('ethereum', hex.slice(0, -1), /the hex has \d*[13579] digits$/);
+  await assertRefused('ethereum', hex.slice(0, -6), /the hex is cut off/);
+  await assertRefused('ethereum', `${hex}\n${hex}\n`, /the hex has the character "x"/);
+  await assertRefused('ethereum', JSON.stringify(payment), /looks like JSON$/);
+  await assertRefused('ethereum', '\n', /is empty$/);
+  await assertRefused('bitcoin', 'Error: no wallet!', /a text, but not in hex or base64$/);
+  await assertRefused('text', Buffer.from('\ufeffhello', 'utf16le'), /UTF-16/);
+  await assertRefused('ethereum-message', Buffer.from('hello', 'utf16le'), /UTF-16/);
+});
+
+test('a whole certificate or request is refused as signed', { skip }, async () => {
+  const request = opensslDraft(privateKey);
+  await assertRefused('certificate', opensslDraft(privateKey, '-x509').pem, /certificate is signed already$/);
+  await assertRefused('certificate-request', request.pem, /request is signed already$/);
+  await assertRefused('certificate', request.pem, /looks like one of kind certificate-request$/);
+  const offset = /(\d+):d=1/.exec(runWith({}, ['openssl', 'asn1parse'], request.pem).toString())![1];
+  const whole = plainMessage('certificate-request', utf8(request.pem));
+  await assert.rejects(readContent('certificate-request', whole, { key: keyOn('P-256') }), {
+    hint: new RegExp(`-strparse ${offset} `),
+  });
+  const key = privateKey.export({ type: 'pkcs8', format: 'pem' });
+  await assertRefused('certificate-request', key, /the PEM is cut off, or holds something else$/);
+});
