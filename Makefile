@@ -21,16 +21,9 @@ PROGRAM := node scripts/ecdsa-mpc.js
 OPTIONS = --config="$$CONFIG" $${MESSAGE:+--message="$$MESSAGE"} $(ARGS)
 # Several terminals may start at once: one sets up, the others wait for it.
 ALONE := node scripts/alone.js
-SUBMAKE := $(MAKE) --no-print-directory
-
-# What a build depends on. The folders are among them, so that a deleted file counts, too.
-SOURCES := $(shell find src) tsconfig.json package-lock.json
-
-# Nothing makes the sources. Without this rule, one named run-NAME.ts would be a party to run.
-$(SOURCES): ;
 
 .DEFAULT_GOAL := help
-.PHONY: help demo trial test fuzz simulate forge mutate torture timing check bench bench-against bench-compare reference package certs build clean prepared
+.PHONY: help demo trial test fuzz simulate forge mutate torture timing check bench bench-against bench-compare reference package certs build clean
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
@@ -56,33 +49,21 @@ help:
 	@echo 'with CONFIG=cluster.json MESSAGE="Hello, MPC World!" ARGS="--quorum alice,bob"; SAVE_BACKUP=1 saves backups'
 
 build:
-	@$(ALONE) $(SUBMAKE) prepared
-
-prepared: dist/.stamp
-	@:
-
-node_modules/.stamp: package-lock.json
-	@echo 'installing dependencies'
-	@npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
-	@touch $@
-
-dist/.stamp: node_modules/.stamp $(SOURCES)
-	@npm run --silent build
-	@touch $@
+	@$(ALONE) node scripts/build.js
 
 certs: build
 	@$(ALONE) $(PROGRAM) certs --config="$$CONFIG"
 
 # A party needs its own certificate and that of the CA. Only where there is no CA yet, all are made.
 demo: build
-	@$(ALONE) $(PROGRAM) certs --if-none --config="$$CONFIG"
+	@$(ALONE) $(PROGRAM) certs --if-none --config="$$CONFIG" >&2
 	@exec $(PROGRAM) demo $(OPTIONS)
 
 trial: build
 	@exec scripts/trial.sh
 
 run-%: build
-	@$(ALONE) $(PROGRAM) certs --if-none --config="$$CONFIG"
+	@$(ALONE) $(PROGRAM) certs --if-none --config="$$CONFIG" >&2
 	@exec $(PROGRAM) --self='$*' $(OPTIONS)
 
 test: build
@@ -146,7 +127,7 @@ reference: build
 # Built anew: files whose source was deleted must not get in.
 package:
 	@$(ALONE) rm -rf dist
-	@$(ALONE) $(SUBMAKE) prepared
+	@$(ALONE) node scripts/build.js
 	@node scripts/package.js
 
 clean:

@@ -2,6 +2,7 @@
 // folder: it waits for its turn. Ends with the command's exit status. Uses nothing that has to be installed first.
 import { spawn } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const LOCK = '.setup.lock';
@@ -12,8 +13,10 @@ function take() {
     writeFileSync(LOCK, String(process.pid), { flag: 'wx' });
     return true;
   } catch (error) {
-    if (error.code !== 'EEXIST') throw error;
-    return false;
+    if (error.code === 'EEXIST') return false;
+    console.error(`ecdsa-mpc: nothing can be set up in ${process.cwd()}: ${error.message}`);
+    console.error('hint: run `make build certs` as a user who may write there');
+    process.exit(2);
   }
 }
 
@@ -28,16 +31,18 @@ function removeStale() {
 }
 
 const [command, ...args] = process.argv.slice(2);
-for (let tries = 0; !take(); tries++) {
-  if (tries === 5) console.error('waiting for the set-up that another terminal is doing');
-  removeStale();
-  await sleep(200);
+// A command that has its turn may call this script again: the launcher does, if a source has just changed.
+const turn = resolve(LOCK);
+if (process.env.ECDSA_MPC_SETUP_TURN !== turn) {
+  for (let tries = 0; !take(); tries++) {
+    if (tries === 5) console.error('waiting for the set-up that another terminal is doing');
+    removeStale();
+    await sleep(200);
+  }
+  process.on('exit', () => rmSync(LOCK, { force: true }));
 }
 
-process.on('exit', () => rmSync(LOCK, { force: true }));
-// The job server of an outer make cannot be handed on through this process.
-const { MAKEFLAGS: _flags, MFLAGS: _older, MAKELEVEL: _level, ...env } = process.env;
-const child = spawn(command, args, { stdio: 'inherit', env });
+const child = spawn(command, args, { stdio: 'inherit', env: { ...process.env, ECDSA_MPC_SETUP_TURN: turn } });
 // This process ends when the command has ended, and not before.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal));
 child.on('error', (error) => {

@@ -1,16 +1,63 @@
 #!/usr/bin/env node
-// The command `ecdsa-mpc`. This file is committed while the program it starts is built: it says how to build it.
-if (process.versions.node === '22.7.0') {
-  console.error('ecdsa-mpc: Node.js 22.7.0 encodes some texts wrongly, which would change their hashes');
-  console.error('hint: install a later version of Node.js');
+// The command `ecdsa-mpc`. This file is committed, while the program that it starts is built. In a clone it builds the program first, if
+// the build is missing or older than the sources. An installed package has no sources, and never builds or downloads. Nor does a daemon.
+import { accessSync, constants, existsSync } from 'node:fs';
+
+const MAKE_BUILD = 'run `make build` in the repository (or `npm ci`), then try again';
+
+function refuse(message, hint) {
+  console.error(`ecdsa-mpc: ${message}\nhint: ${hint}`);
   process.exit(2);
 }
+
+/** Why this process must not build, if it must not. */
+function obstacle(root) {
+  const args = process.argv.slice(2);
+  const serves = args.some((word, at) => word === 'serve' && !['--message', 'help'].includes(args[at - 1]));
+  if (serves && !args.includes('--help')) return 'a daemon builds nothing';
+  try {
+    accessSync(root, constants.W_OK);
+    return undefined;
+  } catch {
+    return `${root} cannot be written`;
+  }
+}
+
+async function buildClone() {
+  const { isBuilt, isReady, ROOT } = await import('./build-state.js');
+  if (isReady()) return;
+  const reason = obstacle(ROOT);
+  if (reason === undefined) {
+    const { spawnSync } = await import('node:child_process');
+    const build = ['scripts/alone.js', process.execPath, 'scripts/build.js', '--to-run'];
+    const { status } = spawnSync(process.execPath, build, { cwd: ROOT, stdio: ['ignore', 2, 2] });
+    if (status !== 0) process.exit(status ?? 130);
+  } else if (isBuilt())
+    console.error(
+      `ecdsa-mpc: the build is out of date and runs as it is, since ${reason}; \`make build\` renews it`,
+    );
+  else refuse(`the program has not been built yet, and ${reason}`, MAKE_BUILD);
+}
+
+if (process.versions.node === '22.7.0')
+  refuse(
+    'Node.js 22.7.0 encodes some texts wrongly, which would change their hashes',
+    'install a later version of Node.js',
+  );
+
+const isClone = ['./build-state.js', '../src', '../tsconfig.json', '../package-lock.json'].every((path) =>
+  existsSync(new URL(path, import.meta.url)),
+);
+if (isClone) await buildClone();
 
 try {
   await import('../dist/cli/main.js');
 } catch (error) {
   if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
-  console.error('ecdsa-mpc: the program has not been built yet');
-  console.error('hint: run `make build` in the repository (or `npm ci && npm run build`), then try again');
-  process.exitCode = 2;
+  refuse(
+    'the program has not been built yet',
+    import.meta.url.endsWith('/node_modules/ecdsa-mpc/scripts/ecdsa-mpc.js')
+      ? 'npm builds a git URL by a script: install it again with --ignore-scripts=false, or install the file of `make package`, which needs no script'
+      : MAKE_BUILD,
+  );
 }

@@ -25,10 +25,7 @@ try {
   for (const name of ['README.md', 'LICENSE', 'package.json', 'package-lock.json', ...listed])
     cpSync(join(root, name), join(folder, name), { recursive: true });
   npm('ci', '--omit=dev', '--omit=optional', '--prefer-offline', '--no-audit', '--no-fund');
-  writeFileSync(
-    join(folder, 'package.json'),
-    `${JSON.stringify({ ...installed, bundleDependencies: true }, null, 2)}\n`,
-  );
+  writeFileSync(join(folder, 'package.json'), `${JSON.stringify(installed, null, 2)}\n`);
   // npm packs the modes, which depend on the umask of whoever builds.
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }))
     if (entry.isFile()) chmodSync(join(entry.parentPath, entry.name), 0o644);

@@ -3,6 +3,7 @@
  * process is `ecdsa-mpc run --json`; the display is made from its events.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
@@ -19,6 +20,7 @@ import {
   type CommandContext,
   isForDevelopers,
 } from '../options.js';
+import { printToStandardError } from '../standard-error.js';
 import { type DoneEvent, printLine } from '../ui.js';
 
 /** After one party has failed, the others have so many milliseconds to end by themselves. */
@@ -40,18 +42,29 @@ export function demoCommand(context: CommandContext): Command {
     .summary('run all parties of the cluster file on this machine')
     .description(
       'Run every party of the cluster file as a process of its own on this machine, and show their ' +
-        'progress. If one fails, all end, with the exit status of the party that failed first.',
+        'progress. If one fails, all end, with the exit status of the party that failed first. ' +
+        'Without --config, in a folder without cluster.json, four example parties run with temporary certificates.',
     )
-    .action((_options, self: Command) => demo(self.optsWithGlobals<CeremonyOptions>(), context));
+    .action((_options, self: Command) => {
+      const configNamed = self.getOptionValueSourceWithGlobals('config') !== 'default';
+      return demo(self.optsWithGlobals<CeremonyOptions>(), configNamed, context);
+    });
   return addExamples(command, EXAMPLES);
 }
 
-async function demo(options: CeremonyOptions, { signal }: CommandContext): Promise<void> {
+async function demo(
+  options: CeremonyOptions,
+  configNamed: boolean,
+  { signal }: CommandContext,
+): Promise<void> {
   if (options.self !== undefined)
     throw new MpcError('USAGE', 'demo runs all parties, not --self alone', {
       hint: `leave --self out, or run one party: ecdsa-mpc --self ${options.self}`,
     });
-  const cluster = await loadChecked(options);
+  const config =
+    configNamed || existsSync(options.config) ? options.config : await exampleInstead(options.config);
+  const cluster = await loadChecked(config, options, signal);
+  signal.throwIfAborted();
   const display = await createDisplay(
     cluster.parties.map(({ name }) => name),
     options,
@@ -61,16 +74,32 @@ async function demo(options: CeremonyOptions, { signal }: CommandContext): Promi
   if (!options.json) for (const line of summary(done)) printLine(line);
 }
 
-/** The cluster, checked for faults that would make every party fail. */
-async function loadChecked(options: CeremonyOptions): Promise<ClusterConfig> {
-  const [{ loadCluster }, { loadIdentity }, { resolveQuorum }] = await Promise.all([
+/** The path of a temporary cluster file that stands in for the `missing` one. */
+async function exampleInstead(missing: string): Promise<string> {
+  const { temporaryExample } = await import('../example-cluster.js');
+  printToStandardError(
+    'info',
+    `ecdsa-mpc: this folder has no ${missing}: four example parties run, with temporary certificates`,
+  );
+  return temporaryExample();
+}
+
+/** The cluster of the file `config`, checked for faults that would make every party fail. */
+async function loadChecked(
+  config: string,
+  options: CeremonyOptions,
+  signal: AbortSignal,
+): Promise<ClusterConfig> {
+  const [{ loadCluster }, { loadIdentity }, { resolveQuorum }, { certifyExample }] = await Promise.all([
     import('../../config/cluster.js'),
     import('../../config/identity.js'),
     import('../../party/quorum.js'),
+    import('../example-cluster.js'),
   ]);
-  const cluster = loadCluster(options.config, options);
+  const cluster = loadCluster(config, options);
   const names = cluster.parties.map(({ name }) => name);
   resolveQuorum(names, cluster.policy, options.quorum, options.receiver);
+  await certifyExample(cluster, signal);
   for (const name of names) loadIdentity(cluster, name);
   return cluster;
 }

@@ -42,12 +42,14 @@ async function takePart(
   context: CommandContext,
   emit: OutputSink,
 ): Promise<void> {
-  const [{ loadCluster }, { checkWritable, readText }, { runParty }] = await Promise.all([
+  const [{ loadCluster }, { checkWritable, readText }, { runParty }, { certifyExample }] = await Promise.all([
     import('../../config/cluster.js'),
     import('../../storage/files/files.js'),
     import('../../party/run.js'),
+    import('../example-cluster.js'),
   ]);
   const cluster = loadCluster(options.config, options);
+  await certifyExample(cluster, context.signal);
   const saving = isSet(process.env.SAVE_BACKUP);
   if (saving) checkWritable(process.cwd());
   const { quorum, receiver, backupKey, threads } = options;

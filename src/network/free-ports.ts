@@ -1,0 +1,20 @@
+/** Ports that the system picks, for parties that run on one machine. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { MpcError } from '../core/errors.js';
+
+/** `count` ports of `host`. All are held at once, so that they differ. Throws `USAGE` if nothing can listen there. */
+export async function freePorts(host: string, count: number): Promise<number[]> {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, host));
+  try {
+    await Promise.all(servers.map((server) => once(server, 'listening')));
+    return servers.map((server) => (server.address() as AddressInfo).port);
+  } catch (cause) {
+    throw new MpcError('USAGE', `the parties cannot listen on ${host}`, {
+      hint: 'name a cluster file with other addresses with --config',
+      cause,
+    });
+  } finally {
+    for (const server of servers) server.close();
+  }
+}
