@@ -6,7 +6,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import type { SshAgentPlace } from '../config/settings.js';
 import { Fields, integer, keyBlob, string } from '../content/ssh.js';
-import { concatBytes, equalBytes, fromHex } from '../core/bytes.js';
+import { bytesToBigint, concatBytes, equalBytes, fromHex } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { CollectedBytes } from '../core/collected-bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
@@ -21,6 +21,8 @@ import { type CommandContext, handleCommand } from './commands.js';
 import type { Notice } from './control/server.js';
 import { listenAlone } from './control/socket.js';
 import type { OperationResult } from './schemas.js';
+import { Binding } from './ssh/binding.js';
+import { Connections } from './ssh/connections.js';
 
 const FAILURE = 5;
 const SUCCESS = 6;
@@ -29,22 +31,30 @@ const IDENTITIES_ANSWER = 12;
 const SIGN_REQUEST = 13;
 const SIGN_RESPONSE = 14;
 const EXTENSION = 27;
+const EXTENSION_RESPONSE = 29;
+
+const QUERY = 'query';
+const SESSION_BIND = 'session-bind@openssh.com';
+/** The flags of a request that the protocol defines. Both choose a hash for RSA, and mean nothing for other keys. */
+const KNOWN_FLAGS = 0b110n;
 
 /** Longest message, as in OpenSSH. */
 const MAX_BYTES = 256 * 1024;
-/** Connections for which nothing is being signed. Programs may keep them for days. Further ones push out older ones. */
-const MAX_IDLE = 64;
-const MAX_CONNECTIONS = 1024;
 /** Most bytes of all that waits to be signed. A login has some hundreds. */
 const MAX_SIGNING_BYTES = 16 * 1024 * 1024;
 /** Clients read no longer answer than {@link MAX_BYTES}. An identity takes up to 152 bytes. */
 const MAX_IDENTITIES = 1024;
 
+/** A program that is connected. */
+interface Client {
+  readonly socket: Socket;
+  readonly binding: Binding;
+  readonly gone: AbortSignal;
+}
+
 export class SshAgent {
   readonly #server: Server;
-  readonly #sockets = new Set<Socket>();
-  /** Those for which nothing is being signed, the longest idle first. */
-  readonly #idle = new Set<Socket>();
+  readonly #connections: Connections;
   readonly #commands: CommandContext;
   readonly #notice: Notice;
   #signingBytes = 0;
@@ -52,17 +62,12 @@ export class SshAgent {
   private constructor(commands: CommandContext, notice: Notice) {
     this.#commands = commands;
     this.#notice = notice;
+    this.#connections = new Connections(commands.context.clock);
     this.#server = createServer((socket) => {
-      this.#sockets.add(socket);
       socket.on('error', () => {}); // 'close' follows.
-      socket.once('close', () => {
-        this.#sockets.delete(socket);
-        this.#idle.delete(socket);
-      });
-      this.#rests(socket);
-      void this.#serve(socket);
+      if (this.#connections.admit(socket)) void this.#serve(socket);
+      else notice('ssh-agent: too many clients are active');
     });
-    this.#server.maxConnections = MAX_CONNECTIONS;
   }
 
   /** Listens on a socket. Throws `FILE` when somebody else listens there, or others than the named group could reach it. */
@@ -75,47 +80,83 @@ export class SshAgent {
   /** Ends at once. Requests that wait for approval are given up. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    for (const socket of this.#sockets) socket.destroy();
+    this.#connections.closeAll();
     await closed;
-  }
-
-  #rests(socket: Socket): void {
-    this.#idle.delete(socket);
-    if (!socket.destroyed) this.#idle.add(socket);
-    const [longest] = this.#idle;
-    if (longest === undefined || this.#idle.size <= MAX_IDLE) return;
-    this.#idle.delete(longest);
-    longest.destroy();
   }
 
   /** Answers the messages of a client one after another, as the protocol has it. */
   async #serve(socket: Socket): Promise<void> {
     const gone = new AbortController();
     socket.once('close', () => gone.abort(new MpcError('INTERRUPTED', 'the ssh client has gone')));
-    let isForwarded = false;
+    const client = { socket, binding: new Binding(), gone: gone.signal };
     try {
-      for await (const message of messagesOf(socket)) {
-        const fields = new Fields(message.subarray(1));
-        if (message[0] === EXTENSION && fields.text() === 'session-bind@openssh.com') {
-          // The server's key, the session and its signature come first.
-          for (let skipped = 0; skipped < 3; skipped += 1) fields.string();
-          isForwarded ||= fields.byte() !== 0;
-          await send(socket, SUCCESS);
-        } else if (message[0] === REQUEST_IDENTITIES) {
-          const entries = this.#keys().map((key) => concatBytes(string(blobOf(key)), string(nameOf(key))));
-          await send(socket, IDENTITIES_ANSWER, uint32(entries.length), ...entries);
-        } else if (message[0] === SIGN_REQUEST && !isForwarded) {
-          this.#idle.delete(socket);
-          const signature = await this.#sign(fields.string(), fields.string(), gone.signal);
-          this.#rests(socket);
-          if (signature === undefined) await send(socket, FAILURE);
-          else await send(socket, SIGN_RESPONSE, string(signature));
-        } else await send(socket, FAILURE);
+      for await (const message of messagesOf(socket, (bytes) => this.#connections.hold(socket, bytes))) {
+        this.#connections.note(socket);
+        if (socket.write(string(await this.#answer(message, client)))) continue;
+        // A client that does not read must not fill the memory.
+        this.#connections.hold(socket, message.length + socket.writableLength + socket.readableLength);
+        await drained(socket);
       }
     } catch {
       // The client has gone, or does not speak this protocol.
       socket.destroy();
     }
+  }
+
+  /** Throws for a message that lacks its fields. */
+  async #answer(message: Uint8Array, client: Client): Promise<Uint8Array> {
+    const body = message.subarray(1);
+    switch (message[0]) {
+      case REQUEST_IDENTITIES: {
+        const entries = this.#keys().map((key) => concatBytes(string(blobOf(key)), string(nameOf(key))));
+        return answerOf(IDENTITIES_ANSWER, uint32(entries.length), ...entries);
+      }
+      case SIGN_REQUEST:
+        return await this.#answerSignRequest(body, client);
+      case EXTENSION:
+        return this.#answerExtension(new Fields(body), client);
+      default:
+        return answerOf(FAILURE);
+    }
+  }
+
+  #answerExtension(fields: Fields, { binding }: Client): Uint8Array {
+    const name = Buffer.from(fields.string()).toString();
+    // The answer repeats the name of the extension, and then lists the others.
+    if (name === QUERY) return answerOf(EXTENSION_RESPONSE, ...[QUERY, SESSION_BIND].map(string));
+    if (name !== SESSION_BIND) return answerOf(FAILURE);
+    const objection = binding.bind(fields);
+    return objection === undefined ? answerOf(SUCCESS) : this.#refuse(objection);
+  }
+
+  async #answerSignRequest(body: Uint8Array, { socket, binding, gone }: Client): Promise<Uint8Array> {
+    const fields = new Fields(body);
+    const [blob, data] = [fields.string(), fields.string()];
+    const key = this.#keyOf(blob);
+    if (key === undefined) return answerOf(FAILURE);
+    if (!areKnownFlags(body.subarray(8 + blob.length + data.length)))
+      return this.#refuse('the request has flags that are not known');
+    const objection = binding.objectionTo(data);
+    if (objection !== undefined) return this.#refuse(objection);
+    if (this.#signingBytes + data.length > MAX_SIGNING_BYTES)
+      return this.#refuse('too much waits to be signed');
+    this.#signingBytes += data.length;
+    this.#connections.note(socket, true);
+    this.#connections.hold(socket, 0);
+    try {
+      return answerOf(SIGN_RESPONSE, string(await this.#sign(key, data, gone)));
+    } catch (error) {
+      return this.#refuse(asMpcError(error).message);
+    } finally {
+      this.#signingBytes -= data.length;
+      this.#connections.note(socket);
+    }
+  }
+
+  /** Clients show no reason for a refusal, so it stands in the log. */
+  #refuse(reason: string): Uint8Array {
+    this.#notice(`ssh-agent: ${reason}`);
+    return answerOf(FAILURE);
   }
 
   get #store(): Keystore {
@@ -139,28 +180,13 @@ export class SshAgent {
     return key && signsSsh(key) && equalBytes(blobOf(key), blob) ? key : undefined;
   }
 
-  /** Clients show no reason for a refusal, so it stands in the log. */
-  async #sign(blob: Uint8Array, data: Uint8Array, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const key = this.#keyOf(blob);
-    if (key === undefined) return undefined;
-    if (this.#signingBytes + data.length > MAX_SIGNING_BYTES) {
-      this.#notice('ssh-agent: too much waits to be signed');
-      return undefined;
-    }
+  async #sign(key: StoredKey, data: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const items = [{ kind: 'ssh', message: Buffer.from(data).toString('base64') }];
     const order = { do: 'sign', key: printId(key.keyId), items };
-    this.#signingBytes += data.length;
-    try {
-      const caller = { emit: () => {}, signal, client: SSH_AGENT };
-      const { signatures = [] } = (await handleCommand(this.#commands, order, caller)) as OperationResult;
-      const [r, s] = [signatures[0]!.r, signatures[0]!.s].map((hex) => integer(fromHex(hex)!));
-      return concatBytes(string('ecdsa-sha2-nistp256'), string(concatBytes(r!, s!)));
-    } catch (error) {
-      this.#notice(`ssh-agent: ${asMpcError(error).message}`);
-      return undefined;
-    } finally {
-      this.#signingBytes -= data.length;
-    }
+    const caller = { emit: () => {}, signal, client: SSH_AGENT };
+    const { signatures = [] } = (await handleCommand(this.#commands, order, caller)) as OperationResult;
+    const [r, s] = [signatures[0]!.r, signatures[0]!.s].map((hex) => integer(fromHex(hex)!));
+    return concatBytes(string('ecdsa-sha2-nistp256'), string(concatBytes(r!, s!)));
   }
 }
 
@@ -177,9 +203,15 @@ function uint32(value: number): Uint8Array {
   return bytes;
 }
 
-/** Returns when there is room for the next answer: a client that does not read must not fill the memory. */
-async function send(socket: Socket, type: number, ...parts: readonly Uint8Array[]): Promise<void> {
-  if (socket.write(string(concatBytes(Uint8Array.of(type), ...parts)))) return;
+/** Judges the end of a request to sign. A request that ends before its flags has none. */
+const areKnownFlags = (end: Uint8Array): boolean =>
+  end.length === 0 || (end.length === 4 && (bytesToBigint(end) & ~KNOWN_FLAGS) === 0n);
+
+const answerOf = (type: number, ...parts: readonly Uint8Array[]): Uint8Array =>
+  concatBytes(Uint8Array.of(type), ...parts);
+
+/** Returns when there is room for the next answer. */
+async function drained(socket: Socket): Promise<void> {
   if (socket.destroyed) return;
   await new Promise<void>((resolve) => {
     const goOn = (): void => {
@@ -190,16 +222,20 @@ async function send(socket: Socket, type: number, ...parts: readonly Uint8Array[
   });
 }
 
-/** Type and fields of each message. Throws {@link UndecodableError} for one that is empty or too long. */
-async function* messagesOf(socket: Socket): AsyncGenerator<Uint8Array> {
+/**
+ * Type and fields of each message. `hold` hears how many bytes wait for the rest of their message. Throws
+ * {@link UndecodableError} for a message that is empty or too long.
+ */
+async function* messagesOf(socket: Socket, hold: (bytes: number) => void): AsyncGenerator<Uint8Array> {
   const parts = new CollectedBytes();
   /** Bytes up to the end of the next length, and then of the message after it. */
   let needed = 4;
   for await (const part of socket as AsyncIterable<Buffer>) {
     parts.add(part);
+    hold(parts.length);
     if (parts.length < needed) continue;
     let bytes = Buffer.from(parts.take());
-    while (bytes.length >= needed) {
+    while (bytes.length >= needed && !socket.destroyed) {
       if (needed === 4) {
         const size = bytes.readUInt32BE();
         if (size === 0 || size > MAX_BYTES) throw new UndecodableError('not a message to an ssh-agent');
@@ -211,5 +247,6 @@ async function* messagesOf(socket: Socket): AsyncGenerator<Uint8Array> {
       }
     }
     parts.add(bytes);
+    hold(parts.length);
   }
 }

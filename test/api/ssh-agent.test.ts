@@ -137,20 +137,35 @@ test('clients that are idle or never read keep no other client out', async () =>
   assert.match(await run('ssh-add', ['-L']), / deploy$/m);
   // The agent waits for room before it answers the next message: it neither reads nor holds the rest.
   assert.ok(greedy.writableLength > 0);
-  const idle = await Promise.all(Array.from({ length: 100 }, () => connectRaw()));
+  const idle: Socket[] = [];
+  while (idle.length < 1100) idle.push((await connectRaw()).resume());
   assert.match(await run('ssh-add', ['-L']), / deploy$/m);
-  await until(() => greedy.destroyed, 'the connection that was idle for the longest time is closed');
-  for (const socket of idle) socket.destroy();
+  await until(() => idle[0]!.destroyed, 'the oldest connection without a message is closed');
+  for (const socket of [greedy, ...idle]) socket.destroy();
 });
 
-test('ssh logs in, and the approver reads who and where', {
+test('ssh logs in to servers with all types of keys, and the approver reads who and where', {
   skip: !existsSync(SSHD) && 'no sshd',
 }, async () => {
   const { cwd } = daemons;
   const port = await freePort();
   const { username } = userInfo();
   writeFileSync(join(cwd, 'authorized_keys'), publicKey);
+  const others = [
+    ['rsa', '2048'],
+    ['ecdsa', '256'],
+    ['ecdsa', '384'],
+    ['ecdsa', '521'],
+  ] as const;
+  for (const [type, bits] of others)
+    await run('ssh-keygen', ['-q', '-t', type, '-b', bits, '-N', '', '-f', bits]);
+  await run('ssh-keygen', ['-q', '-s', '256', '-h', '-I', 'host', 'host.pub', '2048.pub', '384.pub']);
+  const hostKeys = [
+    ...others.map(([, bits]) => `-oHostKey=${join(cwd, bits)}`),
+    ...['host', '2048', '384'].map((name) => `-oHostCertificate=${join(cwd, name)}-cert.pub`),
+  ];
   const config = {
+    HostKeyAlgorithms: '+ssh-rsa',
     Port: port,
     ListenAddress: '127.0.0.1',
     HostKey: join(cwd, 'host'),
@@ -167,9 +182,10 @@ test('ssh logs in, and the approver reads who and where', {
       .join(''),
   );
   if (username === 'root') mkdirSync('/run/sshd', { recursive: true });
-  const server = spawn(SSHD, ['-D', '-e', '-f', join(cwd, 'sshd_config')], { stdio: 'ignore' });
+  const server = spawn(SSHD, ['-D', '-e', ...hostKeys, '-f', join(cwd, 'sshd_config')], { stdio: 'ignore' });
   after(() => server.kill());
   const options = [
+    '-oHostKeyAlgorithms=ssh-ed25519',
     '-p',
     String(port),
     '-o',
@@ -181,4 +197,28 @@ test('ssh logs in, and the approver reads who and where', {
   await until(async () => (await login().catch(String)).trim() === 'in', 'a login');
   const [message] = lastAsked().messages;
   assert.equal(message.summary, `a login as "${username}" on build.example`);
+
+  // The agent signs a login only after it has verified the server's signature.
+  const anyServer = [
+    '-F',
+    'none',
+    `-p${port}`,
+    '-oStrictHostKeyChecking=no',
+    '-oUserKnownHostsFile=/dev/null',
+  ];
+  const ssh = (option: string, command: string) =>
+    run('ssh', [...anyServer, '-oBatchMode=yes', option, `${username}@127.0.0.1`, command]);
+  const certified = ['ssh-ed25519', 'rsa-sha2-512', 'ecdsa-sha2-nistp384'];
+  const algorithms = [
+    ...['ssh-rsa', 'rsa-sha2-256', 'rsa-sha2-512'],
+    ...[256, 384, 521].map((bits) => `ecdsa-sha2-nistp${bits}`),
+    ...certified.map((name) => `${name}-cert-v01@openssh.com`),
+  ];
+  await Promise.all(
+    algorithms.map(async (name) =>
+      assert.match(await ssh(`-oHostKeyAlgorithms=${name}`, 'echo in'), /^in$/m),
+    ),
+  );
+  const remote = `ssh-add -L && cd ${cwd} && ssh-keygen -Y sign -n file -f authorized_keys sshd_config`;
+  await assert.rejects(ssh('-A', remote), { stdout: / deploy$/m, stderr: /agent refused operation/ });
 });

@@ -1,0 +1,96 @@
+/**
+ * Verifies the signature of an SSH server: RSA (RFC 4253 §6.6, RFC 8332), ECDSA (RFC 5656 §3.1), Ed25519 (RFC 8709), and
+ * OpenSSH's certificates and security keys (PROTOCOL.certkeys, PROTOCOL.u2f).
+ */
+import { createPublicKey, type JsonWebKey, verify } from 'node:crypto';
+import { sha256 } from '../../content/kind.js';
+import { Fields } from '../../content/ssh.js';
+import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
+
+const CERTIFICATE = '-cert-v01@openssh.com';
+
+const CURVES: ReadonlyMap<string, { readonly crv: string; readonly size: number; readonly hash: string }> =
+  new Map([
+    ['ecdsa-sha2-nistp256', { crv: 'P-256', size: 32, hash: 'sha256' }],
+    ['ecdsa-sha2-nistp384', { crv: 'P-384', size: 48, hash: 'sha384' }],
+    ['ecdsa-sha2-nistp521', { crv: 'P-521', size: 66, hash: 'sha512' }],
+  ]);
+
+const RSA_HASHES: ReadonlyMap<string, string> = new Map([
+  ['ssh-rsa', 'sha1'],
+  ['rsa-sha2-256', 'sha256'],
+  ['rsa-sha2-512', 'sha512'],
+]);
+/** The sizes that OpenSSH takes. A longer modulus or exponent would keep the daemon busy. */
+const RSA_BYTES = { least: 128, most: 2048, exponent: 8 };
+
+/** A key and a signature, as Node.js takes them. */
+interface Check {
+  readonly key: JsonWebKey;
+  readonly hash: string | null;
+  readonly signature: Uint8Array;
+}
+
+/**
+ * Whether `signature` is one of `hostKey` on `data`. False also for what cannot be read. Of a certificate only the key counts:
+ * the client judges who has issued it.
+ */
+export function isHostSignature(hostKey: Uint8Array, data: Uint8Array, signature: Uint8Array): boolean {
+  try {
+    const [key, signed] = [new Fields(hostKey), new Fields(signature)];
+    const named = key.text();
+    const isCertificate = named.endsWith(CERTIFICATE);
+    if (isCertificate) key.string(); // The nonce.
+    const type = named.replace(CERTIFICATE, '').replace(/@openssh\.com$/, '');
+    const algorithm = signed.text().replace(/@openssh\.com$/, '');
+    if (type === 'ssh-rsa' ? !RSA_HASHES.has(algorithm) : algorithm !== type) return false;
+    const check = checkOf(algorithm.replace(/^sk-/, ''), key, signed.string());
+    if (check === undefined) return false;
+    const message = type.startsWith('sk-') ? bySecurityKey(key, signed, data) : data;
+    signed.end();
+    if (!isCertificate) key.end();
+    const publicKey = createPublicKey({ key: check.key, format: 'jwk' });
+    return verify(check.hash, message, { key: publicKey, dsaEncoding: 'ieee-p1363' }, check.signature);
+  } catch {
+    return false;
+  }
+}
+
+function checkOf(algorithm: string, key: Fields, signature: Uint8Array): Check | undefined {
+  if (algorithm === 'ssh-ed25519')
+    return { key: { kty: 'OKP', crv: 'Ed25519', x: base64url(key.string()) }, hash: null, signature };
+  const hash = RSA_HASHES.get(algorithm);
+  return hash === undefined ? ecdsaCheck(algorithm, key, signature) : rsaCheck(hash, key, signature);
+}
+
+function rsaCheck(hash: string, key: Fields, signature: Uint8Array): Check | undefined {
+  const [e, n] = [withoutZeros(key.string()), withoutZeros(key.string())];
+  if (n.length < RSA_BYTES.least || n.length > RSA_BYTES.most || e.length > RSA_BYTES.exponent)
+    return undefined;
+  // Some servers leave out the zeros before a signature.
+  const whole = concatBytes(new Uint8Array(n.length - signature.length), signature);
+  return { key: { kty: 'RSA', n: base64url(n), e: base64url(e) }, hash, signature: whole };
+}
+
+function ecdsaCheck(algorithm: string, key: Fields, signature: Uint8Array): Check | undefined {
+  const curve = CURVES.get(algorithm);
+  if (curve === undefined || `ecdsa-sha2-${key.text()}` !== algorithm) return undefined;
+  const { crv, size, hash } = curve;
+  const point = key.string();
+  if (point[0] !== 4 || point.length !== 1 + 2 * size || signature.length > 2 * (5 + size)) return undefined;
+  const [x, y] = [base64url(point.subarray(1, 1 + size)), base64url(point.subarray(1 + size))];
+  const numbers = new Fields(signature);
+  const [r, s] = [numbers.string(), numbers.string()].map((each) => bigintToBytes(bytesToBigint(each), size));
+  numbers.end();
+  return { key: { kty: 'EC', crv, x, y }, hash, signature: concatBytes(r!, s!) };
+}
+
+/** What a security key signs in the place of `data`: its application, a byte of flags, four of a counter, and the data. */
+function bySecurityKey(key: Fields, signed: Fields, data: Uint8Array): Uint8Array {
+  const state = Uint8Array.from({ length: 5 }, () => signed.byte());
+  return concatBytes(sha256(key.string()), state, sha256(data));
+}
+
+const withoutZeros = (bytes: Uint8Array): Uint8Array => bytes.subarray(bytes.findIndex((byte) => byte !== 0));
+
+const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64url');
