@@ -3,6 +3,18 @@
 // the build is missing or older than the sources. An installed package has no sources, and never builds or downloads. Nor does a daemon.
 import { accessSync, constants, existsSync } from 'node:fs';
 
+const args = process.argv.slice(2);
+const serves = args.some((word, at) => word === 'serve' && !['--message', 'help'].includes(args[at - 1]));
+
+// A SIGHUP is kept for a daemon, whose program takes a while to load. Without a listener it would end the process.
+let isHungUp = false;
+const keepHangUp = () => {
+  isHungUp = true;
+};
+if (serves) process.on('SIGHUP', keepHangUp);
+// Otherwise Node.js starts its debugger.
+process.on('SIGUSR1', () => {});
+
 const MAKE_BUILD = 'run `make build` in the repository (or `npm ci`), then try again';
 
 function refuse(message, hint) {
@@ -12,8 +24,6 @@ function refuse(message, hint) {
 
 /** Why this process must not build, if it must not. */
 function obstacle(root) {
-  const args = process.argv.slice(2);
-  const serves = args.some((word, at) => word === 'serve' && !['--message', 'help'].includes(args[at - 1]));
   if (serves && !args.includes('--help')) return 'a daemon builds nothing';
   try {
     accessSync(root, constants.W_OK);
@@ -52,6 +62,8 @@ if (isClone) await buildClone();
 
 try {
   await import('../dist/cli/main.js');
+  process.off('SIGHUP', keepHangUp);
+  if (isHungUp) process.emit('SIGHUP');
 } catch (error) {
   if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
   refuse(

@@ -1,0 +1,73 @@
+// Signals that reach a daemon while it starts, and what a command says of the files that a daemon has written.
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { before, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { clusterFolders } from '../support/cluster-folder.js';
+import { REPOSITORY } from '../support/command.js';
+import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
+
+const PARTIES = ['alice', 'bob'];
+const LAUNCHER = join(REPOSITORY, 'scripts/ecdsa-mpc.js');
+const makeFolder = clusterFolders();
+let daemons: DaemonProcesses;
+
+before(async () => {
+  const { cwd } = await makeFolder('starting', PARTIES, { multiplication: 'ot' });
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ presignatures: 0 }));
+});
+
+/** Has alice's program get `signal` when it loads `module`, after it has run `statement`. */
+function signalAt(module: string, signal: string, statement = ''): void {
+  const hooks = `import fs from 'node:fs';
+    export async function load(url, context, next) {
+      if (url.endsWith('${module}')) { ${statement}; process.kill(process.pid, '${signal}'); }
+      return next(url, context);
+    }`;
+  const launcher = join(daemons.cwd, 'signalled.mjs');
+  writeFileSync(
+    launcher,
+    `(await import('node:module')).register(${JSON.stringify(`data:text/javascript,${encodeURIComponent(hooks)}`)});
+    await import(${JSON.stringify(pathToFileURL(LAUNCHER))});`,
+  );
+  daemons.install('alice', launcher);
+}
+
+// The first module is loaded before the command line is read, the second after the settings are.
+for (const module of ['dist/cli/main.js', 'dist/api/serve.js'])
+  test(`a SIGHUP while ${module} loads ends no daemon, and is not lost`, async () => {
+    daemons.configure('alice', { approval: 'manual' });
+    const settings = JSON.stringify(join(daemons.stateOf('alice'), 'settings.json'));
+    signalAt(module, 'SIGHUP', `fs.writeFileSync(${settings}, '{"approval":"auto"}')`);
+    await daemons.start('alice');
+    await daemons.at('alice').prints(/"event":"reloaded","party":"alice","approval":"auto"}/);
+    assert.equal((await daemons.stop('alice')).status, 0);
+  });
+
+test('a SIGTERM during the start ends the daemon', async () => {
+  signalAt('dist/api/serve.js', 'SIGTERM');
+  const { status, stderr } = await daemons.run('alice', 'serve');
+  assert.ok(status === 0 || status === 130, stderr);
+});
+
+test('refresh and reshare name the backup that the settings have placed', async () => {
+  const [to, folder] = [join(daemons.cwd, 'recovery.pem'), join(daemons.cwd, 'backups')];
+  const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  writeFileSync(to, publicKey.export({ type: 'spki', format: 'pem' }));
+  mkdirSync(folder);
+  const settings = { presignatures: 0, approval: 'auto', approveAlso: ['reshare'] };
+  daemons.configure('alice', { ...settings, backup: { to, folder } });
+  daemons.configure('bob', settings);
+  daemons.install('alice', LAUNCHER);
+  await daemons.startAll();
+  resultIn(await daemons.run('alice', 'keygen', '--json'));
+  for (const command of ['refresh', 'reshare']) {
+    const earlier = readdirSync(folder);
+    const { stdout, stderr } = await daemons.run('alice', command);
+    const file = readdirSync(folder).find((name) => !earlier.includes(name));
+    assert.ok(stdout.includes(`written to ${folder}/${file}\n`), stdout + stderr);
+  }
+  await daemons.stopAll();
+});
