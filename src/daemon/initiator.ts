@@ -29,6 +29,7 @@ import {
 } from './control-messages.js';
 import { BusyError, type KeyLock, type Reservation } from './key-lock.js';
 import { Batch, OpenRequest, tooLateToReject } from './open-request.js';
+import { timedOut, withRemovalHint } from './request-errors.js';
 import { RequestQueue } from './request-queue.js';
 import { RequestSeries } from './request-series.js';
 import { runOperation } from './run-operation.js';
@@ -248,7 +249,8 @@ export class Initiator {
       const error = failure.code === 'UNDECIDED' ? failure : (series.rejection ?? failure);
       this.#ended(own, error);
       if (!own.isRejected) record(failureRecord(id, error));
-      throw series.rejection ? error : this.#blame(own, error, series.failed);
+      if (series.rejection) throw error;
+      throw this.#blame(own, withRemovalHint(error, self, request.facts.key), series.failed);
     } finally {
       for (const timer of [expiry, ...own.absences.values()]) timer[Symbol.dispose]();
       for (const stop of stopListening) stop();
@@ -438,7 +440,7 @@ export class Initiator {
   /** Ends a request that has waited too long. One that runs has a time-out of its own, and may end. */
   #expire(own: OwnRequest): void {
     own.isExpired = true;
-    if (own.state !== 'running') own.end(expired(own));
+    if (own.state !== 'running') own.end(expired(own, this.#context));
   }
 
   /** Tells everybody of the end. */
@@ -472,7 +474,7 @@ export class Initiator {
         // A party that has given out its share of a signature takes part in no other attempt.
         if (own.isReleased || own.number === MAX_ATTEMPTS) throw error;
         over.signal.throwIfAborted();
-        if (own.isExpired) throw expired(own);
+        if (own.isExpired) throw expired(own, this.#context);
         if (this.#stopping) throw this.#stopping;
         if (own.size > 1 && isRefusal(error)) {
           // Perhaps because of another request. Halves find out which.
@@ -747,11 +749,9 @@ const keptWaiting = (awaited: readonly PartyName[]): MpcError => {
   return new MpcError('TIMEOUT', `${who} did not let go of the key in time`, { culprits: awaited });
 };
 
-function expired(own: OwnRequest): MpcError {
-  const missing = own.waitingFor;
-  const what = missing.length === 0 ? 'it could not begin' : `${missing.join(', ')} did not approve it`;
-  return new MpcError('TIMEOUT', `the request ${own.request.id} has waited too long: ${what}`, {
-    culprits: missing,
-    hint: 'have it approved there, and ask again; requestTimeout in the settings says how long a request may wait',
-  });
+function expired({ waitingFor, request }: OwnRequest, context: InitiatorContext): MpcError {
+  const what = `the request ${request.id} has waited too long${waitingFor.length === 0 ? ': it could not begin' : ''}`;
+  const hint =
+    'have it approved there, and ask again; requestTimeout in the settings says how long a request may wait';
+  return timedOut(what, waitingFor, context, hint);
 }

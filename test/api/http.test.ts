@@ -288,6 +288,16 @@ test('a wrong method gets status 405 with the right ones, and HEAD gets no body'
   }
 });
 
+test('a name that is taken gets status 409 and a hint that fits', TIMEOUT, async () => {
+  const port = await serve();
+  const maker = alice.clients.add({ name: 'maker', keys: shop.keys.map(toHex), may: ['keygen'] });
+  const make = () => call(port, '/v1/keygen', { headers: bearer(maker), body: '{"name":"mine"}' });
+  await make();
+  await hasRequests(alice, 0);
+  const { status, body } = await make();
+  assert.deepEqual([status, body.code, body.hint], [409, 'DISAGREEMENT', 'choose another name']);
+});
+
 test('the description for programs says that each POST needs a body', TIMEOUT, async () => {
   const { text } = await respond(await serve(), 'GET', '/v1/openapi.json');
   const paths: { post?: { requestBody: { required?: boolean } } }[] = Object.values(JSON.parse(text).paths);

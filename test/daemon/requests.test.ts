@@ -208,6 +208,14 @@ describe('signatures', () => {
     assert.match(error.message, /bob did not approve it/);
     assert.deepEqual(error.culprits, ['bob']);
   });
+
+  test('that time out blame no approver whose link is down', async () => {
+    const { daemons, sharing } = await shared.make();
+    await daemons.start('alice', { requestTimeoutMillis: 50 });
+    const { code, message, hint } = await failure(ask(daemons, 'alice', sharing));
+    assert.equal(code, 'TIMEOUT');
+    assert.match(`${message}; ${hint}`, /too long: there is no connection to bob; .*ecdsa-mpc status/);
+  });
 });
 
 describe('presignatures', () => {

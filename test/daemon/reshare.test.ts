@@ -87,6 +87,11 @@ test('3 of 4 become 2 of 3, with one old party dead and two new ones: the same k
   // The dead one comes back. It can do nothing with its share, and forgets it when its user says so.
   const dave = await daemons.start('dave');
   await failure(ask(daemons, 'dave', sharing, { quorum: ['alice', 'bob', 'dave'] }));
+  const enabling = operationOf('terms').requestOf(
+    { state: 'enabled' },
+    { ...dave.context, client: undefined },
+  );
+  assert.match((await failure(dave.daemon.ask(enabling, nobody()))).hint ?? '', /ecdsa-mpc keys forget/);
   assert.deepEqual(held(daemons, sharing, ['dave']), ['dave 0']);
   await dave.daemon.certificates.forget(dave.keystore.key(sharing.keyId)!, new AbortController().signal);
   assert.deepEqual(held(daemons, sharing, ['dave']), []);

@@ -285,6 +285,7 @@ const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
   CONTENT: 400,
   FORBIDDEN: 403,
   REJECTED: 403,
+  DISAGREEMENT: 409,
   UNREACHABLE: 503,
   TIMEOUT: 503,
   PEER_LEFT: 503,

@@ -74,6 +74,10 @@ export const base64Field = z.codec(z.base64(), z.custom<Uint8Array>(), {
 export const refused = (message: string): MpcError =>
   new MpcError('DISAGREEMENT', message, { hint: 'start every party with the same configuration and keys' });
 
+/** A request for a name that another key has. */
+export const nameTaken = (message: string): MpcError =>
+  new MpcError('DISAGREEMENT', message, { hint: 'choose another name' });
+
 /** A one-shot command was asked for what only daemons can do. */
 export const needsDaemon = (party: PartyName, what: string): MpcError =>
   new MpcError('USAGE', `${party} runs no daemon, and only daemons can ${what}`, {

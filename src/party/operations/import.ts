@@ -20,7 +20,7 @@ import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
 import { inForce, isPending } from '../key-ring.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
-import { askedBy, askedFields, keyNameField, kindsField, needsDaemon, refused } from './fields.js';
+import { askedBy, askedFields, keyNameField, kindsField, nameTaken, needsDaemon, refused } from './fields.js';
 import { complete, partiesUnder, setUpKey, termsText } from './keygen.js';
 import type { OrderedOperation, RunContext } from './operation.js';
 
@@ -113,7 +113,7 @@ export const importKey: OrderedOperation<z.output<typeof order>, ImportRequest> 
       throw isHeld(store.party, keyId);
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
     if (namesake !== undefined && printId(namesake.keyId) !== printId(keyId))
-      throw refused(`${store.party} has another key named ${name}`);
+      throw nameTaken(`${store.party} has another key named ${name}`);
     return { parties, curve, policy, hasSetup: false };
   },
 

@@ -16,7 +16,7 @@ import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
 import { isPending, newestOf } from '../key-ring.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
-import { askedBy, askedFields, keyNameField, kindsField, refused } from './fields.js';
+import { askedBy, askedFields, keyNameField, kindsField, nameTaken, refused } from './fields.js';
 import type { OrderedOperation, RunContext } from './operation.js';
 
 const order = z.strictObject({
@@ -65,7 +65,7 @@ export const keygen: OrderedOperation<z.output<typeof order>, KeygenRequest> = {
     // A pending key of that name is completed.
     const isOther = (key: ListedKey) => key.terms.name === name && !isPending(newestOf(key));
     if (name !== null && store.find(name).some(isOther))
-      throw refused(`${store.party} has a key named ${name} already`);
+      throw nameTaken(`${store.party} has a key named ${name} already`);
     return { parties: partiesUnder(policy), curve: curveByName(curve), policy, hasSetup: false };
   },
 

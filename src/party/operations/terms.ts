@@ -10,7 +10,16 @@ import { type KeyTerms, nameOf } from '../../storage/keystore/terms.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { newestOf } from '../key-ring.js';
 import { openSession } from '../session.js';
-import { askedBy, askedFields, keyField, keyIdField, keyNameField, kindsField, refused } from './fields.js';
+import {
+  askedBy,
+  askedFields,
+  keyField,
+  keyIdField,
+  keyNameField,
+  kindsField,
+  nameTaken,
+  refused,
+} from './fields.js';
 import { termsText } from './keygen.js';
 import type { KeyHolder, KeyOutcome, OrderedOperation, Participants, RunContext } from './operation.js';
 
@@ -119,7 +128,7 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest> = {
     checkKinds(kinds, participants.curve.name);
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
     if (namesake !== undefined && !equalBytes(namesake.keyId, change.key))
-      throw refused(`${store.party} has another key named ${name}`);
+      throw nameTaken(`${store.party} has another key named ${name}`);
     return participants;
   },
 
