@@ -175,7 +175,7 @@ test('no package needs an install script; docs/dependencies.md counts the packag
     [],
   );
   for (const [path, { integrity }] of locked) assert.match(integrity ?? '', /^sha512-/, path);
-  assert.match(read('Makefile'), /npm ci --ignore-scripts /);
+  assert.match(read('scripts/build.js'), /succeeds\('npm', \.\.\.args, '--ignore-scripts'/);
   for (const [name, version] of Object.entries<string>({
     ...JSON.parse(read('package.json')).dependencies,
     ...JSON.parse(read('package.json')).devDependencies,

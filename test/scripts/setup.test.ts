@@ -42,6 +42,14 @@ test('an interrupt reaches the command, and the lock goes', async () => {
   assert.equal(existsSync(lock), false);
 });
 
+test('a command that has its turn does not wait for itself, and keeps the lock', async () => {
+  const again = JSON.stringify([join(REPOSITORY, 'scripts', 'alone.js'), 'true']);
+  const { status, stdout } = await alone(
+    `child_process.execFileSync(process.execPath, ${again}, { timeout: 60_000 }); console.log(fs.existsSync('.setup.lock'))`,
+  ).ended;
+  assert.deepEqual([status, stdout], [0, 'true\n']);
+});
+
 test('a command that cannot be started is an error', async () => {
   const { status, stderr } = await start(
     process.execPath,
@@ -64,7 +72,7 @@ const make = (args: readonly string[], env: Readonly<Record<string, string>> = {
     ...outer
   } = process.env;
   const print = `PROGRAM=printf '%s\\n'`;
-  return start('make', ['ALONE=:', 'SUBMAKE=', print, ...args], {
+  return start('make', ['ALONE=:', print, ...args], {
     cwd: REPOSITORY,
     env: { ...outer, ...env },
   }).ended;
