@@ -131,7 +131,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'protocol/session/frames.ts',
     'network/hello.ts',
     // Programs made for another service send fields that mean nothing here.
-    'api/http/kms.ts',
+    'api/http/kms/input.ts',
     'api/clients/clients.ts',
   ],
   // It throws on a byte string where it expects a list: what a peer sent would look like a bug of this program.

@@ -11,7 +11,7 @@ import type { OperationResult } from '../schemas.js';
 import { Room, type RoomLimits } from './room.js';
 
 /** How long the end of a request is remembered, and a message that was announced. */
-const REMEMBERED_MILLIS = 10 * 60_000;
+export const REMEMBERED_MILLIS = 10 * 60_000;
 
 /** For all clients together: of open requests, of remembered answers, and of announced messages. One client gets half. */
 const LIMITS: RoomLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };

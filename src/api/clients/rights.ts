@@ -6,10 +6,19 @@ import { printable } from '../../core/untrusted.js';
 import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { parse } from '../commands.js';
 import { COMMANDS, type CommandName, type CommandResult, type Status } from '../schemas.js';
 import { backUpFor, checkBackup } from './backups.js';
-import { allowsKind, type Client, forbidden, kindsOf, type Order, type Permission } from './clients.js';
+import {
+  allowsKind,
+  type Client,
+  forbidden,
+  hasMade,
+  kindsOf,
+  type Order,
+  type Permission,
+} from './clients.js';
 import type { ClientView } from './view.js';
 
 /** Only the user of the daemon may do this. */
@@ -42,6 +51,7 @@ const OPERATION_RIGHTS: Readonly<Record<OperationName, OperationRight | typeof N
   delete: NEVER,
   import: NEVER,
   reshare: NEVER,
+  // But for the first name of a key: see `checkNaming`.
   terms: NEVER,
 };
 
@@ -99,6 +109,21 @@ function rightOf<R extends Right>(
  */
 export const permitted = (view: ClientView, operation: string, asked: Order): Order =>
   rightOf(OPERATION_RIGHTS, view.client, operation).order(view, asked);
+
+/** Throws `FORBIDDEN` unless the client may give the operation at all. */
+export const checkRight = (client: Client, operation: OperationName): void =>
+  void rightOf(OPERATION_RIGHTS, client, operation);
+
+/**
+ * Throws `FORBIDDEN` unless the client may name the key. AWS's service makes a key first and names it later. So a client that
+ * could have named its key in `keygen` can do it afterwards, once. The parties judge that as any other change of terms.
+ */
+export function checkNaming(client: Client, { keyId, terms }: ListedKey): void {
+  checkRight(client, 'keygen');
+  const hint = 'the user of the daemon can: ecdsa-mpc keys terms KEY --name NAME';
+  if (!hasMade(client, keyId)) throw forbidden(client, 'name a key that it has not made', hint);
+  if (terms.name !== null) throw forbidden(client, `give the key ${terms.name} another name`, hint);
+}
 
 /** The answer to a command, as far as the client may give and see it. Throws as {@link permitted} does. */
 export const answerCommand = async (

@@ -1,17 +1,23 @@
 /** What a client can have done, whichever protocol it speaks. */
-import { createHash } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { anyOf } from '../../core/abort-signal.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
+import { messageDigest } from '../../crypto/curve/digest.js';
+import type { Clock } from '../../party/clock.js';
 import type { EventSink } from '../../party/events.js';
+import { KeyDates } from '../../party/key-dates.js';
 import { digestsOf, itemOrder } from '../../party/operations/sign.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { type CommandContext, handleCommand, parse } from '../commands.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
 import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clients.js';
+import { dryRun } from './dry-run.js';
+import { identifyKind } from './identify.js';
 import type { Announced, Announcements, ClientRequest, ClientRequests } from './requests.js';
-import { answerCommand, permitted } from './rights.js';
+import { answerCommand, checkNaming, checkRight, permitted } from './rights.js';
 import { ClientView, withoutOtherKeys } from './view.js';
 
 /** How long a client waits for an answer before it is told to come back. Some hang up after 15 s. */
@@ -23,6 +29,8 @@ export interface ClientsContext {
   readonly requests: ClientRequests;
   readonly announcements: Announcements;
 }
+
+const keyDatesOf = memoized(({ folder }: Keystore) => new KeyDates(folder));
 
 export class ClientSession {
   readonly #context: ClientsContext;
@@ -39,6 +47,15 @@ export class ClientSession {
     return this.#view.keys;
   }
 
+  get clock(): Clock {
+    return this.#context.commands.context.clock;
+  }
+
+  /** When this party got each of the keys. */
+  datesOf(keys: readonly ListedKey[]): Promise<Date[]> {
+    return keyDatesOf(this.#store).of(keys);
+  }
+
   /** The client's key with that name or whole id. Throws `FILE` when it is damaged. */
   key(wanted: string): StoredKey | undefined {
     return keyNamed(this.client, this.#store, wanted);
@@ -49,24 +66,41 @@ export class ClientSession {
     return answerCommand(this.#view, command, asked, (order) => this.#carryOut(command, order));
   }
 
-  /** Throws `FORBIDDEN` unless the client may have `item` signed with the key. */
-  checkSigning({ keyId }: StoredKey, { item }: Announced): void {
-    permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
+  /** Throws what would keep this party from asking that `item` is signed with the key. */
+  async checkSigning({ keyId }: StoredKey, { item }: Announced): Promise<void> {
+    const order = permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
+    try {
+      await dryRun(this.#context.commands.context, this.client.name, order);
+    } catch (error) {
+      throw withoutOtherKeys(error);
+    }
   }
 
   /** Asks all participants for an operation on keys, or joins the same request made before. */
   async ask(operation: string, asked: Order): Promise<ClientRequest> {
-    const order = permitted(this.#view, operation, asked);
-    return await this.#context.requests.ask(
-      this.client.accessKeyId,
-      { operation, order },
-      async (emit) => (await this.#carryOut(operation, order, emit)) as OperationResult,
-    );
+    return await this.#ask(operation, permitted(this.#view, operation, asked));
+  }
+
+  /** Asks for a new key, even if a request for an equal one is open. */
+  async make(asked: Order): Promise<ClientRequest> {
+    return await this.#ask('keygen', permitted(this.#view, 'keygen', asked), randomUUID());
+  }
+
+  /** Asks for the first name of a key that the client has made. */
+  async name(key: StoredKey, name: string): Promise<ClientRequest> {
+    checkNaming(this.client, key);
+    return await this.#ask('terms', { key: printId(key.keyId), name });
+  }
+
+  /** Whether any key of this party has that name. Throws `FORBIDDEN` unless `keygen` would tell the client so, too. */
+  isNameTaken(name: string): boolean {
+    checkRight(this.client, 'keygen');
+    return this.#store.list().some(({ terms }) => terms.name === name);
   }
 
   /** The result of a request, or `undefined` when it is not there within `millis`. */
   async answerTo(request: ClientRequest, millis = ANSWER_MILLIS): Promise<OperationResult | undefined> {
-    return await request.within(this.#context.commands.context.clock, millis);
+    return await request.within(this.clock, millis);
   }
 
   /** The signature of one message, or of the digest that is meant; `undefined` while it waits for approval. */
@@ -112,24 +146,30 @@ export class ClientSession {
   }
 
   /**
-   * `message` as the kind of content that it is, if the key signs SHA-256 of such messages. Throws `CONTENT` for the reason
-   * that the last reader gives.
+   * What `message` is to be signed as, so that the signature is of its SHA-256: the kind of content that it is, or a bare digest
+   * if the key signs those. Throws `CONTENT` when the key signs no such message.
    */
   async identify(key: StoredKey, message: Uint8Array): Promise<Announced> {
-    const sha256 = createHash('sha256').update(message).digest('hex');
-    let refusal = new MpcError('CONTENT', 'the key signs no kind of content that this message could be', {
-      hint: 'use a key that signs it',
-    });
-    for (const kind of kindsOf(this.client, key)) {
-      const item = { kind, message: base64(message) };
-      try {
-        if ((await this.#digestsOf(key, item)).join() === sha256) return { item, index: 0 };
-      } catch (error) {
-        if (!(error instanceof MpcError && error.code === 'CONTENT')) throw error;
-        refusal = error;
-      }
-    }
-    throw refusal;
+    checkRight(this.client, 'sign');
+    const { kinds } = key.terms;
+    if (kinds.includes('digest'))
+      return { item: { kind: 'digest', message: base64(messageDigest(message)) }, index: 0 };
+    const text = base64(message);
+    // The client's own kinds first. A message of another kind is named as such when its right is checked.
+    const all = new Set([...kindsOf(this.client, key), ...kinds]);
+    const kind = await identifyKind(message, [...all], (each) =>
+      this.#digestsOf(key, { kind: each, message: text }),
+    );
+    return { item: { kind, message: text }, index: 0 };
+  }
+
+  /** Orders with different labels are different requests. */
+  #ask(operation: string, order: Order, label?: string): Promise<ClientRequest> {
+    return this.#context.requests.ask(
+      this.client.accessKeyId,
+      { operation, order, label },
+      async (emit) => (await this.#carryOut(operation, order, emit)) as OperationResult,
+    );
   }
 
   get #store(): Keystore {

@@ -102,7 +102,8 @@ export async function checkSignature(
     SIGNED.exec(headers.authorization ?? '') ?? [];
   const signed = new Set(names.split(';'));
   const dated = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
-  const signingDate = timeOf(headers[dated]);
+  const told = once(String(headers[dated]));
+  const signingDate = timeOf(told);
   // Without TLS, somebody on the way could make another command of a signed one.
   const needed = ['host', dated, ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
   if (signature === '' || signingDate === undefined || !needed.every((name) => signed.has(name)))
@@ -116,8 +117,8 @@ export async function checkSignature(
   if (Math.abs(difference) > MAX_SKEW_MILLIS)
     throw invalid(
       difference < 0
-        ? `Signature expired: ${headers[dated]} is too long ago`
-        : `Signature not yet current: ${headers[dated]} is in the future`,
+        ? `Signature expired: ${told} is too long ago`
+        : `Signature not yet current: ${told} is in the future`,
       'set the clocks of both machines',
     );
   const hash = createHash('sha256').update(body).digest('hex');
@@ -129,7 +130,7 @@ export async function checkSignature(
     protocol: 'https:',
     hostname: 'localhost',
     ...splitUrl(url),
-    headers: Object.fromEntries(values.map(([name, value]) => [name, String(value)])),
+    headers: Object.fromEntries(values.map(([name, value]) => [name, name === dated ? told : String(value)])),
   };
   const credentials = { accessKeyId: id, secretAccessKey: secretText(client) };
   const signer = new Resigner({ credentials, region, service, sha256: Sha256 });
@@ -159,12 +160,17 @@ class Resigner extends SignatureV4 {
   }
 }
 
+/** The value of a header that may have come twice. curl 7 repeats a date that its user gives, and signs it once. */
+function once(value: string): string {
+  const half = value.slice(0, value.length / 2 - 1);
+  return value === `${half}, ${half}` ? half : value;
+}
+
 /** `Thu, 17 Dec 2026 21:36:59 GMT`. boto3 writes the zone as `-0000`. */
 const HTTP_DATE = /^[A-Z][a-z]{2}, \d\d? [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d (GMT|UTC|[+-]\d{4})$/;
 
 /** `20261217T213659Z`, or a date of HTTP, as a time. */
-function timeOf(header: unknown): Date | undefined {
-  const text = String(header);
+function timeOf(text: string): Date | undefined {
   const iso = text.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z');
   if (iso === text && !HTTP_DATE.test(text)) return undefined;
   const time = new Date(iso);

@@ -4,6 +4,7 @@
  */
 
 import { isUtf8 } from 'node:buffer';
+import { randomUUID } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import { type Context, Hono } from 'hono';
@@ -22,7 +23,7 @@ import { ClientSession, type ClientsContext } from '../clients/session.js';
 import { parse } from '../commands.js';
 import { AuthenticationError, checkSignature, clientOf, isBearer, type Signed } from './authenticate.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
-import { answerKms, describeKmsError, INTERNAL, TARGET_HEADER } from './kms.js';
+import { answerKms, attemptOf, describeKmsError, INTERNAL, TARGET_HEADER } from './kms.js';
 import { openApi } from './openapi.js';
 import { ReplayGuard } from './replay.js';
 
@@ -134,6 +135,7 @@ function appOf(
     });
     await next();
     if (call.res.status === 401) call.header('WWW-Authenticate', challenge(call, identity !== undefined));
+    if (isKms(call)) call.header('x-amzn-RequestId', randomUUID());
     call.header('Cache-Control', 'no-store');
     call.header('X-Content-Type-Options', 'nosniff');
     log({
@@ -167,7 +169,12 @@ function appOf(
 
   app.post('/', async (call) => {
     const target = call.req.header(TARGET_HEADER) ?? '';
-    return call.body(asciiJson(await answerKms(call.get('session'), target, orderIn(call))), 200, KMS_TYPE);
+    const [session, signed] = [call.get('session'), call.get('signed')];
+    const attempt = attemptOf(call.env.incoming, clock, () => {
+      if (signed !== undefined) replays.use(session.client.accessKeyId, signed);
+    });
+    const input = call.get('body').length === 0 ? {} : orderIn(call);
+    return call.body(asciiJson(await answerKms(session, target, input, attempt)), 200, KMS_TYPE);
   });
   app.get('/v1/keys', async (call) =>
     call.json(await call.get('session').run('keys', { after: call.req.query('after') })),
@@ -211,15 +218,18 @@ function appOf(
 
   app.notFound(() => fail(404, 'there is nothing at this path'));
   app.onError((error, call) => {
-    if (error instanceof HTTPException)
-      return call.json({ code: 'USAGE', message: error.message }, error.status);
-    if (asMpcError(error).code === 'BUG' && !('type' in error)) failed(error);
-    const isKms = call.req.header(TARGET_HEADER) !== undefined;
-    const { status, body } = isKms ? describeKmsError(error) : describeHttpError(error);
-    return call.body(asciiJson(body), status as 400, isKms ? KMS_TYPE : JSON_TYPE);
+    const isRefusal = error instanceof HTTPException;
+    if (!isRefusal && asMpcError(error).code === 'BUG' && !('type' in error)) failed(error);
+    if (isRefusal && !isKms(call)) return call.json({ code: 'USAGE', message: error.message }, error.status);
+    const { status, body } = isKms(call) ? describeKmsError(error) : describeHttpError(error);
+    return call.body(asciiJson(body), status as 400, isKms(call) ? KMS_TYPE : JSON_TYPE);
   });
   return app;
 }
+
+/** Whether a request is one for AWS's service, also a faulty one. */
+const isKms = ({ req }: Call): boolean =>
+  req.header(TARGET_HEADER) !== undefined || (req.method === 'POST' && req.path === '/');
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const KMS_TYPE = { 'Content-Type': 'application/x-amz-json-1.1' };

@@ -472,5 +472,5 @@ const uncounted = ({ person }: PersonalApproval, why: string): MpcError =>
   new MpcError('FORBIDDEN', `the approval of ${person} does not count: ${why}`);
 
 /** Why no rule allows a request. */
-const whyNot = ({ verdicts }: Judgement): string =>
+export const whyNot = ({ verdicts }: Judgement): string =>
   printable(verdicts.map(({ rule, reasons }) => `${rule}: ${reasons.join(', ')}`).join('; '), MAX_REASON);

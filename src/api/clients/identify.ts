@@ -1,0 +1,61 @@
+/** Finds the kind of a message that comes without one, and whose SHA-256 is to be signed. */
+import { isKindName, KINDS, type KindName, kindByLooks } from '../../content/content.js';
+import { type Kind, refusal, utf8 } from '../../content/kind.js';
+import { toHex } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { messageDigest } from '../../crypto/curve/digest.js';
+
+/** The digests of the message as one of `kind`, hex. Throws `CONTENT` when that reader refuses the message. */
+type Read = (kind: KindName) => Promise<readonly string[]>;
+
+/**
+ * The one of `kinds` whose reader accepts `message`. Throws `CONTENT` with the refusal of the reader that the message is meant
+ * for, or with that of each reader if the message looks like none of the kinds.
+ */
+export async function identifyKind(
+  message: Uint8Array,
+  kinds: readonly string[],
+  read: Read,
+): Promise<KindName> {
+  const sha256 = toHex(messageDigest(message));
+  const refusals = new Map<KindName, MpcError>();
+  for (const kind of kinds.filter(isKindName).filter((each) => KINDS[each].hash === 'SHA-256'))
+    try {
+      if ((await read(kind)).join() === sha256) return kind;
+      refusals.set(kind, inOtherForm(kind));
+    } catch (error) {
+      if (!(error instanceof MpcError && error.code === 'CONTENT')) throw error;
+      refusals.set(kind, error);
+    }
+  if (refusals.size === 0)
+    throw refusal(
+      `the key signs ${kinds.join(', ')}, and so never the SHA-256 of a message`,
+      'send the message to /v1/messages, and have its digest signed',
+    );
+  const meant = refusals.size === 1 ? [...refusals.keys()][0] : likelyKind(message, kinds);
+  throw (
+    (meant && refusals.get(meant)) ??
+    refusal(
+      `the message is of no kind that the key signs: ${[...refusals].map(([kind, error]) => `as ${kind}, ${error.message}`).join('; ')}`,
+      'correct the message, or use a key that signs its kind',
+    )
+  );
+}
+
+const inOtherForm = (kind: KindName): MpcError =>
+  refusal(
+    `the message is one of kind ${kind} in another form than the one that is signed, such as PEM or with a line end`,
+    'send exactly the bytes whose SHA-256 is to be signed',
+  );
+
+/** In hex: the length of a session id, or `SSHSIG`. */
+const SSH = /^(?:000000|535348534947)/;
+
+/** The one of `kinds` that a message looks like. It chooses among refusals, and never what is signed. */
+function likelyKind(message: Uint8Array, kinds: readonly string[]): KindName | undefined {
+  const kind =
+    kinds.filter(isKindName).find((each) => (KINDS[each] as Kind).resembles?.(message)) ??
+    (SSH.test(toHex(message.subarray(0, 6))) ? 'ssh' : kindByLooks(message));
+  if (kind !== undefined && kinds.includes(kind)) return kind;
+  return utf8(message) === undefined ? undefined : 'text';
+}

@@ -1,0 +1,51 @@
+/** Errors as clients of AWS know them. These clients ask again after a status of 500 or more, and when they are throttled. */
+import { HTTPException } from 'hono/http-exception';
+import { asMpcError, type ErrorCode } from '../../../core/errors.js';
+
+export class KmsError extends Error {
+  constructor(
+    readonly type: string,
+    message: string,
+    readonly status = 400,
+  ) {
+    super(message);
+  }
+}
+
+/** The error while people have not decided. `what` is their subject, such as "the signature". */
+export const waitsForApproval = (what: string): KmsError =>
+  new KmsError('DependencyTimeoutException', `${what} waits for approval: ask again`, 503);
+
+/** What a client is told of an error of this program. The log says more. */
+export const INTERNAL = 'the daemon has failed: its log says more';
+
+const LATER = { type: 'DependencyTimeoutException', status: 503 };
+
+const TYPES: Partial<Readonly<Record<ErrorCode, { readonly type: string; readonly status?: number }>>> = {
+  FORBIDDEN: { type: 'AccessDeniedException' },
+  REJECTED: { type: 'AccessDeniedException' },
+  USAGE: { type: 'ValidationException' },
+  CONTENT: { type: 'ValidationException' },
+  // A party has other terms of the key, or another key of that name.
+  DISAGREEMENT: { type: 'KMSInvalidStateException' },
+  UNREACHABLE: LATER,
+  TIMEOUT: LATER,
+  PEER_LEFT: LATER,
+  INTERRUPTED: LATER,
+};
+
+/** The answer for an error: `{"__type", "message"}` and its status. */
+export function describeKmsError(cause: unknown): { readonly status: number; readonly body: object } {
+  if (cause instanceof HTTPException) {
+    const { status, message } = cause;
+    const __type = status === 404 ? 'UnknownOperationException' : 'ValidationException';
+    return { status, body: { __type, code: 'USAGE', message } };
+  }
+  const error = cause instanceof KmsError ? cause : asMpcError(cause);
+  const internal = { type: 'KMSInternalException', status: 500 };
+  const known = 'type' in error ? error : (TYPES[error.code] ?? internal);
+  const status = 'status' in known ? known.status : 400;
+  if (known === internal) return { status, body: { __type: known.type, message: INTERNAL } };
+  const hint = error instanceof KmsError || error.hint === undefined ? '' : `: ${error.hint}`;
+  return { status, body: { __type: known.type, message: error.message + hint } };
+}

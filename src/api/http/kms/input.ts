@@ -1,0 +1,67 @@
+/** Reads the members of a command, and cuts lists into pages. */
+import { z } from 'zod';
+import { KmsError } from './errors.js';
+
+/** The members of `shape` in `input`. AWS's protocol ignores other members, and takes `null` for a missing one. */
+export function membersOf<S extends z.ZodRawShape>(shape: S, input: unknown): z.output<z.ZodObject<S>> {
+  const given = Object.entries(input ?? {}).filter(([, value]) => value !== null);
+  const { data, error } = safeParse(z.object(shape), Object.fromEntries(given));
+  const [issue] = error?.issues ?? [];
+  if (issue === undefined) return data!;
+  throw new KmsError('ValidationException', `${issue.path.join('.')}: ${issue.message}`);
+}
+
+/** The result of zod, which throws at a length that cannot be compared, such as {"length": {"toString": 1}} for a text. */
+function safeParse<T>(schema: z.ZodType<T>, input: unknown): z.ZodSafeParseResult<T> {
+  try {
+    return schema.safeParse(input);
+  } catch {
+    throw new KmsError('ValidationException', 'a member of the body has a wrong type');
+  }
+}
+
+const PAGE = {
+  Limit: z.int().min(1).max(1000).default(100),
+  Marker: z.string().min(1).max(1024).optional(),
+};
+
+export interface Page<T> {
+  readonly entries: readonly T[];
+  /** The members that tell a client how to go on. */
+  readonly more: { readonly Truncated: boolean; readonly NextMarker?: string };
+}
+
+/**
+ * The entries after `Marker`, at most `Limit` of them. A marker holds the name of its list and of the last entry that was told.
+ * So the next page is right even if that entry is gone.
+ */
+export function pageOf<T>(
+  list: string,
+  all: readonly T[],
+  nameOf: (entry: T) => string,
+  input: unknown,
+): Page<T> {
+  const { Limit, Marker } = membersOf(PAGE, input);
+  const last = Marker === undefined ? '' : lastIn(list, Marker);
+  const rest = all
+    .map((entry) => ({ entry, name: nameOf(entry) }))
+    .filter(({ name }) => name > last)
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  const entries = rest.slice(0, Limit).map(({ entry }) => entry);
+  if (rest.length <= Limit) return { entries, more: { Truncated: false } };
+  return { entries, more: { Truncated: true, NextMarker: markerOf(list, rest[Limit - 1]!.name) } };
+}
+
+const markerOf = (list: string, last: string): string =>
+  Buffer.from(`${list} ${last}.`).toString('base64url');
+
+function lastIn(list: string, marker: string): string {
+  const last = Buffer.from(marker, 'base64url')
+    .toString()
+    .slice(list.length + 1, -1);
+  if (markerOf(list, last) === marker) return last;
+  throw new KmsError(
+    'InvalidMarkerException',
+    `the marker is not one of this list: give the NextMarker of its last page, or none`,
+  );
+}
