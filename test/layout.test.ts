@@ -120,7 +120,6 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'api/clients/requests.ts',
     'api/console/page/client.ts',
     'api/control/client.ts',
-    'api/library/https.ts',
     'cli/commands/demo.ts',
     'cli/version.ts',
   ],
@@ -133,6 +132,8 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     // Programs made for another service send fields that mean nothing here.
     'api/http/kms/input.ts',
     'api/clients/clients.ts',
+    // The package may meet a later daemon.
+    'api/library/https.ts',
   ],
   // It throws on a byte string where it expects a list: what a peer sent would look like a bug of this program.
   ['a schema that freezes its value', /\.readonly\(\)/],

@@ -11,8 +11,9 @@ import { fromHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { Signature } from '../../crypto/curve/ecdsa.js';
 import { requestOperation, runCommand } from '../control/client.js';
-import type { CommandResult, OperationResult } from '../schemas.js';
-import { askServer } from './https.js';
+import { bytesOf, checkArgument, checkOptions, isObject } from './arguments.js';
+import type { Door, KeyFacts, SignOrder } from './door.js';
+import { HttpsDoor } from './https.js';
 
 export { MpcError } from '../../core/errors.js';
 export { Signature } from '../../crypto/curve/ecdsa.js';
@@ -24,7 +25,7 @@ export interface SocketAddress {
 
 /** The address where a daemon serves applications, and the secrets of a client. */
 export interface HttpsAddress {
-  /** Such as `https://localhost:8443`. */
+  /** Such as `https://localhost:8443`, or `https://gateway.example/mpc` behind a proxy. */
   readonly url: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -43,26 +44,14 @@ export interface SignOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-type PublicKey = CommandResult<'public-key'>;
-
-/** How a daemon is asked. */
-interface Door {
-  publicKey(key: string | undefined, path: string | undefined): Promise<PublicKey>;
-  sign(order: SignOrder, signal: AbortSignal | undefined): Promise<OperationResult>;
-}
-
-interface SignOrder {
-  readonly key: string;
-  readonly items: {
-    readonly kind: string | undefined;
-    readonly message: Uint8Array;
-    readonly path: string | undefined;
-  }[];
-}
-
-/** A daemon that can be asked. Throws when it does not answer. */
+/** A daemon that can be asked. Throws `USAGE` for a faulty address. The first call that reaches the daemon is `key`. */
 export async function connect(address: SocketAddress | HttpsAddress): Promise<Service> {
-  return new Service('socket' in address ? socketDoor(address) : httpsDoor(address));
+  const hint = 'give { socket } or { url, accessKeyId, secretAccessKey }';
+  checkArgument(isObject(address), 'the address of the daemon is not an object', hint);
+  const { socket } = address as Partial<SocketAddress>;
+  if (socket === undefined) return new Service(new HttpsDoor(address as HttpsAddress));
+  checkArgument(typeof socket === 'string' && /^[^\0]+$/.test(socket), 'the socket is not a path', hint);
+  return new Service(socketDoor(socket));
 }
 
 export class Service {
@@ -75,16 +64,18 @@ export class Service {
 
   /** The key of that name or id. Without one: the only key. Throws an {@link MpcError} with code `USAGE` for none. */
   async key(name?: string): Promise<Key> {
+    const isName = name === undefined || typeof name === 'string';
+    checkArgument(isName, 'the name of the key is not a string', 'give its name or its id');
     return new Key(this.#door, await this.#door.publicKey(name, undefined));
   }
 }
 
 export class Key {
   readonly #door: Door;
-  readonly #facts: PublicKey;
+  readonly #facts: KeyFacts;
 
   /** See {@link Service.key}. */
-  constructor(door: Door, facts: PublicKey) {
+  constructor(door: Door, facts: KeyFacts) {
     this.#door = door;
     this.#facts = facts;
   }
@@ -118,8 +109,9 @@ export class Key {
     return this.#facts.ethereum as `0x${string}` | undefined;
   }
 
-  /** The key derived at `path`, such as `0/5`. */
+  /** The key derived at `path`, such as `0/5`. A path always starts at the stored key, also if this key is a derived one. */
   async derive(path: string): Promise<Key> {
+    checkArgument(typeof path === 'string', 'the path is not a string', "give a path such as '0/5'");
     return new Key(this.#door, await this.#door.publicKey(this.id, path));
   }
 
@@ -130,12 +122,13 @@ export class Key {
   }
 
   /** One request for up to 64 messages. Some kinds, such as `bitcoin`, need several signatures for one message. */
-  async signAll(messages: readonly Message[], { signal }: SignOptions = {}): Promise<Signature[]> {
-    const items = messages.map(({ kind, message }) => ({
-      kind,
-      message: typeof message === 'string' ? new TextEncoder().encode(message) : message,
-      path: this.path,
-    }));
+  async signAll(messages: readonly Message[], options: SignOptions = {}): Promise<Signature[]> {
+    checkArgument(Array.isArray(messages), 'the messages are not a list', 'give [{ kind, message }]');
+    checkOptions(options, ['signal']);
+    const signal = options.signal ?? undefined;
+    const isSignal = signal === undefined || typeof signal.throwIfAborted === 'function';
+    checkArgument(isSignal, 'the signal is not an AbortSignal', 'give the `signal` of an AbortController');
+    const items = Array.from(messages, (message) => itemOf(message, this.path));
     const { signatures } = await this.#door.sign({ key: this.id, items }, signal);
     if (signatures === undefined)
       throw new MpcError('UNDECIDED', 'the daemon did not get the signature', { hint: 'ask its receiver' });
@@ -145,20 +138,22 @@ export class Key {
   }
 }
 
-const socketDoor = ({ socket }: SocketAddress): Door => ({
+/** The entry of an order for a message. `path` is that of the key that signs. */
+function itemOf(given: Message, path: string | undefined): SignOrder['items'][number] {
+  const message = bytesOf(given?.message);
+  const kind = given.kind;
+  checkArgument(
+    kind === undefined || typeof kind === 'string',
+    'the kind is not a string',
+    'see docs/content.md',
+  );
+  // Orders over HTTPS name a path in this place. Passing over it would have another key sign.
+  const named = 'path' in given ? (given.path ?? path) : path;
+  checkArgument(named === path, 'a message cannot name a path', 'sign with the key of `key.derive(path)`');
+  return { kind, message, path };
+}
+
+const socketDoor = (socket: string): Door => ({
   publicKey: (key, path) => runCommand({ socket }, 'public-key', { key, path }),
   sign: (order, signal) => requestOperation({ socket, signal }, 'sign', order as never),
-});
-
-/** Asks again until the request has ended: a daemon answers after 10 s at the latest. */
-const httpsDoor = (address: HttpsAddress): Door => ({
-  publicKey: async (key, path) =>
-    (await askServer(address, 'POST', '/v1/public-key', { body: { key, path } })) as PublicKey,
-  sign: async ({ key, items }, signal) => {
-    const encoded = items.map((item) => ({ ...item, message: Buffer.from(item.message).toString('base64') }));
-    let answer = await askServer(address, 'POST', '/v1/sign', { signal, body: { key, items: encoded } });
-    while ('request' in answer)
-      answer = await askServer(address, 'GET', `/v1/requests/${answer.request}?wait=30`, { signal });
-    return answer as OperationResult;
-  },
 });

@@ -1,57 +1,82 @@
 /** A signer for ethers 6. Approvers read the whole transaction, message or typed data. */
 import {
   AbstractSigner,
+  assertArgument,
+  copyRequest,
   getBytes,
+  hashMessage,
   hexlify,
   type Provider,
   resolveAddress,
   resolveProperties,
   Transaction,
+  type TransactionLike,
   type TransactionRequest,
   type TypedDataDomain,
   TypedDataEncoder,
   type TypedDataField,
   toUtf8Bytes,
 } from 'ethers';
+import { checkOptions } from './arguments.js';
 import type { Key } from './connect.js';
-import { ethereumAddressOf } from './ethereum.js';
+import {
+  type EthereumOptions,
+  ethereumAddressOf,
+  refuseDelegation,
+  type Signable,
+  signWith,
+} from './ethereum.js';
+
+export type { EthereumOptions } from './ethereum.js';
 
 export class KeySigner extends AbstractSigner {
   readonly #key: Key;
+  readonly #options: EthereumOptions;
 
-  constructor(key: Key, provider: Provider | null = null) {
+  constructor(key: Key, provider: Provider | null = null, options: EthereumOptions = {}) {
     super(provider);
+    checkOptions(options, ['blind']);
     this.#key = key;
+    this.#options = options;
   }
 
-  override async getAddress(): Promise<string> {
+  /** The account, as a `Wallet` has it. Throws `USAGE` for a key that is not on secp256k1. */
+  get address(): string {
     return ethereumAddressOf(this.#key);
   }
 
+  override async getAddress(): Promise<string> {
+    return this.address;
+  }
+
   override connect(provider: Provider | null): KeySigner {
-    return new KeySigner(this.#key, provider);
+    return new KeySigner(this.#key, provider, this.#options);
   }
 
   override async signTransaction(request: TransactionRequest): Promise<string> {
-    const { from, to, ...fields } = await resolveProperties(request);
-    const address = await this.getAddress();
-    if (from && (await resolveAddress(from, this.provider)) !== address)
-      throw new Error(`the transaction is from ${from}, not ${address}`);
-    const transaction = Transaction.from({
-      ...fields,
-      to: to ? await resolveAddress(to, this.provider) : null,
-    } as never);
-    const { ethereum } = await this.#key.sign({
+    // `sendTransaction` hands over a `Transaction`, which has getters and no fields of its own.
+    const isPlain = Object.keys(request).length > 0;
+    const { from, to, ...fields } = copyRequest(isPlain ? await resolveProperties(request) : request);
+    const sender = from ? await resolveAddress(from, this) : this.address;
+    assertArgument(
+      sender === this.address,
+      `the transaction is from ${sender}, not ${this.address}`,
+      'tx.from',
+      from,
+    );
+    const receiver = to ? await resolveAddress(to, this) : null;
+    const transaction = Transaction.from({ ...fields, to: receiver } as TransactionLike);
+    transaction.signature = await this.#sign({
       kind: 'ethereum',
       message: getBytes(transaction.unsignedSerialized),
+      hash: getBytes(transaction.unsignedHash),
     });
-    transaction.signature = hexlify(ethereum);
     return transaction.serialized;
   }
 
   override async signMessage(message: string | Uint8Array): Promise<string> {
     const bytes = typeof message === 'string' ? toUtf8Bytes(message) : message;
-    return hexlify((await this.#key.sign({ kind: 'ethereum-message', message: bytes })).ethereum);
+    return await this.#sign({ kind: 'ethereum-message', message: bytes, hash: getBytes(hashMessage(bytes)) });
   }
 
   override async signTypedData(
@@ -59,7 +84,21 @@ export class KeySigner extends AbstractSigner {
     types: Record<string, TypedDataField[]>,
     value: Record<string, unknown>,
   ): Promise<string> {
-    const message = JSON.stringify(TypedDataEncoder.getPayload(domain, types, value));
-    return hexlify((await this.#key.sign({ kind: 'ethereum-typed-data', message })).ethereum);
+    const data = await TypedDataEncoder.resolveNames(domain, types, value, async (name) =>
+      resolveAddress(name, this),
+    );
+    return await this.#sign({
+      kind: 'ethereum-typed-data',
+      message: JSON.stringify(TypedDataEncoder.getPayload(data.domain, types, data.value)),
+      hash: getBytes(TypedDataEncoder.hash(data.domain, types, data.value)),
+    });
+  }
+
+  override authorize(_request: unknown): Promise<never> {
+    return refuseDelegation();
+  }
+
+  async #sign(signable: Signable): Promise<string> {
+    return hexlify((await signWith(this.#key, this.#options, signable)).ethereum);
   }
 }

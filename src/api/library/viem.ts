@@ -2,46 +2,112 @@
 import {
   bytesToHex,
   getTypesForEIP712Domain,
+  type Hex,
+  hashMessage,
+  hashTypedData,
   hexToBytes,
+  keccak256,
+  numberToHex,
+  type SignableMessage,
   serializeTransaction,
-  serializeTypedData,
   stringToBytes,
+  type TransactionSerializable,
   type TypedData,
   type TypedDataDefinition,
+  type TypedDataParameter,
 } from 'viem';
 import { type LocalAccount, toAccount } from 'viem/accounts';
-import type { Key, Signature } from './connect.js';
-import { ethereumAddressOf } from './ethereum.js';
+import { checkOptions } from './arguments.js';
+import type { Key } from './connect.js';
+import {
+  type EthereumOptions,
+  ethereumAddressOf,
+  refuseDelegation,
+  type Signable,
+  signWith,
+} from './ethereum.js';
 
-export function accountOf(key: Key): LocalAccount {
-  return toAccount({
+export interface AccountOptions extends EthereumOptions {
+  /** viem's `nonceManager`, for transactions that are sent at the same time. */
+  readonly nonceManager?: LocalAccount['nonceManager'];
+}
+
+/** Throws `USAGE` for a key that is not on secp256k1. */
+export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount {
+  checkOptions(options, ['blind', 'nonceManager']);
+  const signInHex = async (signable: Signable): Promise<Hex> =>
+    bytesToHex((await signWith(key, options, signable)).ethereum);
+  const account = toAccount({
     address: ethereumAddressOf(key),
+    nonceManager: options.nonceManager,
+    signAuthorization: refuseDelegation,
     async signMessage({ message }) {
-      const bytes =
-        typeof message === 'string'
-          ? stringToBytes(message)
-          : typeof message.raw === 'string'
-            ? hexToBytes(message.raw)
-            : message.raw;
-      return hexOf(await key.sign({ kind: 'ethereum-message', message: bytes }));
+      const hash = hashMessage(message, 'bytes');
+      return await signInHex({ kind: 'ethereum-message', message: bytesOf(message), hash });
     },
     async signTransaction(transaction, { serializer = serializeTransaction } = {}) {
-      const unsigned = hexToBytes((await serializer(transaction)) as `0x${string}`);
-      const signature = await key.sign({ kind: 'ethereum', message: unsigned });
-      const [r, s] = [signature.r, signature.s].map((value) => bytesToHex32(value));
-      return (await serializer(transaction, { r: r!, s: s!, yParity: signature.recovery })) as never;
+      const message = hexToBytes((await serializer(unsigned(transaction))) as Hex);
+      const hash = keccak256(message, 'bytes');
+      const { r, s, recovery } = await signWith(key, options, { kind: 'ethereum', message, hash });
+      // viem writes a legacy transaction from v, and the others from yParity.
+      const signature = { r: word(r), s: word(s), v: BigInt(27 + recovery), yParity: recovery };
+      return (await serializer(transaction, signature)) as Hex;
     },
     async signTypedData(data) {
-      return hexOf(await key.sign({ kind: 'ethereum-typed-data', message: typedDataOf(data as never) }));
+      const hash = hexToBytes(hashTypedData(data));
+      return await signInHex({ kind: 'ethereum-typed-data', message: jsonOf(data as Definition), hash });
     },
   });
+  return { ...account, publicKey: bytesToHex(key.point) };
 }
 
-/** As wallets get it, with the type of the domain. */
-function typedDataOf({ types, domain = {}, ...rest }: TypedDataDefinition<TypedData, string>): string {
-  const all = { EIP712Domain: getTypesForEIP712Domain({ domain }), ...types };
-  return serializeTypedData({ ...rest, domain, types: all } as never);
+const word = (value: bigint): Hex => numberToHex(value, { size: 32 });
+
+function bytesOf(message: SignableMessage): Uint8Array {
+  if (typeof message === 'string') return stringToBytes(message);
+  return typeof message.raw === 'string' ? hexToBytes(message.raw) : message.raw;
 }
 
-const hexOf = ({ ethereum }: Signature) => bytesToHex(ethereum);
-const bytesToHex32 = (value: bigint): `0x${string}` => `0x${value.toString(16).padStart(64, '0')}`;
+/** The part of a transaction that a signature covers: no earlier signature, and no blobs (EIP-4844, "Networking"). */
+function unsigned(transaction: TransactionSerializable): TransactionSerializable {
+  const { r: _r, s: _s, v: _v, yParity: _yParity, ...fields } = transaction;
+  const hasBlobs = fields.blobs !== undefined || fields.sidecars !== undefined;
+  return (hasBlobs ? { ...fields, sidecars: false } : fields) as TransactionSerializable;
+}
+
+type Definition = TypedDataDefinition<TypedData, string>;
+type Types = Readonly<Record<string, readonly TypedDataParameter[]>>;
+
+/**
+ * Typed data as wallets get it. viem passes over types and values that the message does not use, and the reader refuses them.
+ * So the JSON has just what viem hashes.
+ */
+function jsonOf({ types, primaryType, domain = {}, message }: Definition): string {
+  const all = { EIP712Domain: getTypesForEIP712Domain({ domain }), ...types } as Types;
+  const used = new Map<string, readonly TypedDataParameter[]>();
+  const use = (type: string): void => {
+    if (used.has(type) || !Object.hasOwn(all, type)) return;
+    used.set(
+      type,
+      all[type]!.map(({ name, type }) => ({ name, type })),
+    );
+    for (const member of all[type]!) use(member.type.replace(/\[.*/, ''));
+  };
+  const hashed = (type: string, value: unknown): unknown => {
+    if (type.endsWith(']'))
+      return (value as unknown[]).map((entry) => hashed(type.slice(0, type.lastIndexOf('[')), entry));
+    const fields = value as Readonly<Record<string, unknown>>;
+    const members = used.get(type)?.map((member) => [member.name, hashed(member.type, fields[member.name])]);
+    if (members !== undefined) return Object.fromEntries(members);
+    if (type === 'address') return (value as string).toLowerCase();
+    return /^u?int/.test(type) ? String(BigInt(value as bigint)) : value;
+  };
+  use('EIP712Domain');
+  use(primaryType);
+  return JSON.stringify({
+    types: Object.fromEntries(used),
+    primaryType,
+    domain: hashed('EIP712Domain', domain),
+    message: hashed(primaryType, message ?? domain),
+  });
+}

@@ -3,40 +3,63 @@
  * certificate.
  */
 import { createPublicKey, webcrypto } from 'node:crypto';
+import { MpcError } from '../../core/errors.js';
+import { checkArgument } from './arguments.js';
 import type { Key } from './connect.js';
 
 export interface CertificateKeys {
   /** For the field `keys`, or as `signingKey` (`privateKey`). Only `crypto` can use the private one. */
   readonly keys: webcrypto.CryptoKeyPair;
-  /** The last argument of the generators: signs with `key`, and does all else as Node.js does. */
-  readonly crypto: webcrypto.Crypto;
+  /** The last argument of the generators: signs with `key`, and does all else as Node.js does. Its type is also that of the DOM. */
+  readonly crypto: webcrypto.Crypto & typeof globalThis.crypto;
 }
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256' } as const;
 
-/** Throws for a key that is not on P-256. */
+/** The keys of daemons, by the objects that stand for their private keys. */
+const signers = new WeakMap<object, Key>();
+
+/** Throws `USAGE` for a key that is not on P-256. */
 export async function certificateKeysOf(key: Key): Promise<CertificateKeys> {
+  checkArgument(key.curve === 'P-256', `Web Crypto has no keys on ${key.curve}`, 'use a key on P-256');
   const { subtle } = webcrypto;
   const spki = createPublicKey(key.publicKey).export({ type: 'spki', format: 'der' });
   const publicKey = await subtle.importKey('spki', spki, ALGORITHM, true, ['verify']);
   const privateKey = { type: 'private', extractable: false, algorithm: ALGORITHM, usages: ['sign'] } as const;
-  const sign: typeof subtle.sign = async (algorithm, signingKey, data) => {
-    if ((signingKey as unknown) !== privateKey) return await subtle.sign(algorithm, signingKey, data);
-    const message = new Uint8Array(
-      ArrayBuffer.isView(data) ? data.buffer.slice(data.byteOffset, data.byteOffset + data.byteLength) : data,
-    );
-    return Uint8Array.from((await key.sign({ kind: kindOf(message), message })).compact).buffer;
-  };
+  signers.set(privateKey, key);
   return {
     keys: { publicKey, privateKey: privateKey as unknown as webcrypto.CryptoKey },
     crypto: delegate(webcrypto, { subtle: delegate(subtle, { sign }) }),
   };
 }
 
-/** A TBSCertificate begins with its version in a tag of its own (RFC 5280 §4.1), a request with an integer (RFC 2986 §4). */
+const sign: webcrypto.SubtleCrypto['sign'] = async (algorithm, signingKey, data) => {
+  const key = signers.get(signingKey);
+  if (key === undefined) return await webcrypto.subtle.sign(algorithm, signingKey, data);
+  // A request does not name its hash in the signed part, so no reader would notice another one.
+  const { hash = 'SHA-256' } = algorithm as Partial<webcrypto.EcdsaParams>;
+  const name = typeof hash === 'string' ? hash : hash.name;
+  if (name.toUpperCase() !== 'SHA-256')
+    throw new MpcError('CONTENT', `the key signs with SHA-256, not with ${name}`, {
+      hint: "set signingAlgorithm to { name: 'ECDSA', hash: 'SHA-256' }",
+    });
+  const message = new Uint8Array(
+    ArrayBuffer.isView(data) ? data.buffer.slice(data.byteOffset, data.byteOffset + data.byteLength) : data,
+  );
+  return Uint8Array.from((await key.sign({ kind: kindOf(message), message })).compact).buffer;
+};
+
+/**
+ * A TBSCertificate begins with its version in a tag of its own (RFC 5280 §4.1). A request begins with the integer 0
+ * (RFC 2986 §4), a revocation list with the integer 1 (RFC 5280 §5.1).
+ */
 function kindOf(der: Uint8Array): string {
   const header = der[1]! < 0x80 ? 2 : 2 + (der[1]! & 0x7f);
-  return der[header] === 0xa0 ? 'certificate' : 'certificate-request';
+  if (der[header] === 0xa0) return 'certificate';
+  if (der[header + 2] === 0) return 'certificate-request';
+  throw new MpcError('CONTENT', 'the message is neither a certificate nor a request for one', {
+    hint: 'sign revocation lists with another key: approvers cannot read them',
+  });
 }
 
 /** `target` with some of its members replaced. */

@@ -1,0 +1,32 @@
+/** What the package needs of a way to a daemon. The types stand alone, so that a user's compiler reads no inner ones. */
+
+export interface Door {
+  publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts>;
+  sign(order: SignOrder, signal: AbortSignal | undefined): Promise<Signed>;
+}
+
+export interface KeyFacts {
+  readonly keyId: string;
+  readonly curve: string;
+  /** SEC 1 uncompressed, hex. */
+  readonly publicKey: string;
+  readonly pem: string;
+  readonly path?: string | undefined;
+  readonly ethereum?: string | undefined;
+}
+
+export interface SignOrder {
+  readonly key: string;
+  readonly items: {
+    readonly kind: string | undefined;
+    readonly message: Uint8Array;
+    readonly path: string | undefined;
+  }[];
+}
+
+export interface Signed {
+  /** `r` and `s` are hex. Missing when another party was the receiver. */
+  readonly signatures?:
+    | readonly { readonly r: string; readonly s: string; readonly recovery: number }[]
+    | undefined;
+}
