@@ -1,0 +1,61 @@
+/** The ssh-agent. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a session-bind is not verified',
+    file: 'api/ssh/binding',
+    edits: [['!isHostSignature(hostKey, id, signature)', 'false']],
+    test: 'api/ssh-agent-limits',
+    named: 'counts only with the signature',
+  },
+  {
+    name: 'a refused session-bind leaves the connection free',
+    file: 'api/ssh/binding',
+    edits: [['this.#wasTried = true;', '']],
+    test: 'api/ssh-agent-limits',
+    named: 'counts only with the signature',
+  },
+  {
+    name: 'a login is for any session',
+    file: 'api/ssh/binding',
+    edits: [['equalBytes(login.id, this.#login.id)', 'true']],
+    test: 'api/ssh-agent-limits',
+    named: 'its own session only',
+  },
+  {
+    name: 'a login is for any server',
+    file: 'api/ssh/binding',
+    edits: [['equalBytes(login.hostKey, this.#login.hostKey)', 'true']],
+    test: 'api/ssh-agent-limits',
+    named: 'its own session only',
+  },
+  {
+    name: 'a connection is bound again',
+    file: 'api/ssh/binding',
+    edits: [['if (this.#login !== undefined)', 'if (false)']],
+    test: 'api/ssh-agent-limits',
+    named: 'its own session only',
+  },
+  {
+    name: 'a forwarded agent signs',
+    file: 'api/ssh/binding',
+    edits: [['if (this.#mayBeForwarded)', 'if (false)']],
+    test: 'api/ssh-agent-limits',
+    named: 'a forwarded connection',
+  },
+  {
+    name: 'unknown flags pass',
+    file: 'api/ssh-agent',
+    edits: [['(bytesToBigint(end) & ~KNOWN_FLAGS) === 0n', 'true']],
+    test: 'api/ssh-agent-limits',
+    named: 'unknown flags',
+  },
+  {
+    name: 'an active client is closed',
+    file: 'api/ssh/connections',
+    edits: [['- ACTIVE_MILLIS', '+ 1']],
+    test: 'api/ssh-agent-limits',
+    named: 'a full agent',
+  },
+];
