@@ -1,10 +1,14 @@
 /** Reads what the user types, a line each, from standard input. A program may write it there, too. */
 import { createInterface } from 'node:readline';
+import { Transform } from 'node:stream';
 import { whenAborted } from '../core/abort-signal.js';
+import { savedPieces } from '../core/saved-text.js';
 
 export class Answers implements Disposable {
   readonly #signal: AbortSignal;
-  readonly #reader = createInterface({ input: process.stdin, terminal: false });
+  readonly #clean = savedPieces();
+  readonly #text = new Transform({ transform: (piece, _encoding, done) => done(null, this.#clean(piece)) });
+  readonly #reader = createInterface({ input: process.stdin.pipe(this.#text), terminal: false });
   readonly #lines = this.#reader[Symbol.asyncIterator]();
 
   constructor(signal: AbortSignal) {
@@ -31,5 +35,6 @@ export class Answers implements Disposable {
 
   [Symbol.dispose](): void {
     this.#reader.close();
+    process.stdin.unpipe(this.#text).pause();
   }
 }

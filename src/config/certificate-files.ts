@@ -3,8 +3,8 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { fingerprintOf, isWeak, judgeCertificate } from '../network/certificate.js';
-import { displayPath, readText } from '../storage/files/files.js';
-import { isOpenToOthers } from '../storage/files/private.js';
+import { displayPath, readPem } from '../storage/files/files.js';
+import { closingHint, isOpenToOthers } from '../storage/files/private.js';
 import type { ClusterConfig, ClusterParty } from './cluster.js';
 
 export const certificateError = (message: string, hint: string, cause?: unknown): MpcError =>
@@ -64,7 +64,7 @@ export const certificateDate = (text: string): string => new Date(text).toISOStr
 
 /** The one certificate in the PEM file at `path`. Throws `CERTIFICATE`. */
 export function readCertificate(cluster: ClusterConfig, path: string): X509Certificate {
-  const pem = readText(path, {
+  const pem = readPem(path, {
     code: 'CERTIFICATE',
     hint: `run ${invocation(cluster, 'certs')}, or copy it here from the machine that made it`,
   });
@@ -161,13 +161,12 @@ export function readPrivateKey(
   path: string,
   hint = replaceHint(cluster, path),
 ): KeyObject {
-  const pem = readText(path, {
+  const pem = readPem(path, {
     code: 'CERTIFICATE',
     hint: `run ${invocation(cluster, 'certs')}, or copy the key here from the machine that made it`,
   });
   const shown = displayPath(path);
-  if (isOpenToOthers(path))
-    throw certificateError(`${shown} is open to other users`, `run: chmod 600 ${shown}`);
+  if (isOpenToOthers(path)) throw certificateError(`${shown} is open to other users`, closingHint(path));
   try {
     return createPrivateKey(pem);
   } catch (error) {

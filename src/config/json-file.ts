@@ -3,6 +3,7 @@
 import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { checkFieldsOnce, fieldName } from '../core/json.js';
+import { jsonSlip } from '../core/json-slips.js';
 
 /** What is wrong with a file, beginning with the field, and what to do about it. */
 export interface Fault {
@@ -83,7 +84,7 @@ function valueIn(text: string, shown: string): unknown {
     const position = /at position (\d+)/.exec(message)?.[1];
     const line = position === undefined ? undefined : text.slice(0, Number(position)).split('\n').length;
     throw new MpcError('CONFIG', `${shown}${line === undefined ? '' : `:${line}`}: not valid JSON`, {
-      hint: `correct it there (${message})`,
+      hint: `correct it there (${jsonSlip(text) ?? message})`,
       cause: error,
     });
   }

@@ -69,6 +69,36 @@ export function isSavedText(saved: Uint8Array): boolean {
   return isText;
 }
 
+/** A line without a byte order mark and the spaces around it: a part of `line`, not a copy. */
+export function trimmedLine(line: Uint8Array): Uint8Array {
+  let start = line[0] === 0xef && line[1] === 0xbb && line[2] === 0xbf ? 3 : 0;
+  let end = line.length;
+  while (line[start] === SPACE || line[start] === TAB) start += 1;
+  while (end > start && (line[end - 1] === SPACE || line[end - 1] === TAB)) end -= 1;
+  return line.subarray(start, end);
+}
+
+/**
+ * Turns a text that comes in pieces into UTF-8 with LF. The first piece tells the encoding. Not for secrets: UTF-16 passes
+ * through strings. A byte order mark is left to {@link trimmedLine}.
+ */
+export function savedPieces(): (piece: Uint8Array) => Uint8Array {
+  let encoding: Encoding | undefined;
+  let decoder: InstanceType<typeof TextDecoder> | undefined;
+  let isAfterCr = false;
+  return (piece) => {
+    encoding ??= encodingOf(piece.subarray(0, piece.length - (piece.length % 2)));
+    if (encoding !== 'UTF-8') decoder ??= new TextDecoder(encoding);
+    const text = decoder ? Buffer.from(decoder.decode(piece, { stream: true })) : piece;
+    if (text.length === 0) return text;
+    const rest = isAfterCr && text[0] === LF ? text.subarray(1) : text;
+    isAfterCr = text.at(-1) === CR;
+    return rest.includes(CR)
+      ? rest.filter((byte, at) => byte !== LF || rest[at - 1] !== CR).map((byte) => (byte === CR ? LF : byte))
+      : rest;
+  };
+}
+
 /** `text` without any white space, also without the invisible characters that web pages and mail put into long words. */
 export const unwrapped = (text: string): string => text.replace(/[\s\u00ad\u200b-\u200d\u2060]+/g, '');
 

@@ -35,6 +35,22 @@ test('init writes a draft that check accepts, and replaces no file', async () =>
   assert.match(again.stderr, /draft\.json exists already/);
 });
 
+test('check prints one hash for all encodings of a file, and names white space that changes it', async () => {
+  await approvals('init', 'saved.json');
+  const text = readFileSync(join(cwd, 'saved.json'), 'utf8');
+  const check = async (saved: string | Uint8Array) => {
+    writeFileSync(join(cwd, 'saved.json'), saved);
+    const { stdout, stderr } = await approvals('check', 'saved.json');
+    return { hash: /^hash (\w{64})/.exec(stdout)![1], stderr };
+  };
+  const clean = await check(text);
+  assert.equal(clean.stderr, '');
+  assert.deepEqual(await check(Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')), clean);
+  const { hash, stderr } = await check(`\n${text.trimEnd()}`);
+  assert.notEqual(hash, clean.hash);
+  assert.match(stderr, /has blank lines, and no newline at its end\. White space counts for the hash/);
+});
+
 test('check says who can do what, and what is wrong', async () => {
   const file = policyFile();
   writeFileSync(join(cwd, 'sound.json'), JSON.stringify(file));

@@ -1,4 +1,5 @@
 /** A backup for trustees, from the list of their keys to the recovered share, with a process for each person. */
+
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { createPublicKey } from 'node:crypto';
@@ -14,6 +15,7 @@ import { backupToText } from '#src/protocol/pve/backup-file.js';
 import { recipientFromText } from '#src/protocol/pve/trustees-file.js';
 import { allShares, backupOf, type Shared } from '../support/backups.js';
 import { command, LAUNCHER } from '../support/command.js';
+import { wrapped } from '../support/saved-forms.js';
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-trustees-'));
 after(() => rmSync(cwd, { recursive: true }));
@@ -57,7 +59,11 @@ const open = (
   });
 
 /** Runs `backup` with `args` and this first input, and has `help` answer the request that it shows. */
-async function withTrustees(args: readonly string[], input: string, help: (request: string) => string) {
+async function withTrustees(
+  args: readonly string[],
+  input: string,
+  help: (request: string) => string | Buffer,
+) {
   const machine = spawn(process.execPath, [LAUNCHER, 'backup', ...args], { cwd });
   let shown = '';
   const ended = new Promise((resolve) => machine.once('close', resolve));
@@ -97,6 +103,29 @@ test('two trustees open the backup, each with one command that says what it is f
   assert.match(shown, /That is no answer[\s\S]*✓ ann has answered[\s\S]*✓ cleo has answered/);
   for (const key of oneTimeKeys) assert.ok(shown.includes(key), 'both sides show the one-time key');
   assert.equal(readFileSync(join(cwd, 'alice.share'), 'utf8'), `${toHex(shared.x)}\n`);
+});
+
+test('a backup, keys, requests and answers that have been through Windows and mail open it', async () => {
+  const wide = (text: string): Buffer => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
+  const saved = (name: string, change: (text: string) => string): string => {
+    writeFileSync(join(cwd, `saved-${name}`), wide(change(readFileSync(join(cwd, name), 'utf8'))));
+    return `saved-${name}`;
+  };
+  const answer = (name: string, request: string): string => {
+    const key = ['--recovery-key', saved(`${name}.key.pem`, (pem) => pem.replace(/^/gm, '  '))];
+    const { status, stdout, stderr } = open(name, `0x${wrapped(request.toUpperCase(), 72)}`, 'yes\r\n', key);
+    assert.equal(status, 0, stderr);
+    return `\n${wrapped(
+      stdout.replace(/ .*/, (hex) => hex.toUpperCase()),
+      72,
+    )}`;
+  };
+  const backup = saved('alice.backup', (text) => wrapped(text.toUpperCase(), 76));
+  const shown = await withTrustees(['recover', backup, '--out', 'saved.share'], '', (request) =>
+    wide(answer('ann', request) + answer('cleo', request)),
+  );
+  assert.doesNotMatch(shown, /That is no answer/);
+  assert.equal(readFileSync(join(cwd, 'saved.share'), 'utf8'), `${toHex(shared.x)}\n`);
 });
 
 /** A program that uses the private key of `name` as a hardware module would: OpenSSL does it. */

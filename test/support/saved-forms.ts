@@ -26,3 +26,12 @@ export const savedForms = (text: string): [string, Buffer][] => [
 /** `text` with no line longer than `width`. */
 export const wrapped = (text: string, width: number): string =>
   text.replace(new RegExp(`.{${width}}(?=.)`, 'g'), '$&\n');
+
+/** {@link savedForms}, and PEM after mail, a password manager or an environment file. */
+export const pemForms = (pem: string): [string, Buffer][] => [
+  ...savedForms(pem),
+  ['wrapped', Buffer.from(wrapped(pem, 60))],
+  ['on one line', Buffer.from(pem.replaceAll('\n', ' '))],
+  ['quoted in a mail', Buffer.from(pem.replace(/^(?=.)/gm, '> '))],
+  ['with \\n', Buffer.from(pem.replaceAll('\n', '\\n'))],
+];

@@ -169,6 +169,7 @@ async function checkFile(file: string, options: SharedOptions): Promise<void> {
     import('../../config/approval-warnings.js'),
   ]);
   const policy = await soundFile(file);
+  tellStraySpace(file, policy);
   const { hash, previous, tests } = policy;
   const warnings = [...warningsOf(policy, await signersOf(options))];
   if (options.json)
@@ -198,8 +199,27 @@ async function soundFile(file: string): Promise<ApprovalPolicy> {
   return readApprovalPolicy(readText(file), file);
 }
 
+/**
+ * Names white space that a copy has probably gained or lost on its way. It cannot be taken out: it counts for the hash, and
+ * the file may be in force with it at other parties.
+ */
+function tellStraySpace(file: string, { text }: ApprovalPolicy): void {
+  const lines = text.replace(/\n$/, '').split('\n');
+  const causes = [
+    lines.some((line) => line.trim() === '') && 'blank lines',
+    lines.some((line) => line.trim() !== '' && line !== line.trimEnd()) && 'spaces at the ends of lines',
+    /^[ \t]/.test(text) && 'an indented first line',
+    lines.length > 1 && !text.endsWith('\n') && 'no newline at its end',
+  ].filter((cause) => cause !== false);
+  if (causes.length === 0) return;
+  const note = `note: ${file} has ${causes.join(', and ')}. White space counts for the hash: all parties need the same`;
+  process.stderr.write(`${terminalSafe(note)}\n`);
+}
+
 async function installFile(file: string, options: SharedOptions, run: Run): Promise<void> {
-  const installed = await run(options, 'install-approvals', { text: (await soundFile(file)).text });
+  const policy = await soundFile(file);
+  const installed = await run(options, 'install-approvals', { text: policy.text });
+  tellStraySpace(file, policy);
   if (options.json) return printJson(installed);
   printLine(`installed at ${installed.party}; compare the hash with the other parties:`);
   printLine(installed.hash);

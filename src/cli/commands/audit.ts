@@ -1,6 +1,9 @@
 /** `ecdsa-mpc audit`: reads and verifies the logs of what parties were asked, decided and signed. */
+
 import { Command, InvalidArgumentError } from 'commander';
+import { toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
+import { savedHex } from '../../core/saved-text.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 import type { Fault, LogReport, Verdict } from '../../storage/audit/verify.js';
 import { addExamples } from '../help.js';
@@ -50,9 +53,10 @@ export function auditCommand(context: CommandContext): Command {
 }
 
 function hashOption(text: string, before: readonly string[] = []): string[] {
-  if (!/^[0-9a-f]{64}$/i.test(text))
+  const head = savedHex(text);
+  if (head?.length !== 32)
     throw new InvalidArgumentError('write the 64 hex digits of a head, as `audit verify` printed it');
-  return [...before, text.toLowerCase()];
+  return [...before, toHex(head)];
 }
 
 function lostOption(text: string, before: ReadonlyMap<string, string> = new Map()): Map<string, string> {

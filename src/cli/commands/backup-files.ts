@@ -9,12 +9,11 @@ import { printJson, printLine } from '../ui.js';
 
 /** Reads a backup file. Nothing in it is proved yet. */
 export async function readBackup(file: string): Promise<Backup> {
-  const [{ readBytes }, { parseBackup }] = await Promise.all([
+  const [{ readText }, { parseBackup }] = await Promise.all([
     import('../../storage/files/files.js'),
     import('../../protocol/pve/backup-file.js'),
   ]);
-  // One character per byte: nothing in the file is decoded away before it is compared.
-  return parseBackup(Buffer.from(readBytes(file)).toString('latin1'));
+  return parseBackup(readText(file));
 }
 
 /** What a backup has been found to be. */
@@ -47,15 +46,12 @@ export const decryptWithOption = (): Option =>
 
 /** The private recovery key in a PEM file; or the public one there, if a program uses the private one. */
 export async function readRecoveryKey(file: string, program?: string): Promise<RecipientPrivateKey> {
-  const [{ readBytes }, { privateKeyFromPem, recipientFromPem, recoveryKeyOf }] = await Promise.all([
-    import('../../storage/files/files.js'),
-    import('../../protocol/pve/recipient.js'),
-  ]);
-  const pem = readBytes(file);
+  const [{ readBytes, readText }, { privateKeyFromPem, recipientFromPem, recoveryKeyOf }] = await Promise.all(
+    [import('../../storage/files/files.js'), import('../../protocol/pve/recipient.js')],
+  );
   if (program !== undefined)
-    return recoveryKeyOf(recipientFromPem(Buffer.from(pem).toString('latin1')), (input) =>
-      runWith(program, input),
-    );
+    return recoveryKeyOf(recipientFromPem(readText(file)), (input) => runWith(program, input));
+  const pem = readBytes(file);
   try {
     return privateKeyFromPem(pem);
   } finally {

@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import type { Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
-import type { OpeningRequest, TrusteeBackup } from '../../protocol/pve/opening.js';
+import type { Opening, OpeningRequest, TrusteeBackup } from '../../protocol/pve/opening.js';
 import type { Answers } from '../answers.js';
 import { addExamples } from '../help.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -92,7 +92,7 @@ export async function openWithTrustees(
   using opening = await Opening.start(backup);
   await showRequest(file, backup, opening.request);
   for (;;) {
-    const line = await answers.ask('answer: ');
+    const line = await nextAnswer(answers, opening);
     if (line === undefined) throw await tooFew(backup, opening.answered);
     const trustee = line === 'next' ? undefined : opening.take(line);
     if (trustee !== undefined) {
@@ -117,6 +117,19 @@ export async function openWithTrustees(
     say('Ask all trustees again, about another row.');
     await showRequest(file, backup, opening.request);
   }
+}
+
+/** The next answer, from as many lines as mail has made of it. `undefined` at the end of the input. */
+async function nextAnswer(answers: Answers, opening: Opening): Promise<string | undefined> {
+  let text = '';
+  do {
+    const line = await answers.ask(text === '' ? 'answer: ' : 'the rest of that answer: ');
+    if (line === undefined) return undefined;
+    const joined = `${text} ${line}`.trim();
+    // A line with more than hex digits is no rest, but begins anew.
+    text = /^(?:0x)?[0-9a-f]*$/i.test(line) ? joined : line;
+  } while (text === '' || opening.isBegun(text));
+  return text;
 }
 
 async function showRequest(

@@ -1,6 +1,7 @@
 /** `ecdsa-mpc backup verify`: proves what backups hold, without any secret. */
 import { Command } from 'commander';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { savedHex, unwrapped } from '../../core/saved-text.js';
 import type { Curve, Point } from '../../crypto/curve/curve.js';
 import type { Expected, VerifiedAgainst } from '../../protocol/pve/backup.js';
 import { addExamples } from '../help.js';
@@ -93,12 +94,15 @@ async function expectation(
 }
 
 async function readPublicKey(curve: Curve, fileOrHex: string): Promise<Point> {
-  if (/^[0-9a-f]{66,}$/i.test(fileOrHex)) return pointOfHex(curve, fileOrHex) ?? notAPoint(curve);
-  const [{ readText }, { publicKeyFromPem }] = await Promise.all([
+  if (/^(?:0x)?[0-9a-f]{66,}$/i.test(unwrapped(fileOrHex)))
+    return pointOfHex(curve, fileOrHex) ?? notAPoint(curve);
+  const [{ readPem }, { publicKeyFromPem }] = await Promise.all([
     import('../../storage/files/files.js'),
     import('../../crypto/curve/ecdsa.js'),
   ]);
-  return publicKeyFromPem(readText(fileOrHex)).point;
+  const text = readPem(fileOrHex);
+  if (savedHex(text) === undefined) return publicKeyFromPem(text).point;
+  return pointOfHex(curve, text) ?? notAPoint(curve);
 }
 
 function notAPoint(curve: Curve): never {
@@ -109,7 +113,7 @@ function notAPoint(curve: Curve): never {
 
 /** The point of `hex`, SEC1 compressed or uncompressed. */
 function pointOfHex(curve: Curve, hex: string): Point | undefined {
-  const bytes = Buffer.from(hex, 'hex');
+  const bytes = Buffer.from(savedHex(hex) ?? []);
   if (bytes.length !== 65) return curve.point(bytes);
   const point = curve.point(Uint8Array.of(bytes.at(-1)! % 2 === 0 ? 2 : 3, ...bytes.subarray(1, 33)));
   return point !== undefined && bytes.equals(point.toUncompressed()) ? point : undefined;

@@ -10,6 +10,7 @@ import { z } from 'zod';
 import type { ApprovalPolicy, Passkey } from '../../config/approval-policy.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { savedText } from '../../core/saved-text.js';
 import { hash } from '../../core/transcript.js';
 import { jsonIn, newerVersion } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
@@ -108,7 +109,7 @@ export class People {
     this.#context = context;
     this.#folder = folder;
     const bytes = folder.read(PEOPLE_FILE, MAX_BYTES, HINT);
-    const file = bytes && readFile(new TextDecoder().decode(bytes), folder.path);
+    const file = bytes && readFile(savedText(bytes), folder.path);
     this.#uses = new Map(Object.entries(file?.uses ?? {}));
     this.#suspensions = new Suspensions(context.self, file?.suspensions ?? []);
   }

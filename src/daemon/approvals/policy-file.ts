@@ -17,6 +17,7 @@ import {
 } from '../../config/approval-policy.js';
 import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
+import { savedText } from '../../core/saved-text.js';
 import { printable } from '../../core/untrusted.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
@@ -172,8 +173,9 @@ export class PolicyFile {
   }
 
   #stored(): string | undefined {
-    const bytes = this.#folder.read(APPROVALS_FILE, MAX_POLICY_BYTES, 'see docs/approvals.md');
-    return bytes && new TextDecoder().decode(bytes);
+    // In UTF-16 with CRLF a character takes up to four bytes.
+    const bytes = this.#folder.read(APPROVALS_FILE, 4 * MAX_POLICY_BYTES, 'see docs/approvals.md');
+    return bytes && savedText(bytes);
   }
 
   /** Puts the file of the state folder in force. */

@@ -1,15 +1,16 @@
 /**
  * The backup file (docs/protocol.md §10): the encrypted share, the proof that it can be opened, and the public facts
- * that the proof is about. Canonical CBOR; on disk as lower-case hex and one final newline.
+ * that the proof is about. Canonical CBOR; on disk as hex, which is read however it was saved.
  *
  * Every version of the format is a CBOR map of at most 1 MiB with the fields `format` and `version`. So a program can
  * tell a file of a later version from a damaged one. A new version keeps the readers of all earlier ones.
  */
 import { createPublicKey } from 'node:crypto';
 import { z } from 'zod';
-import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
+import { equalBytes, toHex } from '../../core/bytes.js';
 import { bytesField, decode, decodeAs, encodeAs, type Plain, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { savedHex, unwrapped } from '../../core/saved-text.js';
 import {
   formatPolicy,
   leaves,
@@ -187,7 +188,7 @@ export const backupToText = (bytes: Uint8Array): string => `${toHex(bytes)}\n`;
 // Reading
 
 /**
- * A backup in its binary form, or in its text form (read as Latin-1 or ASCII).
+ * A backup in its binary form, or in its text form.
  * Throws `BACKUP` for anything that is not the one encoding of a well-formed backup, or is of a later version.
  */
 export function parseBackup(file: Uint8Array | string): Backup {
@@ -201,10 +202,18 @@ export function parseBackup(file: Uint8Array | string): Backup {
   }
 }
 
+/** The error does not quote the text: a user may name a secret file by mistake. */
 function bytesOfText(text: string): Uint8Array {
-  const bytes = /^[0-9a-f]+\n$/.test(text) ? fromHex(text.slice(0, -1)) : undefined;
-  if (bytes === undefined) throw new UndecodableError('not lower-case hex and one final newline');
-  return bytes;
+  const bytes = savedHex(text);
+  if (bytes !== undefined) return bytes;
+  const lines = text.replace(/^(\s*)0x/i, '$1').split('\n');
+  const at = lines.findIndex((line) => /[^0-9a-f]/i.test(unwrapped(line)));
+  if (at >= 0) throw new UndecodableError(`line ${at + 1} has other characters than hex digits`);
+  throw new UndecodableError(
+    unwrapped(lines.join('')) === ''
+      ? 'it is empty'
+      : 'it has an odd number of hex digits, so a part is missing',
+  );
 }
 
 function decodeBackup(bytes: Uint8Array): Backup {

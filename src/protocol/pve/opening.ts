@@ -2,8 +2,9 @@
  * How trustees open a backup (docs/protocol.md §10, "Trustees"). The machine that recovers the share makes a one-time
  * P-256 key. Each trustee decrypts a part of one row, and returns it encrypted to that key.
  */
-import { concatBytes, fromHex, type Random, Secret, toHex } from '../../core/bytes.js';
+import { concatBytes, type Random, Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { savedHex, unwrapped } from '../../core/saved-text.js';
 import { hash } from '../../core/transcript.js';
 import { isSatisfied, reduceQuorum } from '../../crypto/access/policy.js';
 import { coefficients } from '../../crypto/access/sharing.js';
@@ -11,6 +12,7 @@ import { statementOf } from './backup.js';
 import type { Backup } from './backup-file.js';
 import { infoHash, unmask } from './pve.js';
 import {
+  CIPHERTEXT_BYTES,
   COINS_BYTES,
   generateRecipientKey,
   pointOf,
@@ -38,7 +40,7 @@ export const requestToText = ({ to, row }: OpeningRequest): string =>
 
 /** Throws `USAGE` unless `text` is a request about a row of `backup`. */
 export function requestFromText({ ciphertext }: Backup, text: string): OpeningRequest {
-  const bytes = fromHex(text);
+  const bytes = savedHex(text);
   const to = bytes && recipientFromPoint(bytes.subarray(1));
   if (bytes !== undefined && to !== undefined && bytes[0]! < ciphertext.rows.length)
     return { to, row: bytes[0]! };
@@ -86,6 +88,11 @@ export function answerRequest(
   return `${trustee} ${toHex(to.encryptor(answerInfo(backup, row, trustee))(part.bytes, coins.bytes))}`;
 }
 
+function partsOf(answer: string): { trustee: string; hex: string } {
+  const [trustee = '', ...rest] = answer.trim().split(/\s+/);
+  return { trustee, hex: unwrapped(rest.join('')) };
+}
+
 /** Collects the answers of trustees to one backup, and opens it. Holds the private one-time key. */
 export class Opening implements Disposable {
   readonly #backup: TrusteeBackup;
@@ -115,14 +122,22 @@ export class Opening implements Disposable {
 
   /** Takes an answer, and returns who gave it; `undefined` when it is none to this request. */
   take(answer: string): PartyName | undefined {
-    const [, trustee = '', hex = ''] = /^\s*(\S+) ([0-9a-f]+)\s*$/.exec(answer) ?? [];
-    const sealed = fromHex(hex);
+    const { trustee, hex } = partsOf(answer);
+    const sealed = savedHex(hex);
     if (sealed === undefined || !this.#backup.recipient.keys.has(trustee)) return undefined;
     const part = this.#key.decrypt(answerInfo(this.#backup, this.#row, trustee), sealed);
     if (part === undefined) return undefined;
     this.#parts.get(trustee)?.dispose();
     this.#parts.set(trustee, part);
     return trustee;
+  }
+
+  /** Whether `text` is the start of an answer whose line was wrapped. */
+  isBegun(text: string): boolean {
+    const { trustee, hex } = partsOf(text);
+    const digits = hex.replace(/^0x/i, '');
+    const isShort = digits.length < 2 * CIPHERTEXT_BYTES['hpke-p256'];
+    return this.#backup.recipient.keys.has(trustee) && isShort && /^[0-9a-f]*$/i.test(digits);
   }
 
   /** Goes on to the next row, and forgets the answers. Returns `false` when there is none. */

@@ -21,6 +21,8 @@ import {
 import { promisify } from 'node:util';
 import { bytesToBigint, concatBytes, equalBytes, fromHex, Secret } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
+import { savedPem } from '../../core/saved-pem.js';
+import { savedBytes, savedText } from '../../core/saved-text.js';
 import { hash } from '../../core/transcript.js';
 import type { Curve } from '../../crypto/curve/curve.js';
 import { ephemeralKey, keyScheduleContext, NENC, NT, open, seal } from './hpke.js';
@@ -269,7 +271,8 @@ function recipientOfKey(key: KeyObject): RecoveryKeyRecipient {
 }
 
 /** The recipient of a public key in PEM (`BEGIN PUBLIC KEY`). Throws `FILE` when it cannot receive backups. */
-export function recipientFromPem(pem: string): RecoveryKeyRecipient {
+export function recipientFromPem(text: string): RecoveryKeyRecipient {
+  const pem = savedPem(text);
   // createPublicKey accepts a private key, too. Refuse it: a private key must not be handed out as a public one.
   if (!pem.includes('-----BEGIN PUBLIC KEY-----')) {
     throw new MpcError('FILE', 'not a public key in PEM', {
@@ -292,8 +295,7 @@ export function recipientFromPem(pem: string): RecoveryKeyRecipient {
 export function privateKeyFromPem(pem: Uint8Array, passphrase?: string): RecipientPrivateKey {
   let key: KeyObject;
   try {
-    const encoded = Buffer.from(pem.buffer, pem.byteOffset, pem.byteLength);
-    key = createPrivateKey({ key: encoded, format: 'pem', passphrase });
+    key = openPem(pem, passphrase);
   } catch {
     // No cause: OpenSSL's error could quote the private key.
     throw new MpcError('FILE', 'not a private key in PEM, or its passphrase is missing or wrong', {
@@ -307,6 +309,16 @@ export function privateKeyFromPem(pem: Uint8Array, passphrase?: string): Recipie
       ? privateDecrypt({ key, padding, oaepHash: 'sha256' }, input)
       : diffieHellman({ privateKey: key, publicKey: publicKeyFromDer(input) }),
   );
+}
+
+/** Only a key whose lines were changed passes through a string, which cannot be wiped. */
+function openPem(saved: Uint8Array, passphrase: string | undefined): KeyObject {
+  using pem = Secret.own(savedBytes(saved));
+  try {
+    return createPrivateKey({ key: Buffer.from(pem.bytes.buffer), format: 'pem', passphrase });
+  } catch {
+    return createPrivateKey({ key: savedPem(savedText(saved)), format: 'pem', passphrase });
+  }
 }
 
 export const RECIPIENT_KEY_TYPES = ['rsa-3072', 'p256'] as const;

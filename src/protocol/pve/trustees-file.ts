@@ -5,6 +5,7 @@ import { equalBytes } from '../../core/bytes.js';
 import { decode, encode, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
+import { jsonSlip } from '../../core/json-slips.js';
 import {
   leaves,
   type Policy,
@@ -33,8 +34,9 @@ export const trusteesFileSchema = z.strictObject({
   keys: z.record(z.string(), z.string()),
 });
 
-/** Whether a text that names a recipient is that of trustees, not the PEM of a recovery key. */
-export const isTrusteesText = (text: string): boolean => text.trimStart().startsWith('{');
+/** Whether a text that names a recipient is that of trustees, not the PEM of a recovery key. A comment may stand first. */
+export const isTrusteesText = (text: string): boolean =>
+  text.trimStart().startsWith('{') || /"(?:policy|keys)"\s*:/.test(text);
 
 /** The form of trustees.json, `keys` being file names or the PEM itself. Throws `FILE`. `source` names the file. */
 export function parseTrusteesFile(
@@ -45,8 +47,9 @@ export function parseTrusteesFile(
   try {
     return trusteesFileSchema.parse(json);
   } catch {
+    const slip = json === undefined ? jsonSlip(text) : undefined;
     throw refusal(
-      'the list of trustees is not JSON with the fields "policy" and "keys"',
+      `the list of trustees is not JSON with the fields "policy" and "keys"${slip ? `: ${slip}` : ''}`,
       'write {"policy": {"threshold": 3, "of": ["ann", …]}, "keys": {"ann": "ann.pub.pem", …}}',
     );
   }
@@ -71,11 +74,20 @@ function trusteesFromText(text: string): Trustees {
     const pem = Object.hasOwn(file.keys, name) ? file.keys[name] : undefined;
     if (pem === undefined)
       throw refusal(`the list of trustees has no key of ${name}`, 'add its file to "keys"');
-    keys.set(name, recipientFromPem(pem));
+    keys.set(name, keyOfTrustee(name, pem));
   }
   if (hasRepeatedKey([...keys.values()]))
     throw refusal('two trustees have the same key', 'let each trustee make a key: `ecdsa-mpc backup keygen`');
   return trusteesOf(policy, keys);
+}
+
+function keyOfTrustee(name: PartyName, pem: string): RecoveryKeyRecipient {
+  try {
+    return recipientFromPem(pem);
+  } catch (error) {
+    if (!(error instanceof MpcError)) throw error;
+    throw new MpcError('FILE', `the key of the trustee ${name}: ${error.message}`, { hint: error.hint });
+  }
 }
 
 const trusteesOf = (policy: Policy, keys: ReadonlyMap<PartyName, RecoveryKeyRecipient>): Trustees =>

@@ -3,6 +3,7 @@
  * follows the last record of an earlier file.
  */
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
+import { trimmedLine } from '../../core/saved-text.js';
 import { type Line, readLines } from '../files/append.js';
 import { newerVersion } from '../files/files.js';
 import { type AuditRecord, type Head, MAX_RECORD_BYTES, NEWER, readRecord, startOf } from './record.js';
@@ -82,21 +83,31 @@ export interface LogLine extends ReadLine {
 /** After so many lines the event loop runs, so that a signal can interrupt. */
 const LINES_AT_ONCE = 1000;
 
+const BRACE = 0x7b;
+const WRAPPED =
+  'is no record, but may be the rest of a wrapped line: use a copy with one line for each record';
+
 /**
- * The lines of the log at `path`, read by `chain`; a daemon may go on writing it. Throws `FILE` when the log cannot be
+ * The lines of the log at `path`, read by `chain`; a daemon may go on writing it. A copy may have another
+ * encoding, empty lines, and spaces around its records. Throws `FILE` when the log cannot be
  * read or a newer version has written it, and the reason of `signal`.
  */
 export async function* readLog(path: string, chain: Chain, signal?: AbortSignal): AsyncGenerator<LogLine> {
+  let isCut = false;
   for (const line of readLines(path, MAX_RECORD_BYTES)) {
-    const { number, bytes, isWhole } = line;
+    const { number, isWhole } = line;
     if (number % LINES_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve));
     throwIfAborted(signal);
-    if (!isWhole && bytes !== undefined) {
-      yield { number, unfinishedBytes: bytes.length };
+    const bytes = line.bytes && trimmedLine(line.bytes);
+    if (bytes?.length === 0) continue;
+    if (!isWhole && bytes !== undefined && typeof readRecord(bytes) === 'string') {
+      yield { number, unfinishedBytes: line.bytes!.length };
       return;
     }
-    const read = chain.read(line);
+    const read = chain.read({ bytes });
     if (read.fault === NEWER) throw newerVersion(path);
-    yield { number, ...read };
+    const isRest: boolean = isCut && read.record === undefined && bytes?.[0] !== BRACE;
+    isCut = isRest || (read.record === undefined && bytes?.[0] === BRACE);
+    yield isRest ? { number, fault: WRAPPED } : { number, ...read };
   }
 }

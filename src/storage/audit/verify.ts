@@ -123,7 +123,11 @@ class FileReader {
     this.unseen.delete(record.hash);
     this.#records += 1;
     if (record.event === 'requested') this.#requested += 1;
-    if (record.event === 'continued' && line === 1) {
+    if (
+      record.event === 'continued' &&
+      this.#records === 1 &&
+      this.faults.every((each) => each.line === line)
+    ) {
       const [n, hash] = [record.n - 1, record.previous];
       this.unseen.delete(hash);
       const what = `the file that ends with record ${n}, before ${this.file}`;

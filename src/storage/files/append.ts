@@ -6,6 +6,7 @@ import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { invariant, MpcError } from '../../core/errors.js';
+import { savedPieces } from '../../core/saved-text.js';
 import { displayPath, fileError, putInPlace, READ_HINT, SECRET, syncFolder, withFile } from './files.js';
 import { checkClosed } from './private.js';
 
@@ -23,8 +24,32 @@ export interface Line {
 const CHUNK_BYTES = 256 * 1024;
 const NEWLINE = 10;
 
-/** The lines of an open file, from its present position on. */
-function* linesOf(handle: number, maxBytes: number): Generator<Line> {
+/** Fills the start of `target`, which has at least {@link CHUNK_BYTES}. Returns with how many bytes; 0 at the end. */
+type Source = (target: Uint8Array) => number;
+
+/** The bytes of an open file, from its present position on. */
+const bytesOf =
+  (handle: number): Source =>
+  (target) =>
+    fs.readSync(handle, target, 0, target.length, null);
+
+/** The same in UTF-8 with LF, however the file was saved. */
+function textOf(handle: number): Source {
+  const clean = savedPieces();
+  // UTF-8 takes up to three bytes for two of UTF-16.
+  const piece = Buffer.alloc(CHUNK_BYTES / 2);
+  return (target) => {
+    for (;;) {
+      const read = fs.readSync(handle, piece, 0, piece.length, null);
+      if (read === 0) return 0;
+      const text = clean(piece.subarray(0, read));
+      target.set(text);
+      if (text.length > 0) return text.length;
+    }
+  };
+}
+
+function* linesOf(source: Source, maxBytes: number): Generator<Line> {
   const buffer = new Uint8Array(maxBytes + CHUNK_BYTES);
   let number = 1;
   let end = 0;
@@ -36,7 +61,7 @@ function* linesOf(handle: number, maxBytes: number): Generator<Line> {
     return { number: number++, bytes: isRead ? bytes : undefined, end, isWhole };
   };
   for (;;) {
-    const read = fs.readSync(handle, buffer, filled, buffer.length - filled, null);
+    const read = source(buffer.subarray(filled));
     const known = buffer.subarray(0, filled + read);
     let start = 0;
     for (let at = known.indexOf(NEWLINE); at >= 0; at = known.indexOf(NEWLINE, start)) {
@@ -58,11 +83,11 @@ function* linesOf(handle: number, maxBytes: number): Generator<Line> {
   }
 }
 
-/** The lines of the file at `path`. Throws `FILE` when it cannot be read. */
+/** The lines of the file at `path`, which may be a copy with another encoding or other line ends. Throws `FILE` when it cannot be read. */
 export function* readLines(path: string, maxBytes: number): Generator<Line> {
   const handle = withFile(path, READ_HINT, () => fs.openSync(path, 'r'));
   try {
-    yield* linesOf(handle, maxBytes);
+    yield* linesOf(textOf(handle), maxBytes);
   } catch (error) {
     throw fileError(path, error, 'FILE', READ_HINT);
   } finally {
@@ -137,7 +162,7 @@ export class AppendedFile implements Disposable {
   /** All lines. Call it once, before anything is appended. */
   *lines(maxBytes: number): Generator<Line> {
     try {
-      yield* linesOf(this.#open(), maxBytes);
+      yield* linesOf(bytesOf(this.#open()), maxBytes);
     } catch (error) {
       throw fileError(this.path, error, 'FILE', HINT);
     }

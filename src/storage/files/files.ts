@@ -9,6 +9,8 @@ import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:pat
 import { concatBytes } from '../../core/bytes.js';
 import { type ErrorCode, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
+import { savedPem } from '../../core/saved-pem.js';
+import { savedText } from '../../core/saved-text.js';
 
 /** Modes of secret files and of public ones. */
 export const SECRET = 0o600;
@@ -116,9 +118,16 @@ export function readBounded(handle: number, maxBytes: number): Uint8Array | unde
   }
 }
 
-/** The text (UTF-8) of a file. Throws `FILE`, or the given code, when it cannot be read. */
-export const readText = (path: string, failure: ReadFailure = {}): string =>
-  new TextDecoder().decode(readBytes(path, failure));
+/** The text of a file, however it was saved. Throws `FILE`, or the given code, when it cannot be read. */
+export function readText(path: string, failure: ReadFailure = {}): string {
+  const bytes = readBytes(path, failure);
+  const text = savedText(bytes);
+  bytes.fill(0);
+  return text;
+}
+
+/** The same for a file in PEM, in the form that OpenSSL reads. */
+export const readPem = (path: string, failure: ReadFailure = {}): string => savedPem(readText(path, failure));
 
 /** The names in a folder. Throws `FILE` when it cannot be read. */
 export const listFolder = (path: string): string[] => withFile(path, READ_HINT, () => fs.readdirSync(path));

@@ -3,10 +3,19 @@
  * symbolic link, and never beyond the expected size. They are erased as well as a program can.
  */
 import * as fs from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
-import { displayPath, fileError, READ_HINT, readBounded, readText, syncFolder, withFile } from './files.js';
+import {
+  displayPath,
+  exists,
+  fileError,
+  READ_HINT,
+  readBounded,
+  readText,
+  syncFolder,
+  withFile,
+} from './files.js';
 
 // Permission bits of group and others. Windows has no such modes.
 const ANY = process.platform === 'win32' ? 0 : 0o077;
@@ -21,9 +30,27 @@ const STICKY = 0o1000;
  */
 export function isOpenToOthers(file: string | number): boolean {
   const { mode, uid } = typeof file === 'number' ? fs.fstatSync(file) : fs.statSync(file);
-  const isGiven = uid === 0 && process.getuid?.() !== 0;
-  return (mode & (isGiven ? ANY & ~GROUP_READ : ANY)) !== 0;
+  return (mode & (isGiven(uid) ? ANY & ~GROUP_READ : ANY)) !== 0;
 }
+
+/** Whether the owner `uid` is root, and this process is not. */
+const isGiven = (uid: number): boolean => uid === 0 && process.getuid?.() !== 0;
+
+/**
+ * Whether `folder` is a Secret or a ConfigMap of Kubernetes: root's, with root's link `..data`, through which the names of
+ * the files lead. Its mode lets everybody write, but Kubernetes always mounts it read-only.
+ */
+function isVolume(folder: string): boolean {
+  if (fs.statSync(folder).uid !== 0 || !exists(join(folder, '..data'))) return false;
+  const data = fs.lstatSync(join(folder, '..data'));
+  return data.isSymbolicLink() && data.uid === 0;
+}
+
+/** What to do about a secret file that {@link isOpenToOthers}. */
+export const closingHint = (path: string): string =>
+  isVolume(dirname(path))
+    ? 'give the volume `defaultMode: 0440`, and the pod an `fsGroup` and a user other than root'
+    : `run: chmod 600 ${displayPath(path)}`;
 
 /** What to do about a file of another user. Root must not take it over: that user's daemon could not read it any more. */
 function ownerHint(shown: string, owner: number, user: number): string {
@@ -54,11 +81,22 @@ export function checkPrivateFolder(path: string): void {
   checkClosed(path, stats);
 }
 
-/** Throws `FILE` unless `path` is a plain file, not a link, of this user that is closed to all others. */
+/**
+ * Throws `FILE` unless `path` is a plain file, of this user or given by root, that is closed to all others. Only a volume of
+ * Kubernetes may have a link in its place.
+ */
 export function checkPrivateFile(path: string, hint: string): void {
-  const stats = withFile(path, hint, () => fs.lstatSync(path));
+  const isMounted = withFile(
+    path,
+    hint,
+    () => fs.lstatSync(path).isSymbolicLink() && isVolume(dirname(path)),
+  );
+  if (isMounted) checkUnalterable(path);
+  const stats = withFile(path, hint, () => (isMounted ? fs.statSync(path) : fs.lstatSync(path)));
   if (!stats.isFile()) throw new MpcError('FILE', `${displayPath(path)} is not a plain file`, { hint });
-  checkClosed(path, stats);
+  if (!isMounted && !isGiven(stats.uid)) checkClosed(path, stats);
+  else if (isOpenToOthers(path))
+    throw new MpcError('FILE', `${displayPath(path)} is open to other users`, { hint: closingHint(path) });
 }
 
 /**
@@ -89,7 +127,7 @@ function checkWriters(path: string, stats: fs.Stats): void {
     });
   // The mode of a link means nothing: who can write to its folder can replace it.
   if (stats.isSymbolicLink() || (stats.isDirectory() && (stats.mode & STICKY) !== 0)) return;
-  if ((stats.mode & WRITE) !== 0)
+  if ((stats.mode & WRITE) !== 0 && !(stats.isDirectory() && isVolume(path)))
     throw new MpcError('FILE', `${shown} can be changed by other users`, {
       hint: `run: chmod go-w ${shown}`,
     });

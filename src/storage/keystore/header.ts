@@ -10,6 +10,8 @@ import { createHash, hkdfSync, scrypt } from 'node:crypto';
 import { z } from 'zod';
 import { equalBytes, fromHex, randomBytes, Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { cleanPassphrase, passphraseForms } from '../../core/saved-passphrase.js';
+import { savedText } from '../../core/saved-text.js';
 import { isPartyName } from '../../crypto/access/policy.js';
 import { displayPath, jsonIn, newerVersion } from '../files/files.js';
 
@@ -68,7 +70,7 @@ export const headerText = ({ sha256: _sha256, ...header }: Unsigned & Partial<He
 
 /** The header in the bytes of the file at `path`. Throws `FILE` for a damaged or a newer one. */
 export function parseHeader(bytes: Uint8Array, path: string): Header {
-  const text = new TextDecoder().decode(bytes);
+  const text = savedText(bytes);
   const json = jsonIn(text, path);
   const { format, version } = (json ?? {}) as { format?: unknown; version?: unknown };
   if (format === FORMAT && typeof version === 'number' && version > HEADER_VERSION) throw newerVersion(path);
@@ -116,7 +118,8 @@ export async function newHeader(
   { N, r, p }: ScryptCost,
 ): Promise<{ readonly text: string; readonly fileKey: Secret }> {
   const salt = randomBytes(32);
-  using composed = inForm('NFC', passphrase);
+  using clean = cleanPassphrase(passphrase);
+  using composed = inForm('NFC', clean);
   const { fileKey, check } = await derive(composed, { N, r, p }, salt);
   const text = headerText({
     format: FORMAT,
@@ -129,10 +132,28 @@ export async function newHeader(
 }
 
 /**
- * The key of the folder's files, which the caller disposes. Throws `FILE` for a wrong passphrase. Systems give the same
- * letter, such as é, as one character or as two. Version 0.1.0 took a passphrase as it came, so all forms are tried.
+ * The key of the folder's files, which the caller disposes. Throws `FILE` for a wrong passphrase. Earlier versions took the
+ * bytes of a file as they were saved, so these are tried first.
  */
 export async function unlock(header: Header, passphrase: Secret, folder: string): Promise<Secret> {
+  for (const form of passphraseForms(passphrase)) {
+    const fileKey = await fileKeyOf(header, form);
+    if (fileKey !== undefined) return fileKey;
+  }
+  using clean = cleanPassphrase(passphrase);
+  const lines = clean.bytes.includes(0x0a)
+    ? 'the file has several lines, and all count: join a wrapped line, remove a comment, or '
+    : '';
+  throw new MpcError('FILE', `wrong passphrase for ${displayPath(folder)}`, {
+    hint: `${lines}give the passphrase that was chosen when the folder was made; nothing was changed`,
+  });
+}
+
+/**
+ * The key, if the passphrase is right. Systems give the same letter, such as é, as one character or as two. Version 0.1.0
+ * took a passphrase as it came, so all forms are tried.
+ */
+async function fileKeyOf(header: Header, passphrase: Secret): Promise<Secret | undefined> {
   using composed = inForm('NFC', passphrase);
   using decomposed = inForm('NFD', passphrase);
   const forms = [composed, passphrase, decomposed];
@@ -142,7 +163,5 @@ export async function unlock(header: Header, passphrase: Secret, folder: string)
     if (equalBytes(check, fromHex(header.check)!)) return fileKey;
     fileKey.dispose();
   }
-  throw new MpcError('FILE', `wrong passphrase for ${displayPath(folder)}`, {
-    hint: 'give the passphrase that was chosen when the folder was made; nothing was changed',
-  });
+  return undefined;
 }

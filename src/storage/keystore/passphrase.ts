@@ -5,8 +5,9 @@
 import { join } from 'node:path';
 import { equalBytes, Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
+import { cleanPassphrase } from '../../core/saved-passphrase.js';
 import { displayPath, exists, readBytes, SECRET, withFile, writeNewFile } from '../files/files.js';
-import { isOpenToOthers } from '../files/private.js';
+import { closingHint, isOpenToOthers } from '../files/private.js';
 
 export const PASSPHRASE_VARIABLE = 'ECDSA_MPC_PASSPHRASE_FILE';
 export const CREDENTIAL = 'ecdsa-mpc-passphrase';
@@ -52,8 +53,9 @@ export async function readPassphrase(sources: PassphraseSources): Promise<Secret
 
 /** Throws `USAGE` for a passphrase that is too short for a new folder. */
 export function checkNewPassphrase(passphrase: Secret): void {
+  using clean = cleanPassphrase(passphrase);
   // In UTF-8 each character has exactly one byte that is not a continuation byte.
-  const characters = passphrase.bytes.reduce((count, byte) => count + ((byte & 0xc0) === 0x80 ? 0 : 1), 0);
+  const characters = clean.bytes.reduce((count, byte) => count + ((byte & 0xc0) === 0x80 ? 0 : 1), 0);
   if (characters >= MIN_CHARACTERS) return;
   throw new MpcError('USAGE', `the passphrase has fewer than ${MIN_CHARACTERS} characters`, {
     hint: 'choose a longer one: a thief of the folder can try as many as they like',
@@ -69,7 +71,7 @@ function fromFile({ file, environment, isNew, made }: PassphraseSources): Secret
     }
     if (withFile(path, HINT, () => isOpenToOthers(path)))
       throw new MpcError('FILE', `${displayPath(path)} is open to other users`, {
-        hint: `run: chmod 600 ${displayPath(path)}`,
+        hint: closingHint(path),
       });
     return readLine(path);
   }
@@ -88,7 +90,7 @@ function makeFile(path: string): void {
   writeNewFile(path, text.bytes, SECRET);
 }
 
-/** The content of the file without the newline at its end. */
+/** The bytes of the file without the newline at its end. Their encoding is left to `passphraseForms`. */
 function readLine(path: string): Secret {
   const bytes = readBytes(path, { hint: HINT });
   const end = bytes.length - (bytes.at(-1) !== 0x0a ? 0 : bytes.at(-2) === 0x0d ? 2 : 1);

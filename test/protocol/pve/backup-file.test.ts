@@ -6,6 +6,7 @@ import fc from 'fast-check';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { decode, encode, type Plain } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
+import { savedText } from '#src/core/saved-text.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName, type Point } from '#src/crypto/curve/curve.js';
 import { keyIdOf } from '#src/crypto/curve/key-id.js';
@@ -22,6 +23,7 @@ import {
   type Shared,
   sharedKey,
 } from '../../support/backups.js';
+import { savedForms, wrapped } from '../../support/saved-forms.js';
 
 const compute = inlineCompute(randomBytes);
 
@@ -294,25 +296,25 @@ test('not well-formed: refused when read', () => {
   }
 });
 
+test('the hex of a backup is read however it was saved, and other text is refused with its cause', () => {
+  const text = backupToText(hpke.file);
+  const expected = describeBackup(parseBackup(text));
+  const forms = [
+    text.toUpperCase(),
+    `0x${text}`,
+    ...savedForms(wrapped(text, 75)).map(([, saved]) => savedText(saved)),
+  ];
+  for (const form of forms) assert.deepEqual(describeBackup(parseBackup(form)), expected);
+  assert.throws(() => parseBackup(text.slice(1)), refusal(/an odd number of hex digits/));
+  assert.throws(
+    () => parseBackup(`${text}Regards, Ann\n`),
+    refusal(/: line 2 has other characters than hex digits$/),
+  );
+  for (const empty of ['', '\n']) assert.throws(() => parseBackup(empty), refusal(/it is empty/));
+});
+
 test('only the one canonical encoding is read', () => {
   const { file } = hpke;
-  const text = backupToText(file);
-  const textForms: Readonly<Record<string, string>> = {
-    'upper case': text.toUpperCase(),
-    'one upper-case digit': text.replace(/[a-f]/, (digit) => digit.toUpperCase()),
-    'no newline': text.slice(0, -1),
-    'two newlines': `${text}\n`,
-    'carriage return': `${text.slice(0, -1)}\r\n`,
-    'a space before': ` ${text}`,
-    'a digit less': text.slice(1),
-    'lines of 64': text.replace(/.{64}/g, '$&\n'),
-    'a byte-order mark': `\ufeff${text}`,
-    empty: '',
-    newline: '\n',
-  };
-  for (const [name, form] of Object.entries(textForms)) {
-    assert.throws(() => parseBackup(form), refusal(/hex and one final newline/), name);
-  }
   const keys = Object.keys(fieldsOf(file));
   const firstKey = Buffer.from(file).indexOf('curve'); // first in canonical order: the shortest, then bytewise
   const binaryForms: Readonly<Record<string, Uint8Array>> = {
@@ -336,7 +338,7 @@ test('only the one canonical encoding is read', () => {
     ]),
     empty: new Uint8Array(0),
     'a megabyte': new Uint8Array(1 << 20),
-    text: Buffer.from(text),
+    text: Buffer.from(backupToText(file)),
   };
   for (const [name, form] of Object.entries(binaryForms)) {
     assert.throws(() => parseBackup(form), refusal(/is damaged, or is not a backup/), name);

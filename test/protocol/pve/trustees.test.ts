@@ -211,7 +211,9 @@ test('a list of trustees that is wrong says why; one trustee may be enough', () 
   refused({ keys: { ann: keys.ann } }, /no key of ben/);
   refused({ more: 1 }, /fields "policy" and "keys"/);
   refused({ policy: { threshold: 6, of: NAMES } }, /threshold is out of range/);
+  refused({ keys: { ...keys, ben: 'nothing' } }, /the key of the trustee ben: not a public key/);
   assert.throws(() => recipientFromText('{'), /not JSON/);
+  assert.throws(() => recipientFromText('// ours\n{"policy": "ann"}'), /not JSON.*: line 1 has a comment/);
   assert.equal(trusteesWith(p256, { or: NAMES }).policy.threshold, 1);
   assert.equal(parseTrusteePolicy({ or: NAMES }).kind, 'or');
 });

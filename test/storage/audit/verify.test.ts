@@ -1,4 +1,5 @@
 /** Logs are sound or have faults, which are told by file and line: one by itself, and those of several parties together. */
+
 import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,6 +25,7 @@ import {
   textOf,
   writeLog,
 } from '../../support/audit-logs.js';
+import { savedForms, wrapped } from '../../support/saved-forms.js';
 import { temporaryFolder } from '../../support/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
@@ -72,6 +74,30 @@ test('a sound log is told in figures', async () => {
   // While a daemon appends.
   appendFileSync(path, '{"n":');
   assert.deepEqual(await verifyLogs([path]), { logs: [{ ...report, unfinishedBytes: 5 }], ...sound });
+});
+
+test('a copy of a log gives the same verdict however it was saved, and wrapped lines are named', async () => {
+  const path = newPath();
+  // Longer than one piece of the reader.
+  const text = textOf(
+    forgedLines(
+      'alice',
+      Array.from({ length: 700 }, () => opened('alice')),
+    ),
+  );
+  const verdictOf = (saved: string | Uint8Array) => {
+    writeFileSync(path, saved);
+    return verifyLogs([path]);
+  };
+  const expected = await verdictOf(text);
+  assert.deepEqual([expected.faults, expected.logs[0]?.records], [[], 700]);
+  for (const [name, saved] of savedForms(text)) assert.deepEqual(await verdictOf(saved), expected, name);
+  const changed = Buffer.from(text.replace('"n":700', '"n":701').replaceAll('\n', '\r\n'), 'utf16le');
+  assert.deepEqual(
+    (await verdictOf(changed)).faults.map(({ line }) => line),
+    [700],
+  );
+  assert.match((await verdictOf(wrapped(text, 76))).faults[1]!.fault, /the rest of a wrapped line/);
 });
 
 test('a log without records is sound, and one that is not there is none', async () => {

@@ -1,10 +1,15 @@
 /** Files of other users, and of root: who may use them, and what a command run by root leaves. */
 import assert from 'node:assert/strict';
-import { chmodSync, chownSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, lchownSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { moveInPlace, PUBLIC, putInPlace, SECRET, writeNewFile } from '#src/storage/files/files.js';
-import { checkPrivateFolder, checkUnalterable, isOpenToOthers } from '#src/storage/files/private.js';
+import {
+  checkPrivateFile,
+  checkPrivateFolder,
+  checkUnalterable,
+  isOpenToOthers,
+} from '#src/storage/files/private.js';
 import { temporaryFolder } from '../../support/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();
@@ -59,4 +64,44 @@ test('a secret that root gives to the group of a process is not open to others',
   chmodSync(path, 0o440);
   chownSync(path, USER, USER);
   assert.equal(isOpenToOthers(path), true);
+});
+
+/** The file `secret` in a folder as Kubernetes mounts it for a pod with an `fsGroup`. */
+function mounted(name: string, folderMode: number, mode: number): string {
+  const volume = join(folder, name);
+  mkdirSync(join(volume, '..2026_01_01'), { recursive: true });
+  writeFileSync(join(volume, '..2026_01_01', 'secret'), 'a passphrase');
+  symlinkSync('..2026_01_01', join(volume, '..data'));
+  symlinkSync('..data/secret', join(volume, 'secret'));
+  for (const path of [volume, join(volume, 'secret')]) chownSync(path, 0, USER);
+  chmodSync(join(volume, '..2026_01_01'), 0o2755);
+  chmodSync(volume, folderMode);
+  chmodSync(join(volume, 'secret'), mode);
+  return join(volume, 'secret');
+}
+
+test('a process that is not root takes secrets from volumes of Kubernetes', { skip: !isRoot }, (t) => {
+  chmodSync(folder, 0o755);
+  const [own, open, plain, forged] = [
+    mounted('users', 0o1777, 0o400),
+    mounted('open', 0o3777, 0o444),
+    mounted('plain', 0o2777, 0o440),
+    mounted('forged', 0o2777, 0o440),
+  ];
+  chownSync(own, USER, USER);
+  lchownSync(join(folder, 'forged', '..data'), USER, USER);
+  const sound = [own, plain, mounted('sticky', 0o3777, 0o440), mounted('default', 0o3777, 0o640)];
+  asUser(t, USER);
+  for (const path of [...sound, join(folder, 'plain', '..2026_01_01', 'secret')]) {
+    checkUnalterable(path);
+    checkPrivateFile(path, 'a hint');
+  }
+  assert.throws(() => checkPrivateFile(open, 'a hint'), {
+    message: /is open to other users/,
+    hint: /defaultMode: 0440/,
+  });
+  assert.throws(() => checkUnalterable(forged), /forged can be changed by other users/);
+  assert.throws(() => checkPrivateFile(forged, 'a hint'), /is not a plain file/);
+  chmodSync(plain, 0o460);
+  assert.throws(() => checkPrivateFile(plain, 'a hint'), /can be changed by other users/);
 });

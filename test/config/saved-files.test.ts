@@ -1,0 +1,81 @@
+/** The files of a party's configuration, as editors and mail save them. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { loadCluster } from '#src/config/cluster.js';
+import { loadIdentity } from '#src/config/identity.js';
+import { parseJson } from '#src/config/json-file.js';
+import { parseKnownHosts } from '#src/config/known-hosts.js';
+import { loadSettings } from '#src/config/settings.js';
+import { savedText } from '#src/core/saved-text.js';
+import { command } from '../support/command.js';
+import { pemForms, savedForms, wrapped } from '../support/saved-forms.js';
+import { temporaryFolder } from '../support/stored-keys.js';
+
+const { folder, remove } = temporaryFolder();
+after(remove);
+
+/** Saves the file in each form. `read` must give what it gives for the clean file. */
+function isSame(name: string, forms: typeof savedForms, read: () => unknown): void {
+  const path = join(folder, name);
+  const [clean, expected] = [readFileSync(path, 'utf8'), read()];
+  for (const [form, saved] of forms(clean)) {
+    writeFileSync(path, saved);
+    assert.deepEqual(read(), expected, `${name}: ${form}`);
+  }
+}
+
+test('cluster.json, settings.json, certificates and TLS keys are read however they were saved', async () => {
+  const parties = ['ann', 'ben'].map((name, at) => ({
+    ...{ name, address: `127.0.0.1:${8001 + at}`, cert: `${name}.pem`, key: `${name}.key` },
+  }));
+  const path = join(folder, 'cluster.json');
+  writeFileSync(path, JSON.stringify({ ca_cert: 'ca.pem', parties }, null, 2));
+  writeFileSync(join(folder, 'settings.json'), '{\n"approval": "auto"\n}\n', { mode: 0o600 });
+  await command(['certs'], { cwd: folder });
+  isSame('cluster.json', savedForms, () => loadCluster(path));
+  isSame('settings.json', savedForms, () => loadSettings({ stateFolder: folder }));
+  for (const name of ['ca.pem', 'ann.pem', 'ann.key'])
+    isSame(name, pemForms, () => loadIdentity(loadCluster(path), 'ann'));
+});
+
+test('known_hosts gives the fingerprints of ssh-keygen, also with wrapped lines', () => {
+  const expected = new Map<string, string>();
+  let text = '';
+  for (const type of ['ed25519', 'ecdsa', 'rsa']) {
+    const path = join(folder, type);
+    execFileSync('ssh-keygen', ['-q', '-t', type, '-N', '', '-C', 'a comment', '-f', path]);
+    expected.set(
+      execFileSync('ssh-keygen', ['-lf', path], { encoding: 'utf8' }).split(' ')[1]!,
+      `${type}.example`,
+    );
+    text += `${type}.example ${readFileSync(`${path}.pub`, 'utf8')}`;
+  }
+  const forms = [
+    ...savedForms(text).map(([, saved]) => savedText(saved)),
+    ...[20, 64, 76].map((width) => wrapped(text, width)),
+    text.replaceAll(' ', '\n'),
+  ];
+  for (const form of forms) {
+    const hosts = parseKnownHosts(form);
+    for (const [fingerprint, name] of expected) assert.equal(hosts.get(fingerprint), name, form);
+  }
+  assert.equal(
+    parseKnownHosts(wrapped(text.replace(/^(?=.)/gm, '@revoked '), 76)).get([...expected.keys()][0]!),
+    undefined,
+  );
+});
+
+test('a text that is no JSON is refused with its line and cause', () => {
+  for (const [text, hint] of [
+    ['{"a": "http://b#\'",\n// why\n"b": 1}', /line 2 has a comment/],
+    ['{"a": [1,\n]}', /line 1 has a comma before a closing bracket/],
+    ['{\n\n"a": "wrap\nped"}', /line 3 has a string that does not end: its line was wrapped/],
+    ['{“a”: 1}', /line 1 has other quotes/],
+    ['{\u00a0"a": 1}', /line 1 has a no-break space/],
+    ['{\0\0\0}', /neither UTF-8 nor UTF-16/],
+  ] as const)
+    assert.throws(() => parseJson(text, 'a.json'), { code: 'CONFIG', hint });
+});
