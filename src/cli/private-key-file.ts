@@ -1,14 +1,20 @@
 /**
- * Private keys in the files of other programs: PKCS #8 and SEC 1 as OpenSSL writes them, in PEM or DER; 64 hex digits; an Ethereum
- * keystore of version 3; an extended private key of BIP-32.
+ * Private keys in the files of other programs: PKCS #8 and SEC 1 as OpenSSL writes them, in PEM or DER; a key of OpenSSH; 64 hex
+ * digits; an Ethereum keystore of version 3; a WIF key of Bitcoin; an extended private key of BIP-32.
  */
 import { createPrivateKey, type KeyObject } from 'node:crypto';
-import { fromHex, Secret, toHex } from '../core/bytes.js';
+import { Secret, toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
+import { jsonSlip } from '../core/json-slips.js';
+import { passphraseForms } from '../core/saved-passphrase.js';
+import { savedPem } from '../core/saved-pem.js';
+import { savedHex, savedText, unwrapped } from '../core/saved-text.js';
 import { printable } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import { jsonIn, readBytes } from '../storage/files/files.js';
+import { opensshKey } from './openssh-key.js';
 import type { Prompt } from './prompt.js';
+import { looksLikeWif, wifKey } from './wif-key.js';
 
 export interface PrivateKeyFile extends Disposable {
   /** 32 bytes. Wiped when the whole is disposed. */
@@ -17,10 +23,12 @@ export interface PrivateKeyFile extends Disposable {
   readonly curve?: CurveName;
   /** 32 bytes, hex: of a key from which others are derived. */
   readonly chainCode?: string;
+  /** What the user must know before they destroy the file. */
+  readonly warning?: string;
 }
 
 const FORMS =
-  'give a private key in PEM or DER, 64 hex digits, an Ethereum keystore of version 3, or an xprv';
+  'give a private key in PEM or DER, a key of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a WIF key, or an xprv';
 
 /**
  * Reads the private key in the file at `path`, which the caller disposes. Asks for its passphrase if it is encrypted; there is no
@@ -39,20 +47,52 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
   };
   const bytes = readBytes(path);
   try {
-    const text = bufferOf(bytes).toString('latin1').trim();
-    const digits = /^(?:0x)?([0-9a-f]{64})$/i.exec(text)?.[1];
-    if (digits !== undefined) return found(Secret.own(fromHex(digits)!));
-    if (text.startsWith('xprv')) return await extendedKey(text);
-    if (text.startsWith('{')) return await ethereumKey(jsonIn(text, path), ask);
-    return await opensslKey(bytes, text.includes('-----BEGIN '), ask);
+    const text = savedPem(savedText(bytes));
+    const word = unwrapped(text);
+    if (/^(?:0x)?[0-9a-f]{64}$/i.test(word)) return found(Secret.own(savedHex(word)!));
+    if (word.startsWith('xprv')) return await extendedKey(word);
+    if (looksLikeWif(word)) return bitcoinKey(word);
+    if (word.startsWith('{')) return await ethereumKey(keystoreIn(text, path), ask);
+    if (text.includes('-----BEGIN OPENSSH PRIVATE KEY-----')) {
+      const key = await opensshKey(text, (attempt) => unlocked(ask, 'the OpenSSH key', attempt));
+      return found(key, { curve: 'P-256' });
+    }
+    if (!text.includes('-----BEGIN ')) return await opensslKey(bytes, false, ask, hintFor(word));
+    using pem = Secret.own(new TextEncoder().encode(text));
+    return await opensslKey(pem.bytes, true, ask, hintFor(word));
   } finally {
     bytes.fill(0);
   }
 }
 
+/** What to do about a text that is no private key. `word` is the text without white space. */
+function hintFor(word: string): string {
+  const digits = /^(?:0x)?([0-9a-f]+)$/i.exec(word)?.[1];
+  if (digits !== undefined) return `the file has ${digits.length} hex digits, and a private key has 64`;
+  if (/^(?:ssh-|ecdsa-sha2-|[xyztuv]pub|-----BEGINPUBLICKEY)/.test(word))
+    return 'the file has a public key: give the private one';
+  if (/^[yztuv]prv/.test(word)) return 'of extended private keys only the form xprv is read: export that one';
+  if (/^6P\w{56}$/.test(word)) return 'the key is encrypted by BIP-38: have its wallet export it as WIF';
+  return FORMS;
+}
+
+/** Asks for the passphrase of `what`, and returns what `attempt` opens with it. Pasted spaces around it do no harm. */
+async function unlocked<T>(
+  ask: Prompt,
+  what: string,
+  attempt: (passphrase: Secret) => T | undefined | Promise<T | undefined>,
+): Promise<T> {
+  using typed = await ask(`passphrase of ${what}`);
+  for (const passphrase of passphraseForms(typed)) {
+    const opened = await attempt(passphrase);
+    if (opened !== undefined) return opened;
+  }
+  throw unreadable('the passphrase is wrong, or the file is damaged', 'try again');
+}
+
 const found = (
   privateKey: Secret,
-  more: Pick<PrivateKeyFile, 'curve' | 'chainCode'> = {},
+  more: Pick<PrivateKeyFile, 'curve' | 'chainCode' | 'warning'> = {},
 ): PrivateKeyFile => ({
   privateKey,
   ...more,
@@ -61,8 +101,6 @@ const found = (
 
 // Errors have no cause: those of libraries could quote the key.
 const unreadable = (what: string, hint = FORMS): MpcError => new MpcError('FILE', what, { hint });
-const wrongPassphrase = (): MpcError =>
-  unreadable('the passphrase is wrong, or the file is damaged', 'try again');
 
 /** The same bytes, not a copy. */
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -70,14 +108,19 @@ const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.
 /** OpenSSL's names of the curves. */
 const CURVES: Readonly<Record<string, CurveName>> = { prime256v1: 'P-256', secp256k1: 'secp256k1' };
 
-async function opensslKey(bytes: Uint8Array, isPem: boolean, ask: Prompt): Promise<PrivateKeyFile> {
+async function opensslKey(
+  bytes: Uint8Array,
+  isPem: boolean,
+  ask: Prompt,
+  hint: string,
+): Promise<PrivateKeyFile> {
   let key = openKey(bytes, isPem);
-  if (key === 'encrypted') {
-    using passphrase = await ask('passphrase of the private key');
-    key = openKey(bytes, isPem, passphrase);
-    if (typeof key !== 'object') throw wrongPassphrase();
-  }
-  if (key === undefined) throw unreadable('this is no private key');
+  if (key === 'encrypted')
+    key = await unlocked(ask, 'the private key', (passphrase) => {
+      const opened = openKey(bytes, isPem, passphrase);
+      return opened === 'encrypted' ? undefined : opened;
+    });
+  if (key === undefined) throw unreadable('this is no private key', hint);
   const { asymmetricKeyType: type = 'unknown', asymmetricKeyDetails } = key;
   if (type !== 'ec') throw unreadable(`this is a key for ${type.toUpperCase()}, not for ECDSA`);
   const { namedCurve = 'a curve without a name' } = asymmetricKeyDetails ?? {};
@@ -127,20 +170,43 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
   }
 }
 
+const UNCOMPRESSED =
+  'this WIF key is uncompressed: its old wallet has another Bitcoin address than this program, which uses the compressed ' +
+  'public key. This program cannot spend from the old address: move those coins with the old wallet before you destroy the key';
+
+function bitcoinKey(word: string): PrivateKeyFile {
+  const { privateKey, isCompressed } = wifKey(word);
+  return found(
+    privateKey,
+    isCompressed ? { curve: 'secp256k1' } : { curve: 'secp256k1', warning: UNCOMPRESSED },
+  );
+}
+
+/** The JSON of a keystore, with plain hex. No field that counts has white space, so wrapped lines can be joined. */
+function keystoreIn(text: string, path: string): unknown {
+  const joined = unwrapped(text).replace(
+    /"(?:0x)?([0-9a-f]{32,})"/gi,
+    (_, hex: string) => `"${hex.toLowerCase()}"`,
+  );
+  const json = jsonIn(joined, path);
+  if (json !== undefined) return json;
+  throw unreadable(
+    `this is no Ethereum keystore of version 3: ${jsonSlip(text) ?? 'its JSON is damaged or not whole'}`,
+    'copy the whole file as the wallet has written it',
+  );
+}
+
 async function ethereumKey(json: unknown, ask: Prompt): Promise<PrivateKeyFile> {
-  const store = json as { readonly version?: unknown } | undefined;
-  if (store?.version !== 3) throw unreadable('this is no Ethereum keystore of version 3');
+  const store = json as { readonly version?: unknown };
+  if (store.version !== 3) throw unreadable('this is no Ethereum keystore of version 3');
   const { privFromLegacyKeystore } = await import('micro-eth-signer/keystore.js');
-  using passphrase = await ask('passphrase of the Ethereum keystore');
-  try {
-    // Old programs write some names with capitals.
-    const privateKey = await privFromLegacyKeystore(
-      store as never,
-      new TextDecoder().decode(passphrase.bytes),
-      true,
-    );
-    return found(Secret.own(privateKey), { curve: 'secp256k1' });
-  } catch {
-    throw wrongPassphrase();
-  }
+  const privateKey = await unlocked(ask, 'the Ethereum keystore', async ({ bytes }) => {
+    try {
+      // Old programs write some names with capitals.
+      return await privFromLegacyKeystore(store as never, new TextDecoder().decode(bytes), true);
+    } catch {
+      return undefined;
+    }
+  });
+  return found(Secret.own(privateKey), { curve: 'secp256k1' });
 }

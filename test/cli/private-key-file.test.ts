@@ -1,4 +1,5 @@
 // Private keys as OpenSSL, Ethereum wallets and BIP-32 wallets write them, and files that are none.
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createPrivateKey, createPublicKey } from 'node:crypto';
@@ -7,10 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { HDKey } from '@scure/bip32';
+import { TEST_NETWORK, WIF as wifOf } from '@scure/btc-signer';
 import { encryptKeystoreJsonSync, Wallet } from 'ethers';
 import { readPrivateKey } from '#src/cli/private-key-file.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import type { MpcError } from '#src/core/errors.js';
+import { pemForms, savedForms, wrapped } from '../support/saved-forms.js';
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-key-files-'));
 after(() => rmSync(cwd, { recursive: true }));
@@ -167,4 +170,102 @@ test('without a terminal, an encrypted key is refused', async () => {
   const path = join(cwd, 'ethereum');
   writeFileSync(path, JSON.stringify(VECTOR.scrypt));
   await assert.rejects(readPrivateKey(path, undefined), { code: 'USAGE', message: /there is no terminal/ });
+});
+
+test('keys are read however they were saved', async () => {
+  const wallet = new Wallet(`0x${VECTOR.privateKey}`);
+  const keystore = `${encryptKeystoreJsonSync(wallet, PASSPHRASE, { scrypt: { N: 2 ** 4 } })}\n`;
+  const xprv = HDKey.fromMasterSeed(new Uint8Array(32).fill(7)).privateExtendedKey;
+  for (const text of [`${VECTOR.privateKey}\n`, keystore, `${xprv}\n`, `${WIF.compressed}\n`]) {
+    const expected = await read(text);
+    for (const [name, saved] of [...savedForms(text), ...savedForms(wrapped(text, 31))])
+      assert.deepEqual(await read(saved), expected, name);
+  }
+  const loud = keystore.replace(/"([0-9a-f]{32,})"/g, (_, hex: string) => `"0x${hex.toUpperCase()}"`);
+  assert.equal((await read(loud, ` ${PASSPHRASE} `)).privateKey, VECTOR.privateKey);
+  const pem = openssl('ecparam', '-name', 'secp256k1', '-genkey').toString();
+  for (const [name, saved] of pemForms(pem)) assert.deepEqual(await read(saved), await read(pem), name);
+  await assert.rejects(read('0f'.repeat(31)), {
+    hint: 'the file has 62 hex digits, and a private key has 64',
+  });
+});
+
+// The example of <https://en.bitcoin.it/wiki/Wallet_import_format>, and its other forms.
+const WIF = {
+  privateKey: '0c28fca386c7a227600b2fe50b7cae11ec86d3bf1fbe471be89827e19d72aa1d',
+  uncompressed: '5HueCGU8rMjxEXxiPuD5BDku4MkFqeZyd4dZ1jvhTVqvbTLvyTJ',
+  compressed: 'KwdMAjGmerYanjeui5SHS7JkmpZvVipYvB2LJGU1ZxJwYvP98617',
+};
+
+test('WIF keys: compressed, of a test network, and uncompressed with a warning', async () => {
+  const expected = { privateKey: WIF.privateKey, curve: 'secp256k1', chainCode: undefined };
+  const testnet = wifOf(TEST_NETWORK).encode(Buffer.from(WIF.privateKey, 'hex'));
+  for (const text of [WIF.compressed, `p2wpkh:${WIF.compressed}`, testnet, WIF.uncompressed]) {
+    assert.deepEqual(await read(text), expected);
+    using file = await readPrivateKey(join(cwd, 'read'), undefined);
+    assert.equal(/another Bitcoin address/.test(file.warning ?? ''), text === WIF.uncompressed);
+  }
+  for (const slip of [WIF.compressed.replace('wd', 'dw'), WIF.compressed.slice(0, -1)])
+    assert.equal(await refusal(slip), 'FILE: the WIF key has a wrong checksum');
+  assert.match(await refusal(WIF.compressed.replace('1', 'l')), /has 0, O, I or l/);
+  const other = wifOf({ ...TEST_NETWORK, wif: 0x81 }).encode(Buffer.from(WIF.privateKey, 'hex'));
+  assert.match(await refusal(other), /not one of Bitcoin/);
+});
+
+/** A new key of ssh-keygen, with these options. */
+function sshKey(...args: string[]): string {
+  rmSync(join(cwd, 'ssh'), { force: true });
+  execFileSync('ssh-keygen', ['-q', '-f', 'ssh', ...args], { cwd });
+  return readFileSync(join(cwd, 'ssh'), 'utf8');
+}
+
+/** The same key after `ssh-keygen -p` with these options. */
+function rewritten(key: string, ...args: string[]): string {
+  writeFileSync(join(cwd, 'ssh'), key);
+  execFileSync('ssh-keygen', ['-p', '-f', 'ssh', '-P', '', ...args], { cwd });
+  return readFileSync(join(cwd, 'ssh'), 'utf8');
+}
+
+test('keys of OpenSSH on P-256, with and without a passphrase', async () => {
+  const key = sshKey('-t', 'ecdsa', '-N', '');
+  const expected = await read(rewritten(key, '-N', '', '-m', 'PKCS8'));
+  assert.equal(expected.curve, 'P-256');
+  for (const [name, saved] of pemForms(key)) assert.deepEqual(await read(saved), expected, name);
+  assert.deepEqual(await read(rewritten(key, '-N', PASSPHRASE)), expected);
+  for (const cipher of ['aes128-ctr', 'aes256-cbc', 'aes256-gcm@openssh.com']) {
+    const encrypted = rewritten(key, '-N', PASSPHRASE, '-a', '2', '-Z', cipher);
+    assert.deepEqual(await read(encrypted), expected, cipher);
+    assert.match(await refusal(encrypted, 'another'), /^FILE: the passphrase is wrong/);
+  }
+  const chacha = rewritten(key, '-N', PASSPHRASE, '-a', '2', '-Z', 'chacha20-poly1305@openssh.com');
+  assert.match(await refusal(chacha), /encrypted with chacha20-poly1305@openssh.com, not with AES/);
+});
+
+test('keys of OpenSSH that are damaged, too costly or of another type are refused by name', async () => {
+  const key = sshKey('-t', 'ecdsa', '-N', '');
+  const changed = (pem: string, change: (bytes: Buffer) => void): string =>
+    pem.replace(/(?<=-\n)[^-]+/, (digits) => {
+      const bytes = Buffer.from(digits, 'base64');
+      change(bytes);
+      return bytes.toString('base64');
+    });
+  const scalar = Buffer.from((await read(key)).privateKey, 'hex').subarray(8);
+  const flipped = changed(key, (bytes) => bytes.set([scalar[0]! ^ 1], bytes.indexOf(scalar)));
+  for (const damaged of [flipped, key.slice(0, 200), key.replace(/\n.*\n(?=.*\n-)/, '\n')])
+    assert.equal(await refusal(damaged), 'FILE: the OpenSSH key is damaged or not whole');
+  const costly = changed(rewritten(key, '-N', PASSPHRASE, '-a', '2'), (bytes) =>
+    bytes.writeUInt32BE(2 ** 31, bytes.indexOf('bcrypt') + 30),
+  );
+  questions.length = 0;
+  assert.match(await refusal(costly), /needs 2147483648 rounds/);
+  for (const [what, ...args] of [
+    ['for Ed25519', '-t', 'ed25519'],
+    ['for RSA', '-t', 'rsa', '-b', '1024'],
+    ['on P-384', '-t', 'ecdsa', '-b', '384'],
+  ])
+    assert.match(
+      await refusal(sshKey(...args, '-a', '1', '-N', PASSPHRASE)),
+      new RegExp(`an OpenSSH key ${what}`),
+    );
+  assert.deepEqual(questions, []);
 });

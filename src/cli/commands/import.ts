@@ -27,9 +27,9 @@ export function importCommand(context: CommandContext): Command {
     .summary('make a private key from elsewhere a key of all parties')
     .description(
       'Share a private key among the parties of a policy. The file is a private key of OpenSSL (PKCS #8 or SEC 1, PEM or ' +
-        'DER), 64 hex digits, an Ethereum keystore of version 3, or an extended private key (xprv). A passphrase is asked ' +
-        'for. The daemons of all parties must run, and each approves the request. The file is not deleted: whoever has a ' +
-        'copy of it signs alone, whatever the policy says.',
+        'DER) or of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a WIF key, or an extended private key (xprv). ' +
+        'A passphrase is asked for. The daemons of all parties must run, and each approves the request. The file is not ' +
+        'deleted: whoever has a copy of it signs alone, whatever the policy says.',
     )
     .argument('<file>', 'the private key')
     .option('--name <name>', 'a name for the key, to be used wherever a key id is')
@@ -58,7 +58,8 @@ async function importKey(file: string, options: ImportOptions, context: CommandC
       import('../prompt.js'),
     ]);
     using read = await inFile(file, () => readPrivateKey(file, terminalPrompt(context.signal)));
-    const { privateKey, chainCode } = read;
+    const { privateKey, chainCode, warning } = read;
+    if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`);
     const order = {
       ...{ privateKey, chainCode, name },
       curve: curveOf(file, read.curve, options.curve),

@@ -1,0 +1,41 @@
+/** Private keys in Bitcoin's wallet import format (WIF): Base58Check of a network's byte, the key, and 1 if it is compressed. */
+import { createHash } from 'node:crypto';
+import { bigintToBytes, equalBytes, Secret } from '../core/bytes.js';
+import { MpcError } from '../core/errors.js';
+
+const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
+/** The main network, and the test networks. */
+const NETWORKS = [0x80, 0xef];
+/** Wider than a sound key, so that a slip of the pen is named. Electrum puts the type of the address in front. */
+const WIF = /^(?:p2[a-z0-9-]+:)?([59KLc][0-9A-Za-z]{47,54})$/;
+
+export const looksLikeWif = (word: string): boolean => WIF.test(word) && /[^0-9a-f]/i.test(word);
+
+export interface WifKey {
+  /** 32 bytes. The caller disposes them. */
+  readonly privateKey: Secret;
+  readonly isCompressed: boolean;
+}
+
+const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest();
+
+/** The key in a word that {@link looksLikeWif}. Throws `FILE` when it is none. */
+export function wifKey(word: string): WifKey {
+  const digits = [...WIF.exec(word)![1]!].map((digit) => BASE58.indexOf(digit));
+  if (digits.includes(-1)) throw mistyped('has 0, O, I or l, which no such key has');
+  using decoded = Secret.own(bigintToBytes(digits.reduce((sum, digit) => sum * 58n + BigInt(digit), 0n)));
+  const payload = decoded.bytes.subarray(0, -4);
+  if (!equalBytes(sha256(sha256(payload)).subarray(0, 4), decoded.bytes.subarray(-4)))
+    throw mistyped('has a wrong checksum');
+  const isCompressed = payload.length === 34 && payload[33] === 1;
+  if (!NETWORKS.includes(payload[0]!) || !(isCompressed || payload.length === 33))
+    throw new MpcError('FILE', 'the WIF key is not one of Bitcoin or its test networks', {
+      hint: 'give the key as 64 hex digits',
+    });
+  return { privateKey: Secret.own(payload.slice(1, 33)), isCompressed };
+}
+
+const mistyped = (what: string): MpcError =>
+  new MpcError('FILE', `the WIF key ${what}`, {
+    hint: 'a character is wrong or missing: copy the key again from its source',
+  });
