@@ -225,7 +225,9 @@ async function request<N extends OperationName>(
     backupTarget: target && (() => target),
     privateKey,
   });
-  return describeOutcome(context.self, name, outcome);
+  const result = describeOutcome(context.self, name, outcome);
+  // Clients are not told where backups are.
+  return client === undefined ? result : { ...result, voided: undefined };
 }
 
 /** `caller`, who gives up when its time is over. */

@@ -15,6 +15,7 @@ import type { PeerFacts } from '../network/tls-transport.js';
 import { checkComplete } from '../party/choose-key.js';
 import { inForce, isPending } from '../party/key-ring.js';
 import type { Outcome, ReadMessage } from '../party/operations/operation.js';
+import type { Voided } from '../party/operations/refresh.js';
 import type { Party } from '../party/party.js';
 import { rootKeyOf } from '../party/root-key.js';
 import { factsOf } from '../party/sharing-facts.js';
@@ -40,7 +41,7 @@ const describeSignature = ({ r, s, recovery, der }: Signature): DescribedSignatu
 export const describeOutcome = (
   party: PartyName,
   command: string,
-  { sharing, receivers, signatures, backup }: Outcome,
+  { sharing, receivers, signatures, backup, voided }: Outcome & Voided,
 ): OperationResult => ({
   event: 'result',
   party,
@@ -49,6 +50,7 @@ export const describeOutcome = (
   receivers: receivers && [...receivers],
   signatures: signatures?.map(describeSignature),
   backup,
+  voided: voided && [...voided],
 });
 
 /** The public key, or the one derived at `path`. Throws `USAGE` for a key that is pending: nothing must be done with it. */

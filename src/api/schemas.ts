@@ -40,6 +40,8 @@ export const operationResult = z.strictObject({
   signatures: z.array(signature).optional(),
   /** The backup that was made, verified and written. */
   backup: z.strictObject({ label: z.string(), file: z.string(), bytes: z.int() }).optional(),
+  /** Of a refresh, and not for clients: the files of the recorded backups that it has made void. */
+  voided: z.array(z.string()).optional(),
 });
 export type OperationResult = z.output<typeof operationResult>;
 
@@ -109,6 +111,13 @@ const requestDescription = z.strictObject({
   /** One line for each of the first messages to sign, made by this party's own reader, and how many more there are. */
   contents: z.array(z.string()),
   more: z.int().optional(),
+  /** The messages, for the user of the daemon; see party/one-message.ts. `shortened`: the list has no room for the last two. */
+  items: z.array(z.string()).optional(),
+  messageHash: z.string().optional(),
+  messageBytes: z.int().optional(),
+  message: z.string().optional(),
+  text: z.string().optional(),
+  shortened: z.boolean().optional(),
 });
 /** A message to sign, as this party has read it. */
 const messageDescription = z.strictObject({
@@ -304,7 +313,12 @@ export const COMMANDS = {
       z.strictObject({ id, reason: z.string().max(300).optional() }),
       z.strictObject({ from: party, reason: z.string().max(300).optional() }),
     ]),
-    result: z.strictObject({ event: z.literal('rejected'), party, ids: z.array(z.string()) }),
+    result: z.strictObject({
+      event: z.literal('rejected'),
+      party,
+      id: id.optional(),
+      ids: z.array(z.string()),
+    }),
   },
   /** The approval policy in force, and what is known of that of the peers. */
   'approval-policy': {

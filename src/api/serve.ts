@@ -37,8 +37,9 @@ import { checkPrivateFile } from '../storage/files/private.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { Clients } from './clients/clients.js';
 import { Announcements, ClientRequests } from './clients/requests.js';
-import { type CommandContext, handleCommand, mayWait } from './commands.js';
+import { type CommandContext, mayWait } from './commands.js';
 import { Sessions } from './console/sessions.js';
+import { handleOrder } from './control/orders.js';
 import { ControlServer } from './control/server.js';
 import { describeStatus, stateOfKey } from './describe.js';
 import type { HttpServer, TlsIdentity } from './http/http-server.js';
@@ -327,7 +328,7 @@ class Service implements ServiceControl {
       path: settings.control,
       party: self,
       notice,
-      handle: (line, caller) => handleCommand(commands, line, caller),
+      handle: (line, caller) => handleOrder(commands, line, caller),
       mayWait,
     });
     if (settings.monitor !== undefined) this.#monitor = await this.#serveMonitor(settings.monitor);

@@ -2,6 +2,7 @@
 import type { MpcError, PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import type { PartyEvent } from '../party/events.js';
+import { hashFields } from '../party/one-message.js';
 import { refused, timeOf } from '../party/operations/fields.js';
 import type {
   KeyHolder,
@@ -121,4 +122,5 @@ export const requestEvent = (party: PartyName, { id, from, operation, facts }: A
   from,
   operation: operation.name,
   ...facts,
+  ...hashFields(facts.items),
 });

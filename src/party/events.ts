@@ -61,6 +61,8 @@ export type PartyEvent =
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
       readonly items?: readonly string[] | undefined;
+      /** Of a plain request: SHA-256 of its message, hex. */
+      readonly messageHash?: string | undefined;
       /** Without a daemon: one line on each message, as this party has read it. */
       readonly contents?: readonly string[] | undefined;
     }
@@ -152,7 +154,7 @@ export type PartyEvent =
       readonly epoch: number;
       readonly quorum: readonly PartyName[];
     }
-  /** A signature was made in a ceremony. */
+  /** A signature was made in a ceremony, or by `sign` for one message. */
   | {
       readonly event: 'signature';
       readonly party: PartyName;
@@ -255,6 +257,9 @@ export type DaemonEvent =
       readonly receivers?: readonly PartyName[] | undefined;
       /** Of each message to sign: kind, SHA-256 in hex, length in bytes, and the path of a derived key. */
       readonly items?: readonly string[] | undefined;
+      /** Of a plain request: SHA-256 of its message in hex, and its length. */
+      readonly messageHash?: string | undefined;
+      readonly messageBytes?: number | undefined;
     }
   /** Whether `peer` takes part in a request of this party, or this party in one of a peer. */
   | {

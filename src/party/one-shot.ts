@@ -11,6 +11,7 @@ import { systemClock } from './clock.js';
 import type { PartyEvent } from './events.js';
 import { CommandLog } from './key-log.js';
 import { KeyRing } from './key-ring.js';
+import { hashFields } from './one-message.js';
 import type { Outcome, Participants, RequestFacts } from './operations/operation.js';
 import { type OperationName, type OrderOf, operationOf } from './operations/table.js';
 import { type PartyOptions, withParty } from './party.js';
@@ -108,5 +109,6 @@ export function commandEvent(
     quorum,
     receivers,
     items,
+    messageHash: hashFields(items).messageHash,
   };
 }

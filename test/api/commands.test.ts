@@ -365,7 +365,7 @@ test('sign, refresh, keygen: all participants take part', async () => {
 
   const file = join(daemons.homes.folderOf('alice'), 'backup-1');
   const order = { key: key.keyId, backup: { to: OWN_KEY, file } };
-  const { backup, ...refreshed } = await carryOut('refresh', order);
+  const { backup, voided: _, ...refreshed } = await carryOut('refresh', order);
   assert.deepEqual(refreshed, { ...result, command: 'refresh', epoch: 1 });
   assert.equal((backup as { file: string }).file, file);
   assert.ok(readFileSync(file).length > 0);

@@ -1,8 +1,8 @@
 /** `ecdsa-mpc requests`, `approve`, `reject`: what waits at this party's daemon, and its user's decisions. */
 import { Command, InvalidArgumentError } from 'commander';
-import type { RequestDescription } from '../../api/schemas.js';
+import type { CommandResult, RequestDescription } from '../../api/schemas.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { folded } from '../../core/untrusted.js';
+import { asciiJson, folded } from '../../core/untrusted.js';
 import { requireDaemon } from '../daemon.js';
 import { addExamples } from '../help.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -107,7 +107,7 @@ async function list(options: FromOptions, context: CommandContext): Promise<void
   const { runCommand, client } = await clientOf(options, context);
   const { from } = options;
   const found = await runCommand(client, 'requests', { from });
-  if (options.json) return printJson(found);
+  if (options.json) return await printWhole(found, (id) => runCommand(client, 'request', { id }));
   if (found.requests.length === 0) return printLine('no requests');
   const counts = new Map<PartyName, number>();
   for (const request of found.requests) {
@@ -121,6 +121,29 @@ async function list(options: FromOptions, context: CommandContext): Promise<void
       printLine(
         `${count - LISTED} more of ${asker}: ecdsa-mpc requests --from ${asker} --self ${found.party}`,
       );
+}
+
+/**
+ * Prints the list as one line of JSON, with the messages that the daemon had no room for: a program that looks for forbidden
+ * words must see them all. The line is written in parts, since it may be too long for one string.
+ */
+async function printWhole(
+  { requests, ...head }: CommandResult<'requests'>,
+  ask: (id: string) => Promise<CommandResult<'request'>>,
+): Promise<void> {
+  const whole: RequestDescription[] = [];
+  for (const request of requests) {
+    try {
+      whole.push(request.shortened ? (await ask(request.id)).request : request);
+    } catch (error) {
+      // The request has ended in the meantime.
+      if (!(error instanceof MpcError && error.code === 'USAGE')) throw error;
+    }
+  }
+  process.stdout.write(`${asciiJson(head).slice(0, -1)},"requests":[`);
+  for (const [at, request] of whole.entries())
+    process.stdout.write(`${at > 0 ? ',' : ''}${asciiJson(request)}`);
+  process.stdout.write(']}\n');
 }
 
 async function show(id: string, options: SharedOptions, context: CommandContext): Promise<void> {

@@ -1,9 +1,10 @@
 /** `ecdsa-mpc sign`: signatures by a quorum with a stored key. */
 import { Command, Option } from 'commander';
-import type { DescribedSignature } from '../../api/schemas.js';
+import type { DescribedSignature, OperationResult } from '../../api/schemas.js';
 import type { KindName } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
-import { runOperation } from '../daemon.js';
+import type { OrderOf } from '../../party/operations/table.js';
+import { type OperationOptions, runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
 import {
   type CommandContext,
@@ -90,7 +91,7 @@ async function sign(options: SignCommandOptions, context: CommandContext): Promi
       path,
     }));
     const order = { key, items, quorum: quorum && [...quorum], receiver };
-    const { signatures, ...result } = await runOperation('sign', order, { self, options, context, emit });
+    const { signatures, ...result } = await runSigning(order, { self, options, context, emit });
     if (signatures === undefined) {
       const { receivers } = result;
       return tellResult(
@@ -120,6 +121,16 @@ async function sign(options: SignCommandOptions, context: CommandContext): Promi
     tellResult({ ...result, ...only, signatures: made }, lines, options);
     if (failure !== undefined) throw failure;
   });
+}
+
+/** Has the order signed. With --json, the event `signature` comes before the result of one message. */
+async function runSigning(order: OrderOf<'sign'>, how: OperationOptions): Promise<OperationResult> {
+  const { SignatureTeller } = await import('../../party/one-message.js');
+  const teller = new SignatureTeller();
+  const result = await runOperation('sign', order, { ...how, emit: teller.before(how.emit) });
+  const event = teller.eventOf(result);
+  if (how.options.json && order.items.length === 1 && event !== undefined) how.emit(event);
+  return result;
 }
 
 /** The file of the signature `at`, where there are several. */

@@ -7,6 +7,7 @@ import { checkUserProgram, type UserProgram } from '../../config/settings.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { MpcError } from '../../core/errors.js';
 import { asciiJson } from '../../core/untrusted.js';
+import { messageFields } from '../../party/one-message.js';
 import { CREDENTIALS_FOLDER } from '../../storage/keystore/passphrase.js';
 import { type ApprovalRequest, describeMessage } from './approval-request.js';
 
@@ -87,8 +88,11 @@ function started(spawnChild: () => ChildProcess): ChildProcess {
   }
 }
 
-const inputOf = (request: ApprovalRequest): string =>
-  `${asciiJson({ ...request, messages: request.messages.map(describeMessage) })}\n`;
+function inputOf(request: ApprovalRequest): string {
+  const { operation, messages } = request;
+  const short = operation === 'sign' ? messageFields(messages) : {};
+  return `${asciiJson({ ...request, messages: messages.map(describeMessage), ...short })}\n`;
+}
 
 /** Waits for the end of a program and of its output, and kills what it has left running. */
 function endOf(child: ChildProcess): Promise<Pick<Ended, 'status' | 'killedBy'>> {

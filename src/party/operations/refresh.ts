@@ -27,6 +27,11 @@ const request = z.strictObject({
 });
 type RefreshRequest = z.output<typeof request>;
 
+export interface Voided {
+  /** The files of the recorded backups that a refresh has made void. */
+  readonly voided?: readonly string[] | undefined;
+}
+
 export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest> = {
   name: 'refresh',
   order,
@@ -66,9 +71,13 @@ export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest> =
 async function refreshKey(
   context: RunContext,
   { key: keyId, epoch: before }: RefreshRequest,
-): Promise<KeyOutcome> {
+): Promise<KeyOutcome & Voided> {
   const { keys, emit } = context;
-  const { parties } = newestOf(keys.stored(keyId)).sharing;
+  const stored = keys.stored(keyId);
+  const { parties } = newestOf(stored).sharing;
+  const valid = stored.backups.filter(({ shid }) =>
+    stored.sharings.some(({ sharing }) => equalBytes(sharing.shid, shid)),
+  );
   const { sharing } = await keys.agree(context, keyId, { operation: 'refresh', parties });
   emit(agreedEvent(keys.self, sharing));
 
@@ -78,7 +87,8 @@ async function refreshKey(
   const { epoch, publicKey } = factsOf(refreshed);
   const backedUp = keys.stored(keyId).backups.some(({ shid }) => equalBytes(shid, refreshed.shid));
   emit({ event: 'refreshed', party: keys.self, epoch, publicKey, backedUp });
-  return { sharing: refreshed, backup };
+  const voided = valid.filter((each) => each.epoch < epoch).map(({ file }) => file);
+  return { sharing: refreshed, backup, voided };
 }
 
 /** Each attempt that is cut off leaves a share, which must be kept. A peer could fill the disk with them. */

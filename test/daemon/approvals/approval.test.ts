@@ -139,7 +139,7 @@ test('a command gets the request, and its arguments unchanged', async () => {
     fields: [{ name: 'text', value: 'pay 1' }],
     facts: { asset: 'ETH' },
   };
-  assert.deepEqual(input(), { ...REQUEST, messages: [message] });
+  assert.deepEqual(input(), { ...REQUEST, messages: [message], text: '[messages]\npay 1 €\n[end]' });
   assert.equal(readFileSync(join(folder, 'arguments'), 'utf8'), '$HOME\n; exit 1\n\n');
   assert.match(readFileSync(join(folder, 'input.json'), 'utf8'), /^[^\n]+\n$/);
 
