@@ -16,7 +16,7 @@ import {
   makeFolder,
   PUBLIC,
   putInPlace,
-  readText,
+  readPem,
   writeNewFile,
 } from '../storage/files/files.js';
 import {
@@ -107,7 +107,7 @@ const BEGIN = {
 /** Whether there is a PEM file of this kind at `path`. Throws `FILE` for any other file. */
 function holds(path: string, kind: keyof typeof BEGIN): boolean {
   if (!exists(path)) return false;
-  if (BEGIN[kind].test(readText(path))) return true;
+  if (BEGIN[kind].test(readPem(path))) return true;
   throw new MpcError('FILE', `${displayPath(path)} exists, and is no ${kind.toLowerCase()}`, {
     hint: 'name another file with --out',
   });
@@ -198,7 +198,7 @@ function certificateFor(
   now: Date,
 ): X509Certificate | undefined {
   if (!holds(certPath, 'CERTIFICATE')) return undefined;
-  const present = new X509Certificate(readText(certPath));
+  const present = new X509Certificate(readPem(certPath));
   const isFor =
     keyFingerprint(present.publicKey) === keyFingerprint(key) &&
     (isIpAddress(host) ? present.checkIP(host) : present.checkHost(host)) !== undefined &&
@@ -270,7 +270,7 @@ interface PartyRequest {
 async function readRequest(cluster: ClusterConfig, file: string): Promise<PartyRequest> {
   const path = resolve(file);
   const shown = displayPath(path);
-  const pem = readText(path);
+  const pem = readPem(path);
   const again = `have the party make another with ${invocation(cluster, 'certs request')}`;
   const count = pem.split(BEGIN['CERTIFICATE REQUEST']).length - 1;
   if (count !== 1) throw certificateError(`${shown} holds ${count} certificate requests, not one`, again);

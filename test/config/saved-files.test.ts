@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { readToken } from '#src/api/http/token.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { loadIdentity } from '#src/config/identity.js';
 import { parseJson } from '#src/config/json-file.js';
@@ -39,6 +40,14 @@ test('cluster.json, settings.json, certificates and TLS keys are read however th
   isSame('settings.json', savedForms, () => loadSettings({ stateFolder: folder }));
   for (const name of ['ca.pem', 'ann.pem', 'ann.key'])
     isSame(name, pemForms, () => loadIdentity(loadCluster(path), 'ann'));
+});
+
+test('a token is read however it was saved, and several lines are named', () => {
+  const path = join(folder, 'token');
+  writeFileSync(path, `${'0a'.repeat(32)}\n`, { mode: 0o600 });
+  isSame('token', savedForms, () => readToken(path));
+  writeFileSync(path, wrapped('0a'.repeat(32), 40));
+  assert.throws(() => readToken(path), /has several lines/);
 });
 
 test('known_hosts gives the fingerprints of ssh-keygen, also with wrapped lines', () => {
