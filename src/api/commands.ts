@@ -9,6 +9,7 @@ import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { Caller } from '../daemon/initiator.js';
+import { timedOut } from '../daemon/request-errors.js';
 import { chooseKey } from '../party/choose-key.js';
 import { commandEvent } from '../party/one-shot.js';
 import { isOperation, type OperationName, operationOf } from '../party/operations/table.js';
@@ -224,6 +225,7 @@ async function request<N extends OperationName>(
     without,
     backupTarget: target && (() => target),
     privateKey,
+    maker: caller.maker,
   });
   const result = describeOutcome(context.self, name, outcome);
   // Clients are not told where backups are.
@@ -260,11 +262,8 @@ function within(
     }),
     giveUp(timeout, (time) => {
       const missing = own()?.waitingFor ?? [];
-      const why = missing.length === 0 ? '' : `: ${missing.join(', ')} did not approve it`;
-      return new MpcError('TIMEOUT', `the request was not done within ${time}${why}`, {
-        hint: 'it is withdrawn: ask again, and allow more time with --timeout',
-        culprits: missing,
-      });
+      const hint = 'it is withdrawn: ask again, and allow more time with --timeout';
+      return timedOut(`the request was not done within ${time}`, missing, { self, isUp }, hint);
     }),
   ];
   return {
