@@ -1,6 +1,7 @@
 /** A program of the daemon's user that uses its control socket; see server.ts. */
 import { connect, type Socket } from 'node:net';
 import { z } from 'zod';
+import { KINDS } from '../../content/content.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import {
   ERROR_CODES,
@@ -10,6 +11,7 @@ import {
   type PartyName,
   throwIfAborted,
 } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import { type OperationName, type OrderOf, operationOf } from '../../party/operations/table.js';
 import { displayPath } from '../../storage/files/files.js';
@@ -45,7 +47,7 @@ export const isDaemonUp = async (path: string): Promise<boolean> =>
  * Has the daemon carry out a command, and returns its result.
  *
  * Throws the error that the daemon answers with, of the same code; `UNREACHABLE` when no daemon answers, or when it goes
- * before its answer is complete, and nothing is known of the rest; `USAGE` when the order is too long; and the reason of
+ * before its answer is complete, and nothing is known of the rest; `USAGE` when the order is faulty or too long; and the reason of
  * `signal`.
  */
 export async function runCommand<N extends CommandName>(
@@ -64,9 +66,15 @@ export async function requestOperation<N extends OperationName>(
   order: OrderOf<N>,
   limits: z.input<typeof limitsSchema> = {},
 ): Promise<OperationResult> {
-  const fields = z.encode(operationOf(name).order, order) as object;
-  return await ask(options, { do: name, ...fields, ...limits }, operationResult);
+  const encoded = z.safeEncode(operationOf(name).order, order);
+  if (!encoded.success) throw faultyOrder(encoded.error.issues[0]!);
+  return await ask(options, { do: name, ...(encoded.data as object), ...limits }, operationResult);
 }
+
+const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>
+  new MpcError('USAGE', `the order is faulty: ${printable(`${path.join('.')} ${message}`.trim())}`, {
+    hint: path.at(-1) === 'kind' ? `name one of ${Object.keys(KINDS).join(', ')}` : 'see docs/api.md',
+  });
 
 async function ask<T>(
   { socket: path, emit = () => {}, signal }: ClientOptions,
