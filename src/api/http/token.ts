@@ -21,12 +21,11 @@ export function readToken(path: string): TokenHash {
   const hint = `make a token: (umask 077; openssl rand -hex 32 > ${shown})`;
   checkPrivateFile(path, hint);
   const token = readText(path).trim();
-  if (token.includes('\n'))
-    throw new MpcError('FILE', `${shown} has several lines: a wrapped token, or more than one`, {
-      hint: 'write one token on one line',
-    });
   if (/^[\w.~+/-]{16,}=*$/.test(token)) return hashOf(token);
-  throw new MpcError('FILE', `${shown} does not hold a token of 16 or more letters and digits`, { hint });
+  const why = token.includes('\n') ? ': it has several lines' : '';
+  throw new MpcError('FILE', `${shown} does not hold a token of 16 or more letters and digits${why}`, {
+    hint,
+  });
 }
 
 /** Whether a request shows the token. Hashes are compared, so that the time tells nothing of it. */
