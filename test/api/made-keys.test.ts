@@ -114,3 +114,13 @@ test('erased keys make room for new ones, and a client that has made too many is
   clients.makerFor(client);
   assert.deepEqual(client.made, []);
 });
+
+test('a file of clients that could not be read again is not written', () => {
+  const { store } = daemons.at('alice').context;
+  const full = { ...add('large'), made: new Array<Uint8Array>(MAX_MADE).fill(randomBytes(16)) };
+  assert.throws(() => writeClients(store, new Array(10).fill(full)), {
+    code: 'USAGE',
+    message: /too many keys/,
+  });
+  assert.ok(new Clients(store).withId(full.accessKeyId));
+});
