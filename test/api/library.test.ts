@@ -8,18 +8,10 @@ import { before, test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import * as x509 from '@peculiar/x509';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
-import { Transaction as EthersTransaction, verifyMessage, verifyTypedData } from 'ethers';
+import { Transaction as EthersTransaction } from 'ethers';
 import { importSPKI, jwtVerify } from 'jose';
-import {
-  parseTransaction,
-  recoverTransactionAddress,
-  verifyMessage as viemVerifies,
-  verifyTypedData as viemVerifiesData,
-} from 'viem';
 import { signPsbt } from '#src/api/library/bitcoinjs.js';
 import { connect, type Key, type Service } from '#src/api/library/connect.js';
-import { KeySigner } from '#src/api/library/ethers.js';
-import { accountOf } from '#src/api/library/viem.js';
 import { certificateKeysOf } from '#src/api/library/x509.js';
 import { freePort } from '../network/node.js';
 import { clusterFolders } from '../support/cluster-folder.js';
@@ -81,6 +73,33 @@ test('both doors lead to the same key', async () => {
   await assert.rejects(services[1].key(), { code: 'USAGE' });
 });
 
+test('a faulty call gets an MpcError through both doors', async () => {
+  for (const service of services) {
+    const key = await service.key('service');
+    const calls: readonly (readonly [() => Promise<unknown>, RegExp])[] = [
+      [() => key.sign({ kind: 5n as never, message: 'hello' }), /kind is not a string/],
+      [() => key.sign('hello' as never), /neither a text nor bytes/],
+      [() => key.sign(undefined as never), /neither a text nor bytes/],
+      [() => key.sign({ message: { text: 'hello' } as never }), /neither a text nor bytes/],
+      [() => key.sign({ message: 'hello', path: '0/5' } as never), /cannot name a path/],
+      [() => key.sign({ message: 'hello' }, { timeout: 5 } as never), /no option "timeout"/],
+      [() => key.sign({ message: 'hello' }, { signal: new AbortController() as never }), /AbortSignal/],
+      [() => key.signAll({ message: 'hello' } as never), /not a list/],
+      [() => key.signAll([]), /items/],
+      [() => key.signAll(Array(65).fill({ message: 'hello' })), /items/],
+      [() => key.derive(undefined as never), /path is not a string/],
+      [() => key.derive("0'/5"), /path|hardened/],
+      [() => service.key(5n as never), /not a string/],
+    ];
+    for (const [call, message] of calls)
+      await assert.rejects(call, { name: 'MpcError', code: 'USAGE', message }, String(call));
+  }
+  const mistyped = async (service: Service) =>
+    await (await service.key('service')).sign({ kind: 'etherium', message: 'hello' });
+  await assert.rejects(mistyped(services[0]), { name: 'MpcError', code: 'USAGE', hint: /ethereum,/ });
+  await assert.rejects(mistyped(services[1]), { name: 'MpcError', code: 'FORBIDDEN', message: /etherium/ });
+});
+
 test('a derived key signs by itself', async () => {
   const key = await (await keyNamed('service')).derive('0/5');
   const { der } = await key.sign({ message: 'hello' });
@@ -88,55 +107,6 @@ test('a derived key signs by itself', async () => {
 });
 
 const to = '0x3535353535353535353535353535353535353535';
-const payment = {
-  chainId: 1,
-  nonce: 9,
-  gas: 21_000n,
-  maxFeePerGas: 30n * 10n ** 9n,
-  maxPriorityFeePerGas: 10n ** 9n,
-  to,
-  value: 10n ** 18n,
-} as const;
-const data = {
-  domain: { name: 'Shop', chainId: 1, verifyingContract: to },
-  types: {
-    Order: [
-      { name: 'item', type: 'string' },
-      { name: 'count', type: 'uint256' },
-    ],
-  },
-  primaryType: 'Order',
-  message: { item: 'tea', count: 2n },
-} as const;
-
-test('viem pays, and signs messages and typed data', async () => {
-  const account = accountOf(await keyNamed('treasury'));
-  const { address } = account;
-  const serializedTransaction = await account.signTransaction({ ...payment, type: 'eip1559' });
-  assert.equal(parseTransaction(serializedTransaction).value, payment.value);
-  assert.equal(
-    await recoverTransactionAddress({ serializedTransaction: serializedTransaction as never }),
-    address,
-  );
-  const message = 'I agree';
-  assert.ok(await viemVerifies({ address, message, signature: await account.signMessage({ message }) }));
-  assert.ok(await viemVerifiesData({ address, ...data, signature: await account.signTypedData(data) }));
-});
-
-test('ethers does the same', async () => {
-  const signer = new KeySigner(await keyNamed('treasury'));
-  const address = await signer.getAddress();
-  const { gas: gasLimit, ...fields } = payment;
-  const signed = await signer.signTransaction({ ...fields, gasLimit, type: 2 });
-  assert.equal(EthersTransaction.from(signed).from, address);
-  assert.equal(verifyMessage('I agree', await signer.signMessage('I agree')), address);
-  const { domain, types, message } = data;
-  const order = { Order: [...types.Order] };
-  assert.equal(
-    verifyTypedData(domain, order, message, await signer.signTypedData(domain, order, message)),
-    address,
-  );
-});
 
 test('bitcoinjs-lib spends coins of the key', async () => {
   const key = await keyNamed('coins');
@@ -154,6 +124,66 @@ test('bitcoinjs-lib spends coins of the key', async () => {
   assert.ok(psbt.validateSignaturesOfAllInputs(isValid));
   psbt.finalizeAllInputs();
   assert.equal(psbt.extractTransaction().outs.length, 1);
+});
+
+test('bitcoinjs-lib gets each signature under the key that made it, also twice', async () => {
+  const key = await keyNamed('coins');
+  const compressed = ({ point }: Key) => secp256k1.Point.fromBytes(point).toBytes(true);
+  const named = async (path: string) => ({
+    masterFingerprint: new Uint8Array(4),
+    path: `m/${path}`,
+    pubkey: compressed(await key.derive(path)),
+  });
+  const [first, second] = [await named('0/1'), await named('0/2')];
+  const redeem = payments.p2wpkh({ pubkey: second.pubkey });
+  const previous = new Transaction();
+  previous.addInput(randomBytes(32), 0);
+  for (const { output } of [
+    payments.p2wpkh({ pubkey: compressed(key) }),
+    payments.p2wpkh({ pubkey: first.pubkey }),
+    payments.p2sh({ redeem }),
+  ])
+    previous.addOutput(output!, 50_000n);
+  const coin = { hash: previous.getId(), nonWitnessUtxo: previous.toBuffer() };
+  const psbt = new Psbt()
+    .addInput({ ...coin, index: 0, bip32Derivation: [first] })
+    .addInput({ ...coin, index: 1, bip32Derivation: [second, first] })
+    .addInput({ ...coin, index: 2, bip32Derivation: [first, second], redeemScript: redeem.output! })
+    .addOutput({ address: 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4', value: 149_000n });
+  await signPsbt(psbt, key);
+  await signPsbt(psbt, key);
+  assert.ok(
+    psbt.validateSignaturesOfAllInputs((point, hash, signature) =>
+      secp256k1.verify(signature, hash, point, { prehash: false }),
+    ),
+  );
+  assert.equal(psbt.finalizeAllInputs().extractTransaction().ins.length, 3);
+});
+
+test('@peculiar/x509 gets a refusal for another hash, a revocation list, and another curve', async () => {
+  const { keys, crypto } = await certificateKeysOf(await keyNamed('authority'));
+  const name = 'CN=www.example';
+  await assert.rejects(
+    x509.Pkcs10CertificateRequestGenerator.create(
+      { name, keys, signingAlgorithm: { name: 'ECDSA', hash: 'SHA-384' } },
+      crypto,
+    ),
+    { code: 'CONTENT', message: /not with SHA-384/ },
+  );
+  const signingAlgorithm = { name: 'ECDSA', hash: 'SHA-256' };
+  await assert.rejects(
+    x509.X509CrlGenerator.create({ issuer: name, signingKey: keys.privateKey, signingAlgorithm }, crypto),
+    { code: 'CONTENT', hint: /revocation lists/ },
+  );
+  await assert.rejects(certificateKeysOf(await keyNamed('coins')), { code: 'USAGE' });
+});
+
+test('@peculiar/x509 makes a certificate with its defaults, and the Web Crypto of any key signs it', async () => {
+  const { crypto } = await certificateKeysOf(await keyNamed('service'));
+  const { keys } = await certificateKeysOf(await (await keyNamed('authority')).derive('7'));
+  const made = await x509.X509CertificateGenerator.createSelfSigned({ name: 'CN=Our root', keys }, crypto);
+  const certificate = new X509Certificate(made.toString('pem'));
+  assert.ok(certificate.verify(certificate.publicKey));
 });
 
 test('@peculiar/x509 makes a certificate authority, certificates and requests', async () => {
