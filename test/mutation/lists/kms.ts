@@ -1,0 +1,47 @@
+/** What a client can make and name through the door for AWS's KMS. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a client names a key that it was given',
+    file: 'api/clients/rights',
+    edits: [['!hasMade(client, keyId)', 'false']],
+    test: 'api/kms',
+    named: 'a client makes a key, names it once',
+  },
+  {
+    name: 'a client renames its key',
+    file: 'api/clients/rights',
+    edits: [['terms.name !== null', 'false']],
+    test: 'api/kms',
+    named: 'a client makes a key, names it once',
+  },
+  {
+    name: 'a signed CreateKey is carried out again',
+    file: 'api/http/kms/retries',
+    edits: [['await attempt.checkFresh()', 'await 0']],
+    test: 'api/kms',
+    named: 'a CreateKey that is sent again',
+  },
+  {
+    name: 'two callers get the same key',
+    file: 'api/clients/session',
+    edits: [['{ operation, order, label }', '{ operation, order }']],
+    test: 'api/kms',
+    named: 'calls at the same time get a key each',
+  },
+  {
+    name: 'a call after a hang-up makes a second key',
+    file: 'api/http/kms/retries',
+    edits: [['socket.destroyed', 'false']],
+    test: 'api/kms',
+    named: 'a client that has hung up',
+  },
+  {
+    name: 'a date that is not signed counts',
+    file: 'api/http/authenticate',
+    edits: [["['host', dated,", "['host',"]],
+    test: 'api/kms',
+    named: 'a signature may be dated by the header Date',
+  },
+];
