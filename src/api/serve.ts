@@ -31,7 +31,7 @@ import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { AuditLog } from '../storage/audit/log.js';
 import { type AuditEvent, FORMAT_VERSION } from '../storage/audit/record.js';
 import type { UnfinishedRequest } from '../storage/audit/request-tracker.js';
-import { displayPath, readText } from '../storage/files/files.js';
+import { displayPath, readPem } from '../storage/files/files.js';
 import { folderOnDisk } from '../storage/files/folder.js';
 import { checkPrivateFile } from '../storage/files/private.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
@@ -465,7 +465,7 @@ class Service implements ServiceControl {
 function consoleIdentity({ tls }: ConsoleAddress): TlsIdentity | undefined {
   if (tls === undefined) return undefined;
   checkPrivateFile(tls.key, 'name another key as `console.key`');
-  return { cert: readText(tls.cert), key: readText(tls.key) };
+  return { cert: readPem(tls.cert), key: readPem(tls.key) };
 }
 
 const tokenOf = ({ token }: MonitorAddress): TokenHash | undefined =>
