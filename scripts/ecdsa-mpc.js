@@ -69,7 +69,7 @@ try {
   refuse(
     'the program has not been built yet',
     import.meta.url.endsWith('/node_modules/ecdsa-mpc/scripts/ecdsa-mpc.js')
-      ? 'npm builds a git URL by a script: install it again with --ignore-scripts=false, or install the file of `make package`, which needs no script'
+      ? 'npm builds a git URL by a script: uninstall the package and install it with --ignore-scripts=false, or install the file of `make package`, which needs no script'
       : MAKE_BUILD,
   );
 }

@@ -170,5 +170,8 @@ test('a package that npm has installed from a git URL with --ignore-scripts says
   write(join(launcher, '../../package.json'), { type: 'module' });
   const { status, stderr } = await command(['--version'], { launcher });
   assert.equal(status, 2);
-  assert.match(stderr, /not been built yet\nhint: .*install it again with --ignore-scripts=false/);
+  assert.match(
+    stderr,
+    /not been built yet\nhint: .*uninstall the package and install it with --ignore-scripts=false/,
+  );
 });

@@ -1,7 +1,7 @@
 // `make package`, and the way from its file to a service that docs/getting-started.md shows.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -41,6 +41,34 @@ test('the package holds what runs, and no native code, tests or source maps of o
     paths.filter((path) => unwanted.test(path)),
     [],
   );
+});
+
+test('the package installs without scripts and network, and its demo leaves an empty folder empty', async () => {
+  const [prefix = '', cwd = '', TMPDIR = ''] = ['prefix', 'empty', 'tmp'].map((part) => join(folder, part));
+  for (const path of [cwd, TMPDIR]) mkdirSync(path);
+  const alone = ['--ignore-scripts', '--offline', `--cache=${join(folder, 'cache')}`];
+  const installed = await start('npm', [
+    'install',
+    '--global',
+    `--prefix=${prefix}`,
+    ...alone,
+    join(folder, file),
+  ]).ended;
+  assert.equal(installed.status, 0, installed.stderr);
+  const demo = (...args: string[]) =>
+    start(join(prefix, 'bin', 'ecdsa-mpc'), ['demo', ...args], { cwd, env: { ...process.env, TMPDIR } })
+      .ended;
+
+  const { status, stdout, stderr } = await demo('--multiplication=ot', '--timeout=10m');
+  assert.equal(status, 0, stderr);
+  assert.match(stdout, /^All 4 parties have finished$.*Signature: +30/ms);
+  assert.match(stderr, /^ecdsa-mpc: this folder has no cluster\.json: four example parties run/);
+  assert.deepEqual([readdirSync(cwd), readdirSync(TMPDIR)], [[], []]);
+
+  // Nothing stands in for a file that the user has named.
+  const named = await demo('--config=cluster.json');
+  assert.deepEqual([named.status, named.stdout], [2, '']);
+  assert.match(named.stderr, /^ecdsa-mpc: cluster\.json does not exist/);
 });
 
 /** The commands of the page that begin like this, for this version. The test is root. */

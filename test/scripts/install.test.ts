@@ -1,0 +1,109 @@
+// From the repository to a program that runs, with the real git and npm: npx in a clone, and installs from a git URL. The repository is a
+// new one, of the files of this working tree. package.test.ts installs the packed file.
+import assert from 'node:assert/strict';
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { freePort } from '../network/node.js';
+import { clusterJson, eventsIn } from '../support/cluster-folder.js';
+import { type Ended, REPOSITORY, start } from '../support/command.js';
+
+const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'ecdsa-mpc-install-')));
+after(() => fs.rmSync(folder, { recursive: true }));
+const origin = join(folder, 'origin');
+const { version } = JSON.parse(fs.readFileSync(join(REPOSITORY, 'package.json'), 'utf8'));
+
+/** What a make, npm or git around this test has set is no part of it. The settings of npm's registry and cache stay. */
+const OUTER = /^(MAKE|MFLAGS|MESSAGE$|CONFIG$|GIT_|npm_(?!config_)|npm_config_(local_prefix|loglevel)$)/;
+const env = {
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !OUTER.test(name))),
+  npm_config_prefer_offline: 'true',
+  npm_config_audit: 'false',
+  npm_config_update_notifier: 'false',
+};
+
+/** Runs a line of the shell, which must succeed. */
+async function shell(line: string, cwd: string): Promise<Ended> {
+  const ended = await start('sh', ['-c', line], { cwd, env }).ended;
+  assert.equal(ended.status, 0, `${line}\n${ended.stdout}${ended.stderr}`);
+  return ended;
+}
+
+before(async () => {
+  const files = [
+    'package.json',
+    'package-lock.json',
+    'tsconfig.json',
+    'cluster.json',
+    'Makefile',
+    '.gitignore',
+  ];
+  for (const name of [...files, 'src', 'scripts'])
+    fs.cpSync(join(REPOSITORY, name), join(origin, name), {
+      recursive: true,
+      filter: (path) => basename(path) !== 'bench',
+    });
+  const settings = '-c user.name=test -c user.email=test@example.org -c commit.gpgsign=false';
+  await shell(`git init -q && git add -A && git ${settings} commit -q --no-verify -m sources`, origin);
+});
+
+test('straight after `git clone`, npx and make in four terminals sign; only the example cluster gets certificates', async () => {
+  await shell('git clone -q origin clone', folder);
+  const clone = join(folder, 'clone');
+  const example = join(clone, 'cluster.json');
+  // Other tests have the usual ports.
+  const ports = await Promise.all([1, 2, 3, 4].map(freePort));
+  const text = fs.readFileSync(example, 'utf8').replace(/:800(\d)/g, (_port, at) => `:${ports[at - 1]}`);
+  fs.writeFileSync(example, text);
+
+  const quick = '--multiplication=ot --timeout=10m --json';
+  const terminals = await Promise.all([
+    shell(`make run-alice MESSAGE='Sign this' ARGS='${quick}'`, clone),
+    shell(`SAVE_BACKUP=1 npx ecdsa-mpc --self=bob --message='Sign this' ${quick}`, clone),
+    shell(`npx ecdsa-mpc --self=charlie --message='Sign this' ${quick}`, clone),
+    shell(`npx ecdsa-mpc --self=dave --message='Sign this' ${quick}`, clone),
+  ]);
+  for (const { stdout } of terminals) assert.equal(eventsIn(stdout).at(-1)!.event, 'done');
+  assert.match(terminals[0].stdout, /"der":"30[0-9a-f]{100,}"/);
+  assert.ok(fs.existsSync(join(clone, 'backup-bob.hex')));
+  const talk = terminals.map(({ stderr }) => stderr).join('');
+  for (const once of [/installing the packages/g, /compiling the sources/g, /made certs\/rootCA\.pem/g])
+    assert.equal(talk.match(once)?.length, 1, talk);
+  assert.equal((await shell('git status --short', clone)).stdout, ' M cluster.json\n');
+
+  /** Runs bob alone, without certificates. Tells whether it has made them. */
+  const certifies = async (name: string, cluster: string): Promise<boolean> => {
+    fs.rmSync(join(clone, 'certs'), { recursive: true, force: true });
+    fs.writeFileSync(join(clone, name), cluster);
+    const args = ['--self=bob', `--config=${name}`, '--connect-timeout=1ms', '--multiplication=ot'];
+    const { stderr } = await start(join(clone, 'scripts', 'ecdsa-mpc.js'), args, { cwd: clone, env }).ended;
+    const made = fs.existsSync(join(clone, 'certs'));
+    assert.match(stderr, made ? /^made certs\/rootCA\.pem/ : /rootCA\.pem does not exist/);
+    return made;
+  };
+  assert.equal(await certifies('cluster.json', text), true);
+  assert.equal(await certifies('other.json', text), false);
+  assert.equal(await certifies('cluster.json', text.replace('127.0.0.1', '127.0.0.2')), false);
+  assert.equal(await certifies('cluster.json', clusterJson(['bob', 'treasurer'], ports)), false);
+  const pinned = text.replace('"name"', `"fingerprint": "${'ab'.repeat(32)}", "name"`);
+  assert.equal(await certifies('cluster.json', pinned), false);
+});
+
+test('a local install from a git URL gives the command and the library', async () => {
+  const project = join(folder, 'project');
+  fs.mkdirSync(project);
+  fs.writeFileSync(join(project, 'package.json'), '{"private":true}');
+  await shell(`npm install --omit=dev git+file://${origin}`, project);
+  assert.equal((await shell('node_modules/.bin/ecdsa-mpc --version', project)).stdout, `${version}\n`);
+  const program = "import { connect } from 'ecdsa-mpc'; console.log(typeof connect)";
+  assert.equal((await shell(`node --input-type=module --eval "${program}"`, project)).stdout, 'function\n');
+});
+
+test('a global install from a git URL gives the command, with the packages of run time only', async () => {
+  const prefix = join(folder, 'prefix');
+  await shell(`npm install --global --prefix ${prefix} git+file://${origin}`, folder);
+  const { stdout } = await shell(`${prefix}/bin/ecdsa-mpc certs`, origin);
+  assert.match(stdout, /^made certs\/rootCA\.pem/);
+  assert.ok(!fs.existsSync(join(prefix, 'lib/node_modules/ecdsa-mpc/node_modules/typescript')));
+});
