@@ -5,6 +5,7 @@ import type { ServeFiles } from '../api/serve.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName, OrderOf } from '../party/operations/table.js';
+import type { Keystore } from '../storage/keystore/keystore.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { partyOptions } from './party-command.js';
 import { stateFolder, withStore } from './store.js';
@@ -46,20 +47,54 @@ export const noDaemon = (self: PartyName): MpcError =>
     hint: `start it: ecdsa-mpc serve --self ${self}`,
   });
 
-export interface OperationOptions {
+/** What an order may depend on. */
+export interface KeyFacts {
+  readonly keyId: string;
+  readonly kinds: readonly string[];
+  /** SEC 1 uncompressed, hex. */
+  readonly publicKey: string;
+}
+
+/** Finds a key as an order does. With a `path`, the public key is the derived one. */
+export type FindKey = (key: string | undefined, path: string | undefined) => Promise<KeyFacts>;
+
+const keysAt =
+  (socket: string, signal: AbortSignal): FindKey =>
+  async (key, path) => {
+    const { runCommand } = await import('../api/control/client.js');
+    const { keyId, publicKey } = await runCommand({ socket, signal }, 'public-key', { key, path });
+    const { keys } = await runCommand({ socket, signal }, 'keys', { after: keyId.slice(0, -1) });
+    return { keyId, publicKey, kinds: keys.find((each) => each.keyId === keyId)?.kinds ?? [] };
+  };
+
+const keysIn =
+  (store: Keystore): FindKey =>
+  async (key, path) => {
+    const [{ chooseKey }, { describePublicKey }] = await Promise.all([
+      import('../party/choose-key.js'),
+      import('../api/describe.js'),
+    ]);
+    const stored = chooseKey(store, key);
+    const { keyId, publicKey } = await describePublicKey(store.party, stored, path);
+    return { keyId, publicKey, kinds: stored.terms.kinds };
+  };
+
+export interface OperationOptions<Order = never> {
   readonly self: PartyName;
   readonly options: SharedOptions;
   readonly context: CommandContext;
   readonly emit: EventSink;
   /** Make the state folder if there is none. */
   readonly create?: boolean;
+  /** Gives the order that is carried out, where that depends on the key. Nothing is asked for if it throws. */
+  readonly complete?: ((findKey: FindKey) => Promise<Order>) | undefined;
 }
 
 /** Has the daemon of `self` carry out an operation, or does it here, together with the same command at its peers. */
 export async function runOperation<N extends OperationName>(
   name: N,
   order: OrderOf<N>,
-  { self, options, context, emit, create = false }: OperationOptions,
+  { self, options, context, emit, create = false, complete }: OperationOptions<OrderOf<N>>,
 ): Promise<OperationResult> {
   await checkOrder(name, order);
   const socket = await findDaemon(options, self);
@@ -67,18 +102,20 @@ export async function runOperation<N extends OperationName>(
     const { requestOperation } = await import('../api/control/client.js');
     const { timeout, connectTimeout } = options;
     const client = { socket, emit, signal: context.signal };
-    return await requestOperation(client, name, order, { timeout, connectTimeout });
+    const completed = (await complete?.(keysAt(socket, context.signal))) ?? order;
+    return await requestOperation(client, name, completed, { timeout, connectTimeout });
   }
   return await withStore(options, { self, create, ...context }, async (store, cluster) => {
     const [{ runOneShot }, { describeOutcome }] = await Promise.all([
       import('../party/one-shot.js'),
       import('../api/describe.js'),
     ]);
+    const completed = (await complete?.(keysIn(store))) ?? order;
     const party = partyOptions({ self, cluster, emit }, options, context);
     return describeOutcome(
       self,
       name,
-      await runOneShot(name, order, { ...party, store, version: programVersion() }),
+      await runOneShot(name, completed, { ...party, store, version: programVersion() }),
     );
   });
 }

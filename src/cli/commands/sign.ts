@@ -1,8 +1,6 @@
 /** `ecdsa-mpc sign`: signatures by a quorum with a stored key. */
 import { Command, Option } from 'commander';
-import type { DescribedSignature, OperationResult } from '../../api/schemas.js';
-import type { KindName } from '../../content/content.js';
-import { MpcError } from '../../core/errors.js';
+import type { OperationResult } from '../../api/schemas.js';
 import type { OrderOf } from '../../party/operations/table.js';
 import { type OperationOptions, runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
@@ -15,20 +13,17 @@ import {
   type SharedOptions,
 } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+import type { Format, SigningOptions } from '../signing.js';
+import { type OutputSink, tellResult } from '../ui.js';
 
-interface SignCommandOptions extends SharedOptions {
-  readonly key?: string;
-  readonly kind?: KindName;
-  readonly message?: string;
-  readonly messageFile?: readonly string[];
-  readonly digest?: string;
-  readonly derive?: string;
-  readonly quorum?: readonly string[];
-  readonly receiver?: string;
+interface SignCommandOptions extends SharedOptions, SigningOptions {
   readonly out?: string;
-  readonly format: keyof typeof FORMATS;
 }
+
+const FORMATS = Object.keys({ der: true, compact: true, ethereum: true, signed: true } satisfies Record<
+  Format,
+  true
+>);
 
 const EXAMPLES = `  $ ecdsa-mpc sign --self alice --message "first of March" --quorum alice,bob --out sig.der
   …
@@ -37,7 +32,8 @@ const EXAMPLES = `  $ ecdsa-mpc sign --self alice --message "first of March" --q
   [alice]   Written to sig.der
   $ ecdsa-mpc sign --self bob --message "first of March" --quorum alice,bob      at the same time, on bob's machine
   $ ecdsa-mpc sign --self bob --key 1f6c --message-file release.tar.gz --receiver all --json
-  $ ecdsa-mpc sign --self alice --key treasury --kind ethereum --derive 0/5 --message-file payment.rlp --format ethereum`;
+  $ ecdsa-mpc sign --self alice --key treasury --kind ethereum --derive 0/5 --message-file payment.hex --format signed
+  $ ecdsa-mpc sign --self alice --key treasury --kind bitcoin --message-file - --format signed --out signed.psbt < payment.psbt`;
 
 export function signCommand(context: CommandContext): Command {
   const command = new Command('sign')
@@ -53,10 +49,10 @@ export function signCommand(context: CommandContext): Command {
         'what the messages are (default: the one kind that the key signs, or bytes)',
       ).choices(KIND_NAMES),
     )
-    .option('--message <text>', 'the text to sign, as UTF-8')
+    .option('--message <text>', 'the text to sign, as UTF-8; or a transaction in hex, a PSBT in base64')
     .option(
       '--message-file <file>',
-      'the file whose bytes to sign; may be repeated',
+      'the file with the message, or - for standard input; may be repeated',
       (file: string, files: readonly string[] = []) => [...files, file],
     )
     .option('--digest <hex>', 'sign these 32 bytes as they are: kind digest')
@@ -64,13 +60,16 @@ export function signCommand(context: CommandContext): Command {
     .addOption(quorumOption())
     .addOption(receiverOption())
     .addOption(
-      new Option('--format <format>', 'DER; r and s, 64 bytes; or r, s and v, 65 bytes, as Ethereum has it')
-        .choices(Object.keys(FORMATS))
+      new Option(
+        '--format <format>',
+        'DER; r and s, 64 bytes; r, s and v, 65 bytes, as Ethereum has it; or the signed transaction, PSBT, token or certificate',
+      )
+        .choices(FORMATS)
         .default('der'),
     )
     .option(
       '--out <file>',
-      'new file for the bytes of the signature, on receivers; several signatures get -1, -2, … after its name',
+      'new file for the bytes of the signature or for the signed message, on receivers; several get -1, -2, … after its name',
     )
     .action((_options, self: Command) => sign(self.optsWithGlobals<SignCommandOptions>(), context));
   return addExamples(command, EXAMPLES);
@@ -78,53 +77,62 @@ export function signCommand(context: CommandContext): Command {
 
 async function sign(options: SignCommandOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
-  const { key, kind, derive: path, quorum, receiver, out, format } = options;
-  await asParty(self, options, async (emit) => {
-    const { checkNewFile, PUBLIC, writeNewFile } = await import('../../storage/files/files.js');
-    const messages = await messagesOf(options);
+  const { out, format, json } = options;
+  /** Standard output has the finished things alone, so that the next tool can take them. */
+  const isPiped = format === 'signed' && out === undefined && !json;
+  const body = async (emit: OutputSink): Promise<void> => {
+    const [{ checkNewFile, PUBLIC, writeNewFile }, { Signing }] = await Promise.all([
+      import('../../storage/files/files.js'),
+      import('../signing.js'),
+    ]);
+    const signing = await Signing.of(options, context.signal);
+    const { order, complete } = signing;
     if (out !== undefined)
-      for (const file of messages.length === 1 ? [out] : messages.map((_, at) => numbered(out, at)))
-        checkNewFile(file);
-    const items = messages.map((message) => ({
-      kind: options.digest === undefined ? kind : 'digest',
-      message,
-      path,
-    }));
-    const order = { key, items, quorum: quorum && [...quorum], receiver };
-    const { signatures, ...result } = await runSigning(order, { self, options, context, emit });
-    if (signatures === undefined) {
-      const { receivers } = result;
-      return tellResult(
-        result,
-        receivers ? [`✓ Signature created for ${receivers.join(' and ')}`] : [],
-        options,
-      );
-    }
+      for (const at of order.items.keys()) checkNewFile(fileOf(out, at, order.items.length));
+    const { signatures, ...result } = await runSigning(order, { self, options, context, emit, complete });
+    const tell = (fields: object, lines: readonly string[]): void => {
+      if (isPiped) process.stderr.write(lines.map((line) => `[${self}] ${line}\n`).join(''));
+      else tellResult({ ...result, ...fields }, lines, options);
+    };
+    if (signatures === undefined)
+      return tell({}, result.receivers ? [`✓ Signature created for ${result.receivers.join(' and ')}`] : []);
+    const outputs = await signing.outputsOf(signatures);
     const lines = ['✓ Signature created (I am the receiver) and verified'];
     /** Why a file could not be written. The signatures are told all the same. */
     let failure: unknown;
-    const made = signatures.map((each, at) => {
-      const signature = FORMATS[format](each);
-      const file = out === undefined || signatures.length === 1 ? out : numbered(out, at);
-      lines.push(`  Signature: ${signature}`);
+    const made = outputs.map(({ text, bytes, recovery }, at) => {
+      const file = out === undefined ? undefined : fileOf(out, at, outputs.length);
+      if (format !== 'signed') lines.push(`  Signature: ${text}`);
       if (file !== undefined) {
         try {
-          writeNewFile(file, Buffer.from(signature, 'hex'), PUBLIC);
+          writeNewFile(file, bytes, PUBLIC);
           lines.push(`  Written to ${file}`);
         } catch (error) {
           failure ??= error;
+          if (format === 'signed') lines.push(...text.trimEnd().split('\n'));
         }
       }
-      return { signature, recovery: each.recovery, out: file };
+      return { signature: text, recovery, out: file };
     });
-    const only = made.length === 1 ? made[0] : undefined;
-    tellResult({ ...result, ...only, signatures: made }, lines, options);
+    tell({ ...(made.length === 1 ? made[0] : undefined), signatures: made }, lines);
+    if (isPiped) printData(outputs.map(({ text }) => `${text.trimEnd()}\n`).join(''));
     if (failure !== undefined) throw failure;
+  };
+  await asParty(self, options, body, isPiped ? process.stderr : process.stdout);
+}
+
+/** Prints to standard error what standard output does not take: a signature must not get lost. */
+function printData(text: string): void {
+  process.stdout.write(text, (error) => {
+    if (error) process.stderr.write(text);
   });
 }
 
 /** Has the order signed. With --json, the event `signature` comes before the result of one message. */
-async function runSigning(order: OrderOf<'sign'>, how: OperationOptions): Promise<OperationResult> {
+async function runSigning(
+  order: OrderOf<'sign'>,
+  how: OperationOptions<OrderOf<'sign'>>,
+): Promise<OperationResult> {
   const { SignatureTeller } = await import('../../party/one-message.js');
   const teller = new SignatureTeller();
   const result = await runOperation('sign', order, { ...how, emit: teller.before(how.emit) });
@@ -133,36 +141,5 @@ async function runSigning(order: OrderOf<'sign'>, how: OperationOptions): Promis
   return result;
 }
 
-/** The file of the signature `at`, where there are several. */
-const numbered = (out: string, at: number): string => `${out}-${at + 1}`;
-
-/** Signatures in hex. */
-const FORMATS = {
-  der: ({ der }: DescribedSignature) => der,
-  compact: ({ r, s }: DescribedSignature) => r + s,
-  ethereum: ({ r, s, recovery }: DescribedSignature) => r + s + (27 + recovery).toString(16),
-} as const;
-
-/** The bytes to sign. */
-async function messagesOf({
-  message,
-  messageFile = [],
-  digest,
-  kind,
-}: SignCommandOptions): Promise<Uint8Array[]> {
-  const given = [message, digest, messageFile[0]].filter((each) => each !== undefined);
-  if (given.length !== 1)
-    throw new MpcError('USAGE', 'what is to be signed? give one of --message, --message-file and --digest', {
-      hint: 'say for example --message "first of March"',
-    });
-  if (message !== undefined) return [new TextEncoder().encode(message)];
-  if (digest !== undefined) {
-    if (/^[0-9a-f]{64}$/i.test(digest) && (kind === undefined || kind === 'digest'))
-      return [new Uint8Array(Buffer.from(digest, 'hex'))];
-    throw new MpcError('USAGE', '--digest takes 64 hex digits, and no other --kind than digest', {
-      hint: 'sign the message itself with --message-file, if you have it: its signers can read it then',
-    });
-  }
-  const { readMessage } = await import('../../storage/files/files.js');
-  return messageFile.map(readMessage);
-}
+/** The file of output `at` of `count`. */
+const fileOf = (out: string, at: number, count: number): string => (count === 1 ? out : `${out}-${at + 1}`);

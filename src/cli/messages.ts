@@ -1,0 +1,59 @@
+/** The messages that a command line gives to `sign`: as an argument, in files, or on standard input. */
+import { addAbortSignal } from 'node:stream';
+import { MpcError } from '../core/errors.js';
+import { savedHex } from '../core/saved-text.js';
+import { fileError, MAX_MESSAGE_BYTES, readMessage } from '../storage/files/files.js';
+
+export interface MessageOptions {
+  readonly kind?: string;
+  readonly message?: string;
+  readonly messageFile?: readonly string[];
+  readonly digest?: string;
+}
+
+/** The system cannot open /dev/stdin where standard input is a socket, as in the children of Node.js. */
+const isStandardInput = (file: string): boolean => file === '-' || file === '/dev/stdin';
+
+/** The messages as they are given. Throws `USAGE` or `FILE`. */
+export async function messagesOf(
+  { message, messageFile = [], digest, kind }: MessageOptions,
+  signal: AbortSignal,
+): Promise<Uint8Array[]> {
+  const given = [message, digest, messageFile[0]].filter((each) => each !== undefined);
+  if (given.length !== 1)
+    throw new MpcError('USAGE', 'what is to be signed? give one of --message, --message-file and --digest', {
+      hint: 'say for example --message "first of March", or --message-file - for standard input',
+    });
+  if (message !== undefined) return [new TextEncoder().encode(message)];
+  if (digest !== undefined) {
+    const bytes = savedHex(digest);
+    if (bytes?.length === 32 && (kind === undefined || kind === 'digest')) return [bytes];
+    throw new MpcError('USAGE', '--digest takes 64 hex digits, and no other --kind than digest', {
+      hint: 'sign the message itself with --message-file, if you have it: its signers can read it then',
+    });
+  }
+  if (messageFile.filter(isStandardInput).length > 1)
+    throw new MpcError('USAGE', 'standard input is named twice, and holds one message', {
+      hint: 'put the other messages into files',
+    });
+  const messages: Uint8Array[] = [];
+  for (const file of messageFile)
+    messages.push(isStandardInput(file) ? await standardInput(signal) : readMessage(file));
+  return messages;
+}
+
+async function standardInput(signal: AbortSignal): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  let length = 0;
+  try {
+    for await (const part of addAbortSignal(signal, process.stdin) as AsyncIterable<Buffer>) {
+      length += part.length;
+      if (length > MAX_MESSAGE_BYTES) throw Object.assign(new Error('too large'), { code: 'EFBIG' });
+      parts.push(part);
+    }
+  } catch (error) {
+    signal.throwIfAborted();
+    throw fileError('standard input', error, 'FILE', 'a message has at most 256 MiB');
+  }
+  return new Uint8Array(Buffer.concat(parts));
+}

@@ -1,0 +1,101 @@
+/** What the options of `sign` ask for, and the signatures in the format that the options name. */
+import type { DescribedSignature } from '../api/schemas.js';
+import { type KindName, plainMessage } from '../content/content.js';
+import { finisherOf } from '../content/signed.js';
+import { fromHex } from '../core/bytes.js';
+import { invariant } from '../core/errors.js';
+import { Signature } from '../crypto/curve/ecdsa.js';
+import { kindOf } from '../party/operations/sign.js';
+import type { OrderOf } from '../party/operations/table.js';
+import type { FindKey } from './daemon.js';
+import { type MessageOptions, messagesOf } from './messages.js';
+
+/** Signatures alone, in hex. */
+const ENCODINGS = {
+  der: ({ der }: DescribedSignature) => der,
+  compact: ({ r, s }: DescribedSignature) => r + s,
+  ethereum: ({ r, s, recovery }: DescribedSignature) => r + s + (27 + recovery).toString(16),
+} as const;
+
+export type Format = keyof typeof ENCODINGS | 'signed';
+
+export interface SigningOptions extends MessageOptions {
+  readonly key?: string;
+  readonly kind?: KindName;
+  readonly derive?: string;
+  readonly quorum?: readonly string[];
+  readonly receiver?: string;
+  readonly format: Format;
+}
+
+/** One signature, or one signed message. */
+export interface Output {
+  readonly text: string;
+  /** For a file. */
+  readonly bytes: Uint8Array;
+  /** Of a signature alone. */
+  readonly recovery?: number;
+}
+
+type Order = OrderOf<'sign'>;
+
+export class Signing {
+  readonly #options: SigningOptions;
+  readonly #messages: readonly Uint8Array[];
+  #finish: ((signatures: readonly Signature[]) => Promise<string[]>) | undefined;
+  readonly order: Order;
+
+  private constructor(options: SigningOptions, messages: readonly Uint8Array[]) {
+    this.#options = options;
+    this.#messages = messages;
+    this.order = this.#orderOf(options.key, options.digest === undefined ? options.kind : 'digest');
+  }
+
+  /** Reads the messages. Throws `USAGE` or `FILE`. */
+  static async of(options: SigningOptions, signal: AbortSignal): Promise<Signing> {
+    return new Signing(options, await messagesOf(options, signal));
+  }
+
+  /** The order that is carried out. Throws `USAGE` if the messages cannot be written in the format. */
+  readonly complete = async (findKey: FindKey): Promise<Order> => {
+    if (this.#options.format !== 'signed') return this.order;
+    const { keyId, kinds, publicKey } = await findKey(this.#options.key, this.#options.derive);
+    const kind = kindOf(this.order.items[0]!, kinds);
+    const order = this.#orderOf(keyId, kind);
+    const finish = finisherOf(
+      kind,
+      order.items.map(({ message }) => message),
+    );
+    this.#finish = (signatures) => finish(signatures, compressed(fromHex(publicKey)!));
+    return order;
+  };
+
+  async outputsOf(signatures: readonly DescribedSignature[]): Promise<Output[]> {
+    const { format } = this.#options;
+    if (format !== 'signed')
+      return signatures.map((each) => {
+        const text = ENCODINGS[format](each);
+        return { text, bytes: fromHex(text)!, recovery: each.recovery };
+      });
+    invariant(this.#finish !== undefined, 'the order was not completed');
+    const texts = await this.#finish(
+      signatures.map(({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery)),
+    );
+    return texts.map((text) => ({ text, bytes: new TextEncoder().encode(text) }));
+  }
+
+  /** A message of a known kind travels as plain bytes: its text may be too long for the daemon's socket. */
+  #orderOf(key: string | undefined, kind: KindName | undefined): Order {
+    const { derive: path, quorum, receiver } = this.#options;
+    const items = this.#messages.map((message) => ({
+      kind,
+      message: kind === undefined ? message : plainMessage(kind, message),
+      path,
+    }));
+    return { key, items, quorum: quorum && [...quorum], receiver };
+  }
+}
+
+/** SEC 1 §2.3.3. */
+const compressed = (point: Uint8Array): Uint8Array =>
+  Uint8Array.of(2 + (point[64]! & 1), ...point.subarray(1, 33));
