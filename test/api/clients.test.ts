@@ -114,6 +114,8 @@ test('the file of clients may have more values than a message', () => {
   const clients = new Clients(store);
   const keys = new Array(1_000).fill(printId(share.sharing.keyId));
   for (let i = 0; i < 17; i += 1) clients.add({ name: `shop-${i}`, keys, may: ['sign'] });
+  const tooMany = newClient.parse({ name: 'large', keys: [...keys, keys[0]], may: [] });
+  assert.throws(() => clients.add(tooMany), { code: 'USAGE', message: /at most 1000 keys/ });
   assert.equal(new Clients(store).describe().length, 17);
 });
 

@@ -38,7 +38,7 @@ export const SSH_AGENT = 'ssh-agent';
 export const newClient = z.strictObject({
   name: clientNameField.refine((name) => name !== SSH_AGENT, 'is the name of the ssh-agent'),
   /** Names of keys, or the first digits of their ids. */
-  keys: z.array(z.string().max(80)).min(1).max(MAX_KEYS),
+  keys: z.array(z.string().max(80)).min(1),
   /** Default: all that these keys sign, and all that a key of its own making signs. */
   kinds: kindsField.optional(),
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
@@ -78,7 +78,7 @@ export class Clients {
     return removal.signal;
   }
 
-  /** Throws `USAGE` for a name that is taken, for a key that is not here, and for one client too many. */
+  /** Throws `USAGE` for a name that is taken, for a key that is not here, and for one client or key too many. */
   add({ name, keys, kinds, may }: z.output<typeof newClient>): Client {
     if (this.#clients.some((client) => client.name === name))
       throw new MpcError('USAGE', `there is a client ${name} already`, {
@@ -87,6 +87,10 @@ export class Clients {
     if (this.#clients.length >= MAX_CLIENTS)
       throw new MpcError('USAGE', `a daemon has at most ${MAX_CLIENTS} clients`, {
         hint: 'remove one that is not used: ecdsa-mpc clients remove NAME',
+      });
+    if (keys.length > MAX_KEYS)
+      throw new MpcError('USAGE', `a client is given at most ${MAX_KEYS} keys, not ${keys.length}`, {
+        hint: 'divide the keys among several clients',
       });
     const chosen = keys.map((key) => chooseKey(this.#store, key));
     const signed = new Set(chosen.flatMap(({ terms }) => terms.kinds.filter(isKindName)));

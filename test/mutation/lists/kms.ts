@@ -44,4 +44,18 @@ export const mutants: readonly Mutant[] = [
     test: 'api/kms',
     named: 'a signature may be dated by the header Date',
   },
+  {
+    name: 'a client gets a key that it has only completed',
+    file: 'api/clients/clients',
+    edits: [['if (!has(client.begun, keyId))', 'if (false)']],
+    test: 'api/made-keys',
+    named: 'a key that was cut off goes to a client only',
+  },
+  {
+    name: 'the kinds of a client do not hold for the keys that it has made',
+    file: 'api/clients/clients',
+    edits: [['!client.limitsMade &&', '']],
+    test: 'api/made-keys',
+    named: 'the kinds that the operator has chosen',
+  },
 ];
