@@ -2,7 +2,7 @@
 // btc-signer, bitcoinjs-lib, jose, OpenSSL and OpenSSH. Two of three parties sign. Bob's program approves, Charlie's
 // daemon approves whatever can be read.
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, createPublicKey } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,14 +13,16 @@ import { AsnConvert } from '@peculiar/asn1-schema';
 import { Certificate, type Name, SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { HDKey } from '@scure/bip32';
 import { Transaction as Draft, p2wpkh, SigHash } from '@scure/btc-signer';
-import { payments, script, Transaction } from 'bitcoinjs-lib';
+import { Psbt, payments, script, Transaction } from 'bitcoinjs-lib';
 import { importSPKI, jwtVerify } from 'jose';
 import {
   encodeFunctionData,
   erc20Abi,
   type Hex,
   hexToBytes,
+  keccak256,
   parseTransaction,
+  recoverAddress,
   recoverMessageAddress,
   recoverTransactionAddress,
   recoverTypedDataAddress,
@@ -28,11 +30,15 @@ import {
   type TransactionSerializable,
 } from 'viem';
 import { publicKeyToAddress } from 'viem/accounts';
+import { connect } from '#src/api/library/connect.js';
 import type { CommandResult } from '#src/api/schemas.js';
 import { exitStatus, type PartyName } from '#src/core/errors.js';
+import { startAnvil } from '../support/anvil.js';
 import { clusterFolders, eventsIn, type PrintedSignature } from '../support/cluster-folder.js';
+import { LAUNCHER } from '../support/command.js';
 import { lacks, utf8 } from '../support/content.js';
 import { DaemonProcesses, errorIn, resultIn } from '../support/daemon-processes.js';
+import { psbtSpending, signingInput } from '../support/drafts.js';
 import { isSigned } from '../support/signatures.js';
 import { keyBlob, signatureFile, toBeSigned } from '../support/ssh.js';
 
@@ -225,6 +231,55 @@ describe('a key on secp256k1', () => {
     }
   });
 
+  test('takes a transaction in hex on standard input, and prints what a node accepts', async (t) => {
+    const node = await startAnvil(1);
+    t.after(() => node.stop());
+    const from = publicKeyToAddress(`0x${secp256k1.Point.fromBytes(derivedKey()).toHex(false)}`);
+    await node.fund(from);
+    const unsigned = serializeTransaction({ ...payment, ...fees, nonce: 0, type: 'eip1559' });
+    const args =
+      '--self=alice --key=treasury --kind=ethereum --derive=0/5 --format=signed --quorum=alice,bob';
+    const { stdout, stderr } = spawnSync(
+      process.execPath,
+      [LAUNCHER, 'sign', ...args.split(' '), '--message-file=-'],
+      {
+        cwd: daemons.cwd,
+        input: Buffer.from(`\ufeff${unsigned}\r\n`, 'utf16le'),
+      },
+    );
+    assert.match(stdout.toString(), /^0x[0-9a-f]+\n$/, stderr.toString());
+    assert.match(stderr.toString(), /Signature created/);
+    const raw = stdout.toString().trim() as Hex;
+    assert.equal(await node.call('eth_sendRawTransaction', raw), keccak256(raw));
+    const sent = await node.call<{ from: string }>('eth_getTransactionByHash', keccak256(raw));
+    assert.equal(sent.from, from.toLowerCase());
+  });
+
+  test('takes a text through the package, and shows its approvers the plain bytes', async () => {
+    const unsigned = serializeTransaction({ ...payment, ...fees, type: 'eip1559' });
+    const service = await connect({ socket: daemons.socketOf('alice') });
+    const { ethereum } = await (await service.key('treasury')).sign({ kind: 'ethereum', message: unsigned });
+    assert.equal(await recoverAddress({ hash: keccak256(unsigned), signature: ethereum }), key.ethereum);
+    assert.equal(lastAsked().messages[0].message, Buffer.from(hexToBytes(unsigned)).toString('base64'));
+  });
+
+  test('writes each of several PSBTs with its signatures to a file', async () => {
+    const own = { pubkey: secp256k1.Point.fromHex(key.publicKey).toBytes() };
+    const drafts = [psbtSpending([{ pubkey: derivedKey(), path: 'm/0/5' }, own]), psbtSpending([own])];
+    const texts = [utf8(`${drafts[0]!.toBase64()}\n`), utf8(drafts[1]!.toHex())];
+    const printed = await sign('treasury', 'bitcoin', texts, '--format=signed', '--out=psbt');
+    assert.deepEqual(
+      printed.map(({ out }) => out),
+      ['psbt-1', 'psbt-2'],
+    );
+    for (const { signature, out } of printed) {
+      assert.equal(readFileSync(join(daemons.cwd, out!), 'utf8'), signature);
+      const isValid = (pubkey: Uint8Array, digest: Uint8Array, compact: Uint8Array) =>
+        secp256k1.verify(compact, digest, pubkey, { prehash: false });
+      assert.ok(Psbt.fromBase64(signature).validateSignaturesOfAllInputs(isValid));
+    }
+  });
+
   test('signs only what its parties can read completely', async () => {
     const before = recorded();
     const delegation = hexToBytes(
@@ -283,6 +338,15 @@ describe('a key on secp256k1', () => {
       errorIn(await signing('treasury', 'digest', [Buffer.alloc(32, 7)])).message,
       /no key "treasury"/,
     );
+  });
+
+  test('refuses --format signed for its only kind before anybody is asked', async () => {
+    const before = recorded();
+    const args = ['--key=vault', `--message=0x${'ab'.repeat(32)}`, '--format=signed', '--json'];
+    const { code, message } = errorIn(await daemons.run('alice', 'sign', ...args));
+    assert.equal(code, 'USAGE');
+    assert.match(message, /kind digest has no signed form/);
+    assert.deepEqual(recorded(), before);
   });
 
   test('has a bare digest signed only where the settings allow it', async () => {
@@ -378,6 +442,10 @@ describe('a key on P-256', () => {
     const verify = ['-Y', 'verify', '-f', 'signers', '-I', 'office', '-n', 'file', '-s', 'release.sig'];
     const said = execFileSync('ssh-keygen', verify, { cwd: daemons.cwd, input: content });
     assert.match(said.toString(), /Good "file" signature for office/);
+
+    await sign('office', 'ssh', [message], '--format=signed', '--derive=7', '--out=derived.sig');
+    const check = ['-Y', 'check-novalidate', '-n', 'file', '-s', 'derived.sig'];
+    assert.match(execFileSync('ssh-keygen', check, { cwd: daemons.cwd, input: content }).toString(), /^Good/);
   });
 
   test('has the content read before a party without a daemon waits for others', async () => {
@@ -389,5 +457,18 @@ describe('a key on P-256', () => {
     const [first] = eventsIn(stdout);
     assert.ok(first?.event === 'command');
     assert.deepEqual(first.contents, ['an SSH signature for "git" on a hash']);
+  });
+
+  test('finishes a token without daemons, whose parties have saved it differently', async () => {
+    await daemons.stopAll();
+    const input = signingInput({ sub: 'ann' });
+    const args = ['sign', '--key=office', '--kind=jwt', '--quorum=alice,bob', '--format=signed'];
+    const [alice, bob] = await Promise.all([
+      daemons.run('alice', ...args, `--message=${input}\n`),
+      daemons.run('bob', ...args, `--message=${input}`),
+    ]);
+    assert.deepEqual([alice.status, bob.status, bob.stdout], [0, 0, ''], alice.stderr + bob.stderr);
+    const { payload } = await jwtVerify(alice.stdout.trim(), await importSPKI(key.pem, 'ES256'));
+    assert.deepEqual(payload, { sub: 'ann' });
   });
 });
