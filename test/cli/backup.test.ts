@@ -81,6 +81,7 @@ test('verify says what the backup was verified against', async () => {
   const cases: readonly (readonly [args: string[], against: RegExp])[] = [
     [[], /itself only; .*--public-key/],
     [['--public-key', 'key.pem'], /public key$/m],
+    [['--public-key', `0x${compressed.toUpperCase()}`], /public key$/m],
     [['--public-key', compressed, '--share-of', 'alice'], /public key$/m],
     [['--public-share', ALICE], /public share of the party$/m],
   ];

@@ -5,14 +5,18 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { readToken } from '#src/api/http/token.js';
+import { APPROVALS_FILE, parseAcceptedPolicy } from '#src/config/approval-policy.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { loadIdentity } from '#src/config/identity.js';
 import { parseJson } from '#src/config/json-file.js';
 import { parseKnownHosts } from '#src/config/known-hosts.js';
 import { loadSettings } from '#src/config/settings.js';
 import { savedText } from '#src/core/saved-text.js';
+import { PolicyFile } from '#src/daemon/approvals/policy-file.js';
+import { folderInMemory } from '#src/storage/files/folder.js';
+import { policyFile } from '../support/approvals.js';
 import { command } from '../support/command.js';
-import { pemForms, savedForms, wrapped } from '../support/saved-forms.js';
+import { encodedForms, pemForms, savedForms, wrapped } from '../support/saved-forms.js';
 import { temporaryFolder } from '../support/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();
@@ -48,6 +52,17 @@ test('a token is read however it was saved, and several lines are named', () => 
   isSame('token', savedForms, () => readToken(path));
   writeFileSync(path, wrapped('0a'.repeat(32), 40));
   assert.throws(() => readToken(path), /has several lines/);
+});
+
+test('approvals.json in a state folder has the hash of the clean file in every encoding', () => {
+  const text = `${JSON.stringify(policyFile(), null, 2)}\n`;
+  const { hash } = parseAcceptedPolicy(text, APPROVALS_FILE);
+  const state = folderInMemory();
+  const context = { self: 'alice', audit: { approvalPolicy: hash }, record: assert.fail, emit: () => {} };
+  for (const [name, saved] of encodedForms(text)) {
+    state.replace(APPROVALS_FILE, new Uint8Array(saved));
+    assert.equal(new PolicyFile(context as never, state).policy?.hash, hash, name);
+  }
 });
 
 test('known_hosts gives the fingerprints of ssh-keygen, also with wrapped lines', () => {

@@ -1,0 +1,33 @@
+/** Files that users bring (docs/files.md). */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'the checksum of a WIF key is not compared',
+    file: 'cli/wif-key',
+    edits: [['!equalBytes(sha256(sha256(payload)).subarray(0, 4), decoded.bytes.subarray(-4))', 'false']],
+    test: 'cli/private-key-file',
+    named: 'WIF keys',
+  },
+  {
+    name: 'an OpenSSH key is not compared with its public key',
+    file: 'cli/openssh-key',
+    edits: [['equalBytes(pair.getPublicKey(), point)', 'true']],
+    test: 'cli/private-key-file',
+    named: 'keys of OpenSSH that are damaged',
+  },
+  {
+    name: 'any user can make a folder pass for a volume of Kubernetes',
+    file: 'storage/files/private',
+    edits: [[' && data.uid === 0', '']],
+    test: 'storage/files/owners',
+    named: 'a process that is not root takes secrets',
+  },
+  {
+    name: 'the raw bytes of a passphrase are not tried',
+    file: 'core/saved-passphrase',
+    edits: [['[given.clone(), ', '[']],
+    test: 'storage/keystore/saved-passphrase',
+    named: 'a folder that was made from the raw bytes',
+  },
+];
