@@ -129,6 +129,9 @@ function parse(message: Uint8Array, { Transaction }: Library): Transaction {
 /** Keys by the public keys that a PSBT gives beside an input or output, with the paths at which they are derived. */
 type Derivations = readonly (readonly [publicKey: Uint8Array, { readonly path: Path }])[];
 
+/** Steps from this one on are hardened (BIP-32). No key is derived by them here. */
+const HARDENED = 2 ** 31;
+
 /** Finds out which scripts belong to the key: it derives each key itself and believes no PSBT. */
 class Wallet {
   readonly #own: readonly Uint8Array[];
@@ -148,7 +151,9 @@ class Wallet {
     if (this.#own.some(isScript)) return [];
     const named = derivations.find(([publicKey]) => scriptsOf(publicKey, this.ripemd160).some(isScript));
     if (named === undefined) return undefined;
-    const [publicKey, { path }] = named;
+    const [publicKey, { path: origin }] = named;
+    // The key may be an account of an older wallet, such as m/84'/0'/0', whose PSBTs name the whole way from its seed.
+    const path = origin.slice(origin.findLastIndex((step) => step >= HARDENED) + 1);
     const derived = this.key.publicKey(path);
     return derived !== undefined && equalBytes(publicKey, derived) ? path : undefined;
   }

@@ -170,6 +170,20 @@ test('an output that only says that it returns to the key is a payment', async (
   }
 });
 
+test('the PSBT of an imported account may name the whole path from the seed', async () => {
+  const from = (origin: string): Uint8Array => {
+    const psbt = psbtOf([coin], [payment, back([1, 6], 1n)]);
+    for (const { bip32Derivation = [] } of [...psbt.data.inputs, ...psbt.data.outputs])
+      for (const named of bip32Derivation) named.path = named.path.replace('m', origin);
+    return psbt.toBuffer();
+  };
+  assert.deepEqual(
+    await readContent('bitcoin', from("m/84'/0'/0'"), context),
+    await readContent('bitcoin', from('m'), context),
+  );
+  await refused('bitcoin', from("m/84'/0'/0'/1"), context, /does not spend from this key/);
+});
+
 test('what could cost more than it shows is refused', async () => {
   const psbt = (change: (psbt: Psbt) => void): Uint8Array => {
     const made = psbtOf([coin], [payment]);
