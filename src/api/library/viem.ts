@@ -100,14 +100,15 @@ function jsonOf({ types, primaryType, domain = {}, message }: Definition): strin
     const members = used.get(type)?.map((member) => [member.name, hashed(member.type, fields[member.name])]);
     if (members !== undefined) return Object.fromEntries(members);
     if (type === 'address') return (value as string).toLowerCase();
-    return /^u?int/.test(type) ? String(BigInt(value as bigint)) : value;
+    // A number stays a number: approval programs may compare it.
+    return /^u?int/.test(type) && !Number.isSafeInteger(value) ? String(BigInt(value as bigint)) : value;
   };
   use('EIP712Domain');
   use(primaryType);
   return JSON.stringify({
-    types: Object.fromEntries(used),
-    primaryType,
     domain: hashed('EIP712Domain', domain),
     message: hashed(primaryType, message ?? domain),
+    primaryType,
+    types: Object.fromEntries(used),
   });
 }
