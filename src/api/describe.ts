@@ -15,7 +15,6 @@ import type { PeerFacts } from '../network/tls-transport.js';
 import { checkComplete } from '../party/choose-key.js';
 import { inForce, isPending } from '../party/key-ring.js';
 import type { Outcome, ReadMessage } from '../party/operations/operation.js';
-import type { Voided } from '../party/operations/refresh.js';
 import type { Party } from '../party/party.js';
 import { rootKeyOf } from '../party/root-key.js';
 import { factsOf } from '../party/sharing-facts.js';
@@ -41,7 +40,7 @@ const describeSignature = ({ r, s, recovery, der }: Signature): DescribedSignatu
 export const describeOutcome = (
   party: PartyName,
   command: string,
-  { sharing, receivers, signatures, backup, voided }: Outcome & Voided,
+  { sharing, receivers, signatures, backup, voided }: Outcome,
 ): OperationResult => ({
   event: 'result',
   party,

@@ -159,6 +159,8 @@ export interface Outcome {
   readonly signatures?: readonly Signature[] | undefined;
   /** The backup that was made of the new share. */
   readonly backup?: MadeBackupFile | undefined;
+  /** Of a refresh: the files of the recorded backups that it has made void. */
+  readonly voided?: readonly string[] | undefined;
 }
 
 /** That of an operation on a key. */

@@ -27,11 +27,6 @@ const request = z.strictObject({
 });
 type RefreshRequest = z.output<typeof request>;
 
-export interface Voided {
-  /** The files of the recorded backups that a refresh has made void. */
-  readonly voided?: readonly string[] | undefined;
-}
-
 export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest> = {
   name: 'refresh',
   order,
@@ -71,7 +66,7 @@ export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest> =
 async function refreshKey(
   context: RunContext,
   { key: keyId, epoch: before }: RefreshRequest,
-): Promise<KeyOutcome & Voided> {
+): Promise<KeyOutcome> {
   const { keys, emit } = context;
   const stored = keys.stored(keyId);
   const { parties } = newestOf(stored).sharing;
