@@ -1,0 +1,18 @@
+/** Where today's product differs from the recorded one on purpose. A corrected wrong result is no break; anything else is. */
+
+export interface Correction {
+  /** Matches the differences that the test reports. */
+  readonly difference: RegExp;
+  readonly reason: string;
+}
+
+export const CORRECTIONS: readonly Correction[] = [
+  {
+    difference: /^https: POST \/v1\/status: \.body\.(keys|backups\.keys|backups\.missing) was /,
+    reason: 'A client saw the keys that it was not given.',
+  },
+  {
+    difference: /^audit show: opened\.format was 2, and is \d+$/,
+    reason: 'The number names the format of the audit log, which has further records.',
+  },
+];

@@ -1,0 +1,17 @@
+/** Programs keep working: today's product gives all that the recorded release gave for the same script. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { REPOSITORY } from '../support/command.js';
+import { CORRECTIONS } from './corrections.js';
+import { runScript } from './script.js';
+import { differences, FIXTURE, steady, tokensOf, transcriptOf } from './transcript.js';
+
+test('no command, flag, field, event, code or exit status of the recorded release is missing or differs', async () => {
+  const recorded = transcriptOf(readFileSync(FIXTURE, 'utf8'));
+  const found = differences(recorded, steady(await runScript(REPOSITORY), tokensOf(recorded)));
+  const breaks = found.filter((each) => !CORRECTIONS.some(({ difference }) => difference.test(each)));
+  assert.deepEqual(breaks, []);
+  const needless = CORRECTIONS.filter(({ difference }) => !found.some((each) => difference.test(each)));
+  assert.deepEqual(needless, []);
+});

@@ -1,0 +1,44 @@
+/** The script of the interface: all that programs can ask of the product. It knows nothing of the sources. */
+import { applications } from './applications.js';
+import { Daemons } from './daemons.js';
+import { noteFlags } from './flags.js';
+import { Product } from './product.js';
+import type { Transcript } from './transcript.js';
+import {
+  approvalPolicy,
+  auditLogs,
+  decidingByHand,
+  lifeOfKeys,
+  makeKeys,
+  signing,
+  statusAndMetrics,
+} from './with-daemons.js';
+import { certificatesAndCeremony, storedKeysAndBackups } from './without-daemons.js';
+
+/** Runs the script against a built checkout. */
+export async function runScript(checkout: string): Promise<Transcript> {
+  using product = new Product(checkout);
+  const parts = await Promise.allSettled([withDaemons(product), withoutDaemons(product)]);
+  for (const part of parts) if (part.status === 'rejected') throw part.reason;
+  return product.transcript;
+}
+
+async function withoutDaemons(product: Product): Promise<void> {
+  for (const part of [noteFlags, certificatesAndCeremony, storedKeysAndBackups]) await part(product);
+}
+
+async function withDaemons(product: Product): Promise<void> {
+  const daemons = await Daemons.start(product);
+  for (const part of [
+    makeKeys,
+    signing,
+    decidingByHand,
+    applications,
+    lifeOfKeys,
+    statusAndMetrics,
+    approvalPolicy,
+  ])
+    await part(daemons);
+  await daemons.stop();
+  await auditLogs(daemons);
+}

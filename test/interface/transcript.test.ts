@@ -1,0 +1,66 @@
+/** The comparison with the recorded interface finds every loss, and allows additions. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import {
+  agreed,
+  differences,
+  FIXTURE,
+  type Json,
+  type Step,
+  type Transcript,
+  transcriptOf,
+} from './transcript.js';
+
+const text = readFileSync(FIXTURE, 'utf8');
+const recorded = transcriptOf(text);
+const only = (step: Step): Transcript => new Map([['step', step]]);
+const of = (...lines: Json[]): Transcript => only({ status: 0, lines, endsWithResult: true });
+
+/** `value` with one field renamed, for each of its fields at any depth. */
+function renamings(value: Json): Json[] {
+  if (typeof value !== 'object' || value === null) return [];
+  if (Array.isArray(value))
+    return value.flatMap((item, at) => renamings(item).map((other) => value.with(at, other)));
+  return Object.entries(value).flatMap(([name, each]) => {
+    const { [name]: _, ...rest } = value;
+    return [{ ...rest, renamed: each }, ...renamings(each).map((other) => ({ ...rest, [name]: other }))];
+  });
+}
+
+test('each field of each recorded result is missed when it gets another name', () => {
+  assert.ok(recorded.size > 200);
+  assert.deepEqual(differences(recorded, recorded), []);
+  for (const [name, step] of recorded)
+    for (const line of step.endsWithResult ? renamings(step.lines.at(-1) ?? null) : []) {
+      const now = { ...step, lines: step.lines.with(-1, line) };
+      assert.notDeepEqual(differences(only(step), only(now)), [], name);
+    }
+});
+
+test('a lost event, another value or status, and a result out of its place are differences; additions are none', () => {
+  const [command, result] = [{ event: 'command' }, { event: 'result', epoch: 0, quorum: ['a'] }];
+  const then = of(command, result);
+  assert.deepEqual(differences(then, of(command, { event: 'new' }, { ...result, more: 1 })), []);
+  for (const [now, difference] of [
+    [of(result), 'command is missing'],
+    [of(result, command), 'result is missing at the end'],
+    [of(command, { ...result, epoch: '0' }), 'result.epoch was 0, and is "0"'],
+    [of(command, { ...result, quorum: ['a', 'b'] }), 'result.quorum was ["a"], and is ["a","b"]'],
+    [only({ status: 2, lines: [command, result], endsWithResult: true }), 'the status was 0, and is 2'],
+    [new Map(), 'the step is missing'],
+  ] as const)
+    assert.deepEqual(differences(then, now), [`step: ${difference}`]);
+  assert.deepEqual(differences(of(result), then), ['step: the result was the only line']);
+});
+
+test('a recording keeps what is the same in all runs, names what is random, and refuses a race', () => {
+  const hash = 'ab'.repeat(32);
+  const runs = ['01', '02'].map((byte) => of({ hash, id: byte.repeat(32) }));
+  assert.deepEqual(agreed(runs), of({ hash, id: '<hex 64>' }));
+  assert.throws(() => agreed([of({ ready: 0 }), of({ ready: 1 })]), /ready was 0, and is 1/);
+});
+
+test('the fixture has no path of the machine that recorded it', () => {
+  assert.doesNotMatch(text, /\/(tmp|home|Users|var|root)\b|mpc-interface-/);
+});
