@@ -16,9 +16,9 @@ import { bigintToBytes, bytesToBigint, type Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { mod, modInverse } from '../math/modular.js';
 import { sampleBelow } from '../math/sample.js';
-import { affineOf, type Decode, pointDecoder } from './decoder.js';
+import { affineOf, uncompressed } from './decoder.js';
 import { P256 } from './p256.js';
-import type { CurveName, CurveParameters, NoblePoint, PairMultiples } from './parameters.js';
+import type { CurveName, CurveParameters, NoblePoint } from './parameters.js';
 import { quotients } from './quotients.js';
 import { SECP256K1 } from './secp256k1.js';
 
@@ -120,23 +120,21 @@ export class Curve {
   readonly identity: Point;
   /** Only for this folder. */
   readonly parameters: CurveParameters;
-  readonly #decode: Decode;
 
   constructor(parameters: CurveParameters) {
-    const { name, group, openSslName } = parameters;
+    const { name, group } = parameters;
     this.parameters = parameters;
     this.name = name;
     this.q = group.Fn.ORDER;
     this.G = new Point(this, group.BASE);
     this.identity = new Point(this, group.ZERO);
-    this.#decode = pointDecoder(openSslName);
   }
 
   /** The point with this compressed encoding of 33 bytes, or `undefined`. Never the identity. */
   point(bytes: Uint8Array): Point | undefined {
     if (bytes.length !== POINT_BYTES) return undefined;
     try {
-      return this.#fromUncompressed(this.#decode(bytes));
+      return this.#fromUncompressed(uncompressed(this.parameters.openSslName, bytes));
     } catch {
       return undefined;
     }
@@ -214,20 +212,6 @@ export class Curve {
   multiplyAllPublic(points: readonly Point[], scalars: readonly bigint[]): Point[] {
     const values = Point.valuesOf(points, this);
     return this.#points(this.parameters.multiplyAllPublic(values, this.#reduced(scalars)));
-  }
-
-  /** All k_i·G, all k_i·P_i and all k_i·Q_i for secret k_i that are used in one session only. */
-  multiplyPairs(
-    Ps: readonly Point[],
-    Qs: readonly Point[],
-    scalars: readonly bigint[],
-  ): PairMultiples<Point> {
-    const [ofG, ofPs, ofQs] = this.parameters.multiplyPairs(
-      Point.valuesOf(Ps, this),
-      Point.valuesOf(Qs, this),
-      this.#reduced(scalars),
-    );
-    return [this.#points(ofG), this.#points(ofPs), this.#points(ofQs)];
   }
 
   /** The same points, in a form that is encoded without a division. */

@@ -14,9 +14,6 @@ export type NoblePoint = WeierstrassPoint<bigint>;
 /** The field of its coordinates. */
 export type NobleField = WeierstrassPointCons<bigint>['Fp'];
 
-/** The multiples k_i·G, k_i·P_i and k_i·Q_i of the base point and two lists of points. */
-export type PairMultiples<Point> = readonly [ofG: Point[], ofPs: Point[], ofQs: Point[]];
-
 /** Coefficients of a polynomial, the constant first. */
 export type Polynomial = readonly bigint[];
 
@@ -56,10 +53,4 @@ export interface CurveParameters {
   xsOfMultiples?(points: readonly NoblePoint[], scalars: readonly bigint[]): bigint[];
   /** k_i·P_i for public k_i; the time may depend on them. */
   multiplyAllPublic(points: readonly NoblePoint[], scalars: readonly bigint[]): NoblePoint[];
-  /** All k_i·G, all k_i·P_i and all k_i·Q_i for secret k_i that are used in one session only. */
-  multiplyPairs(
-    Ps: readonly NoblePoint[],
-    Qs: readonly NoblePoint[],
-    scalars: readonly bigint[],
-  ): PairMultiples<NoblePoint>;
 }

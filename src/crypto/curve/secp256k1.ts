@@ -258,9 +258,4 @@ export const SECP256K1: CurveParameters = {
   multiplyAll,
   multiplyAllPublic: (points, scalars) =>
     points.map((P, i) => multiple(P, split(scalars[i]!), addPublicEntry)),
-  multiplyPairs: (Ps, Qs, scalars) => [
-    multiplyBaseAll(scalars),
-    multiplyAll(Ps, scalars),
-    multiplyAll(Qs, scalars),
-  ],
 };

@@ -104,14 +104,6 @@ for (const name of ['P-256', 'secp256k1'] as const) {
     for (const [i, kG] of curve.multiplyBaseAll(scalars).entries())
       assert.ok(kG.equals(curve.multiplyBase(scalars[i]!)), `${i}`);
     assert.deepEqual(curve.multiplyBaseAll([]), []);
-    const [ofG, ofPs, ofQs] = curve.multiplyPairs(all, [...all].reverse(), scalars);
-    for (const [i, k] of scalars.entries()) {
-      assert.ok(ofG[i]!.equals(G.multiplyPublic(k)), `${i}`);
-      assert.ok(ofPs[i]!.equals(all[i]!.multiplyPublic(k)), `${i}`);
-      assert.ok(ofQs[i]!.equals(all.at(-1 - i)!.multiplyPublic(k)), `${i}`);
-    }
-    assert.deepEqual(curve.multiplyPairs([], [], []), [[], [], []]);
-    assert.throws(() => curve.multiplyPairs([G], [other.G], [1n]), { code: 'BUG' });
   });
 
   test(`${name}: encodings`, () => {
@@ -305,15 +297,6 @@ test('no object keeps a scalar after multiplying points of P-256, not even after
   }, 3);
   assert.throws(() => curve.multiplyAll(points, scalars), /out of memory/);
   assert.equal(given.callCount(), 5);
-  assert.deepEqual(lastKeys(), [1n]);
-
-  given.resetCalls();
-  curve.multiplyPairs(
-    points,
-    points.map((point) => point.negate().add(curve.G)),
-    scalars,
-  );
-  assert.equal(given.callCount(), points.length + 1);
   assert.deepEqual(lastKeys(), [1n]);
 });
 

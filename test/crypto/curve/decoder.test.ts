@@ -4,7 +4,7 @@ import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import * as fc from 'fast-check';
 import { bigintToBytes, concatBytes } from '#src/core/bytes.js';
-import { pointDecoder } from '#src/crypto/curve/decoder.js';
+import { uncompressed } from '#src/crypto/curve/decoder.js';
 
 const CURVES = { prime256v1: p256.Point, secp256k1: secp256k1.Point };
 
@@ -12,11 +12,11 @@ for (const [name, group] of Object.entries(CURVES)) {
   // First, because Node.js warns once only.
   test(`${name}: decoding, Node.js warns of nothing`, (context) => {
     const { mock: warned } = context.mock.method(process, 'emitWarning', () => {});
-    pointDecoder(name)(group.BASE.toBytes(true));
+    uncompressed(name, group.BASE.toBytes(true));
     assert.equal(warned.callCount(), 0);
   });
 
-  test(`${name}: what noble decodes is decoded either way, and nothing else`, () => {
+  test(`${name}: what noble decodes is decoded, and nothing else`, () => {
     const { p } = group.CURVE();
     const x = fc.oneof(
       fc.bigInt({ min: 0n, max: (1n << 256n) - 1n }),
@@ -30,17 +30,14 @@ for (const [name, group] of Object.entries(CURVES)) {
         return undefined;
       }
     };
-    for (const byOneObject of [true, false]) {
-      const decode = pointDecoder(name, byOneObject);
       fc.assert(
         fc.property(first, x, (head, x) => {
           const bytes = concatBytes(Uint8Array.of(head), bigintToBytes(x, 32));
           const expected = noble(bytes);
-          if (expected === undefined) assert.throws(() => decode(bytes));
-          else assert.deepEqual(Uint8Array.from(decode(bytes)), expected);
+          if (expected === undefined) assert.throws(() => uncompressed(name, bytes));
+          else assert.deepEqual(Uint8Array.from(uncompressed(name, bytes)), expected);
         }),
         { numRuns: 200 },
       );
-    }
   });
 }
