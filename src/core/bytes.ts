@@ -9,18 +9,9 @@ export type Random = (length: number) => Uint8Array;
 /** The operating system's generator. Makes no second copy of the bytes, so the caller can wipe them. */
 export const randomBytes: Random = (length) => randomFillSync(new Uint8Array(length));
 
-/** V8 keeps arrays of up to 64 bytes without a buffer. Copying them here is faster than making one. Wiped after each use. */
-const short = Buffer.alloc(64);
-
 /** `bytes` in lower-case hex. */
-export function toHex(bytes: Uint8Array): string {
-  const { length } = bytes;
-  if (length > short.length) return Buffer.from(bytes.buffer, bytes.byteOffset, length).toString('hex');
-  short.set(bytes);
-  const hex = short.toString('hex', 0, length);
-  short.fill(0);
-  return hex;
-}
+export const toHex = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('hex');
 
 /** The bytes of a hex string in either case, or `undefined` when `text` is not one or has an odd length. */
 export function fromHex(text: string): Uint8Array | undefined {

@@ -183,37 +183,6 @@ function parse<S extends z.ZodType>(schema: S, value: Plain) {
   }
 }
 
-/**
- * What zod would add to a copy of its context, for every field. Node.js 20 makes a new hidden class for each such copy, which doubles
- * the time of encoding.
- */
-const ENCODING: z.core.ParseContextInternal<z.core.$ZodIssue> = {
-  direction: 'backward',
-  async: false,
-  skipChecks: false,
-};
-
-/** Whether `schema` is known to have no codec or transform. Then encoding is the same as parsing, which is faster. */
-const onlyChecks = memoized((schema: z.core.$ZodType): boolean => {
-  const { def } = (schema as z.core.$ZodTypes)._zod;
-  const all = (parts: readonly (z.core.$ZodType | undefined)[]) =>
-    parts.every((part) => part === undefined || onlyChecks(part));
-  switch (def.type) {
-    case 'object':
-      return all([...Object.values(def.shape), def.catchall]);
-    case 'record':
-      return all([def.keyType, def.valueType]);
-    case 'union':
-      return all(def.options);
-    case 'array':
-      return onlyChecks(def.element);
-    case 'nullable':
-      return onlyChecks(def.innerType);
-    default:
-      return ['boolean', 'custom', 'enum', 'literal', 'never', 'number', 'string'].includes(def.type);
-  }
-});
-
 /** The encoding of `value` by `schema`. Throws when `value` does not fit. */
 export const encodeAs = <S extends z.ZodType>(schema: S, value: z.output<S>): Uint8Array =>
-  encode((onlyChecks(schema) ? schema.parse(value) : z.encode(schema, value, ENCODING)) as Plain);
+  encode(z.encode(schema, value) as Plain);
