@@ -23,7 +23,7 @@ OPTIONS = --config="$$CONFIG" $${MESSAGE:+--message="$$MESSAGE"} $(ARGS)
 ALONE := node scripts/alone.js
 
 .DEFAULT_GOAL := help
-.PHONY: help demo trial test fuzz simulate forge mutate torture timing check bench bench-against bench-compare reference package certs build clean
+.PHONY: help demo trial test fuzz simulate forge mutate torture timing check bench bench-against reference package certs build clean
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
@@ -40,7 +40,6 @@ help:
 	@echo 'make check         check types, style and format'
 	@echo 'make bench         measure; ARGS="service growth memory" what takes many minutes'
 	@echo 'make bench-against REF=COMMIT  measure this version against an earlier one'
-	@echo 'make bench-compare measure the arithmetic against packages of npm, which it installs in scripts/bench/compare'
 	@echo 'make reference     write the tables of docs/reference.md anew'
 	@echo 'make package       write ecdsa-mpc-VERSION.tgz, to be installed on machines without network'
 	@echo 'make build         install and compile'
@@ -111,16 +110,6 @@ bench-against: build
 	@node_modules/.bin/tsc -b scripts/bench
 	@exec node dist/bench/against.js "$$REF" $(ARGS)
 
-COMPARE := scripts/bench/compare
-
-bench-compare: build $(COMPARE)/node_modules/.stamp
-	@node_modules/.bin/tsc -b scripts/bench
-	@exec node $(COMPARE)/compare.js
-
-$(COMPARE)/node_modules/.stamp: $(COMPARE)/package-lock.json
-	@cd $(COMPARE) && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
-	@touch $@
-
 reference: build
 	@node scripts/reference.js
 
@@ -131,5 +120,5 @@ package:
 	@node scripts/package.js
 
 clean:
-	rm -rf dist coverage $(COMPARE)/node_modules
+	rm -rf dist coverage
 	rm -f certs/*.pem certs/*.pem.new certs/*.csr ecdsa-mpc-*.tgz

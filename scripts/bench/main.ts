@@ -8,28 +8,18 @@ import { benchCeremony } from './ceremony.js';
 import { benchDoors } from './doors.js';
 import { benchGrowth } from './growth.js';
 import { benchKeys } from './keys.js';
-import { benchLate } from './late.js';
 import { benchMemory } from './memory.js';
-import { benchProfile } from './profile.js';
-import { benchProfileOt } from './profile-ot.js';
 import { benchProofs } from './proofs.js';
 import { benchProtocols } from './protocols.js';
 import { benchPve } from './pve.js';
 import { benchLeaks, benchService } from './service.js';
-
-async function benchProfiles(): Promise<void> {
-  await benchProfile();
-  await benchProfileOt();
-}
 
 type Benches = Readonly<Record<string, () => void | Promise<void>>>;
 
 const BENCHES: Benches = {
   arithmetic: benchArithmetic,
   proofs: benchProofs,
-  profile: benchProfiles,
   protocols: benchProtocols,
-  late: benchLate,
   backups: benchPve,
   ceremony: benchCeremony,
   doors: benchDoors,

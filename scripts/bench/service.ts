@@ -34,7 +34,7 @@ const FIRST = 300;
 /** How often a ready pool is used up: that takes a moment only. */
 const READY_TIMES = 7;
 
-/** Version 0.1.0 may pause for minutes before it refills its pool. */
+/** The longest wait for a full pool. */
 const REFILL_MILLIS = 20_000;
 
 /** How long the daemons sign without a ready pool. */
@@ -81,8 +81,6 @@ function ask(path: string, order: object): Promise<Answer> {
 export class Service {
   readonly #cwd: string;
   readonly #daemons: readonly Running[];
-  /** Version 0.1.0 signs one message for an order. */
-  #hasItems = true;
 
   private constructor(cwd: string, daemons: readonly Running[]) {
     this.#cwd = cwd;
@@ -97,7 +95,6 @@ export class Service {
     const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(cwd, 'passphrase') };
     const run = (...args: string[]): Running =>
       start(process.execPath, [join(root, 'scripts/ecdsa-mpc.js'), ...args], { cwd, env });
-    // Version 0.1.0 has no such command: there a daemon makes its folder.
     for (const party of of) await run('--self', party, 'init').ended;
     const daemons = of.map((party) => {
       const settings = JSON.stringify({ approval: 'auto', presignatures: READY });
@@ -110,9 +107,6 @@ export class Service {
       // What they print from now on is read, and not kept: an hour has hundreds of megabytes.
       for (const { child } of daemons) child.stdout?.removeAllListeners('data').resume();
       await service.#ask({ do: 'keygen' });
-      await service.sign().catch(() => {
-        service.#hasItems = false;
-      });
       let left = FIRST;
       await service.load(1, () => left-- > 0);
       return service;
@@ -134,7 +128,7 @@ export class Service {
 
   async sign(): Promise<void> {
     const message = Buffer.from(randomBytes(32)).toString('base64');
-    await this.#ask({ do: 'sign', ...(this.#hasItems ? { items: [{ message }] } : { message }) });
+    await this.#ask({ do: 'sign', items: [{ message }] });
   }
 
   /** Waits until all presignatures that are kept ready have been made, but no longer than {@link REFILL_MILLIS}. */
