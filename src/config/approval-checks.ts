@@ -4,18 +4,11 @@ import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum-assets.js';
 import { memoized } from '../core/memoized.js';
-import type { ApprovalPolicy, Passkey, PolicyTest, Rule } from './approval-policy.js';
+import { expand, itemsOf } from './approval-comparisons.js';
+import { CONTENT_ROWS, type ConditionName } from './approval-conditions.js';
+import type { ApprovalPolicy, Passkey, Rule } from './approval-policy.js';
 import { type Fault, show } from './json-file.js';
 import { checksumFault, tokenFaults } from './token-list.js';
-
-type Named = ReadonlyMap<string, readonly string[]>;
-
-const expand = (text: string, named: Named): readonly string[] =>
-  text.startsWith('@') ? (named.get(text.slice(1)) ?? []) : [text];
-
-/** The texts of a condition, with the items of a list or the members of a group in place of its `@name`. */
-export const itemsOf = (texts: readonly string[], named: Named): readonly string[] =>
-  texts.flatMap((text) => expand(text, named));
 
 /** The people whose approvals count for a rule, each once. */
 export const approversOf = ({ of }: Pick<Rule, 'of'>, policy: ApprovalPolicy): readonly string[] =>
@@ -65,7 +58,7 @@ function* sizeFaults({ rules, lists, groups }: ApprovalPolicy): Generator<Fault>
   let all = 0;
   for (const rule of rules) {
     all += count(rule.of, groups);
-    for (const name of LISTED) all += count(rule[name]);
+    for (const [, texts] of listedOf(rule)) all += count(texts);
   }
   if (all > MAX_NAMED)
     yield {
@@ -164,14 +157,17 @@ function* nameFaults({ people, groups, lists }: ApprovalPolicy): Generator<Fault
 
 /** Fields that mean nothing without another one. */
 function* needFaults(rule: Rule, field: string): Generator<Fault> {
-  const { operation, client, from, approvals, of, consoles, ca, hours } = rule;
+  const { operation, client, from, approvals, of, consoles, hours } = rule;
   if (hours !== undefined && hours.to <= hours.from)
     yield {
       what: `${field}.hours.to is not after from`,
       hint: 'write two rules for hours on both sides of midnight',
     };
   if (operation !== 'sign') {
-    const useless = ca ? 'ca' : CONTENT_FIELDS.find((name) => rule[name] !== undefined);
+    // The schema gives `ca` the value false.
+    const useless = CONTENT_ROWS.find(({ field }) =>
+      field === 'ca' ? rule.ca : rule[field] !== undefined,
+    )?.field;
     if (useless !== undefined)
       yield { what: `${field}.${useless} is about what is signed`, hint: 'use it in rules for sign only' };
   }
@@ -194,38 +190,18 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
 }
 
 /** Conditions that may name a list. */
-export const LISTED = [
-  'to',
-  'contract',
-  'type',
-  'names',
-  'user',
-  'host',
-  'namespace',
-  'issuer',
-  'subject',
-  'audience',
-] as const;
+const LISTED = CONTENT_ROWS.filter(({ lists }) => lists !== undefined).map(({ field }) => field);
+const ADDRESSES = CONTENT_ROWS.filter(({ lists }) => lists === 'addresses').map(({ field }) => field);
 
-/** Those of them that are about addresses. */
-const ADDRESSES = ['to', 'contract'] as const;
+type Fields = { readonly [K in ConditionName]?: unknown };
 
-/** Conditions on what is signed. */
-const CONTENT_FIELDS = [
-  ...([
-    'kind',
-    'chain',
-    'asset',
-    'function',
-    'amount',
-    'perDay',
-    'fee',
-    'days',
-    'purposes',
-    'wildcards',
-  ] as const),
-  ...LISTED,
-] as const;
+/** The texts in a field of a rule, or of the request of a test. */
+const textsOf = (fields: Fields, name: ConditionName): readonly string[] =>
+  [fields[name]].flat().filter((value) => typeof value === 'string');
+
+/** The conditions of a rule that may name a list, with their texts. */
+export const listedOf = (rule: Rule): readonly (readonly [name: ConditionName, texts: readonly string[]])[] =>
+  LISTED.filter((name) => rule[name] !== undefined).map((name) => [name, textsOf(rule, name)]);
 
 /** Amounts need to say of what. */
 function* assetFaults(
@@ -263,12 +239,12 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
         what: `${field}.of[${index}] ${show(name)} is neither a person nor a group`,
         hint: 'correct it',
       };
-  for (const name of LISTED)
-    for (const text of rule[name] ?? [])
+  for (const [name, texts] of listedOf(rule))
+    for (const text of texts)
       if (text.startsWith('@') && !lists.has(text.slice(1)))
         yield { what: `${field}.${name} names ${show(text)}, which is not in lists`, hint: 'correct it' };
   for (const name of ADDRESSES) {
-    const other = itemsOf(rule[name] ?? [], lists).find((text) => plainAddress(text) === undefined);
+    const other = itemsOf(textsOf(rule, name), lists).find((text) => plainAddress(text) === undefined);
     if (other !== undefined)
       yield { what: `${field}.${name} has ${show(other)}, which is no address`, hint: 'write it in full' };
   }
@@ -293,8 +269,8 @@ function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fau
 
 /** Addresses with a wrong checksum, wherever they stand. */
 export function* checksumFaults({ lists, tokens, rules, tests }: ApprovalPolicy): Generator<Fault> {
-  const namedBy = (fields: readonly (typeof LISTED)[number][]): ReadonlySet<string> =>
-    new Set(rules.flatMap((rule) => fields.flatMap((name) => rule[name] ?? [])));
+  const namedBy = (fields: readonly ConditionName[]): ReadonlySet<string> =>
+    new Set(rules.flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
   const [named, namedForAddresses] = [namedBy(LISTED), namedBy(ADDRESSES)];
   for (const [list, items] of lists) {
     // Base58 has no prefix of its own: in a list of users or subjects, a text such as an id may look like it.
@@ -309,11 +285,8 @@ export function* checksumFaults({ lists, tokens, rules, tests }: ApprovalPolicy)
     yield* addressFaults(request, `tests[${index}].request`);
 }
 
-function* addressFaults(
-  fields: Pick<Rule | PolicyTest['request'], (typeof ADDRESSES)[number]>,
-  field: string,
-): Generator<Fault> {
+function* addressFaults(fields: Fields, field: string): Generator<Fault> {
   for (const name of ADDRESSES)
-    for (const address of [fields[name] ?? []].flat())
+    for (const address of textsOf(fields, name))
       if (hasWrongChecksum(address)) yield checksumFault(`${field}.${name}`, address);
 }

@@ -4,18 +4,36 @@
  * describes the file; daemon/approvals/rules.ts judges requests by it.
  */
 import { z } from 'zod';
-import { DIGITS } from '../content/amount.js';
-import { isKindName } from '../content/content.js';
 import { readObject } from '../content/json.js';
 import type { Token } from '../content/kind.js';
-import { isPurpose, PURPOSE_NAMES } from '../content/purposes.js';
 import { toHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
-import { isPartyName } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 import { checksumFaults, faultsOf } from './approval-checks.js';
+import {
+  CONTENT_CONDITIONS,
+  type ConditionName,
+  EXAMPLE_FACTS,
+  REQUEST_CONDITIONS,
+  ruleShapeOf,
+} from './approval-conditions.js';
+import {
+  amount,
+  base64url,
+  count,
+  hexHash,
+  hoursSchema,
+  keyName,
+  kindName,
+  oneOf,
+  partyName,
+  personName,
+  text,
+  textField,
+  title,
+} from './approval-fields.js';
 import { type FileWords, faultyFile, parseFields, parseJson, rule, within } from './json-file.js';
 import { tokenList, tokenSchema } from './token-list.js';
 
@@ -38,65 +56,6 @@ export const OPERATIONS = [
 
 // The schema. Its descriptions are those of docs/approvals.md.
 
-/** A text that `isFit`. */
-const textField = (isFit: (text: string) => boolean, error: string, hint: string) =>
-  z.string().refine(isFit, rule(error, hint));
-
-export const personName = textField(
-  (text) => /^[a-z][a-z0-9-]{0,39}$/.test(text),
-  'is not a name',
-  'use up to 40 lower-case letters, digits and hyphens, a letter first',
-);
-const title = textField(
-  (text) => /^[!-~]([ -~]{0,78}[!-~])?$/.test(text),
-  'is not a title',
-  'use up to 80 characters, without spaces around them',
-);
-const partyName = textField(isPartyName, 'is not the name of a party', 'take one of cluster.json');
-const kindName = textField(isKindName, 'is not a kind of content', 'take one of docs/content.md');
-const keyName = textField(
-  (text) => isKeyName(text) || /^[0-9a-f]{32}$/.test(text),
-  'is neither the name nor the whole id of a key',
-  'take one of `ecdsa-mpc keys`',
-);
-const purpose = textField(
-  isPurpose,
-  'is not a purpose of certificates',
-  `use ${PURPOSE_NAMES.join(', ')}, or an object identifier`,
-);
-const hexHash = textField(
-  (text) => /^[0-9a-f]{64}$/.test(text),
-  'is not the hash of a file',
-  'write the 64 hex digits that `ecdsa-mpc approvals show` prints',
-);
-const base64url = textField(
-  (text) => text !== '' && Buffer.from(text, 'base64url').toString('base64url') === text,
-  'is not base64url',
-  'copy it as the console shows it',
-);
-const time = textField(
-  (text) => /^([01]\d|2[0-3]):[0-5]\d$|^24:00$/.test(text),
-  'is not a time of the day',
-  'write for example "08:00"',
-);
-const amount = textField(
-  (text) => /^(0|[1-9]\d*)(\.\d+)?$/.test(text) && text.split('.').every(({ length }) => length <= DIGITS),
-  'is not an amount',
-  'write a decimal number in quotes, such as "250000" or "0.05"',
-);
-const count = (least: number) =>
-  z
-    .number()
-    .refine(
-      (value) => Number.isInteger(value) && value >= least && value <= 100,
-      rule('is not possible', `use a whole number from ${least} to 100`),
-    );
-const text = z.string().min(1).max(1000);
-
-/** One text, or a list of which one must fit. */
-const oneOf = <T extends z.ZodType<string>>(item: T) =>
-  z.preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(item).min(1).max(1000));
-
 export const passkeySchema = z.strictObject({
   id: base64url.describe('id of the credential, base64url'),
   algorithm: z.literal([-7, -257, -8]).describe('-7 (ECDSA on P-256), -257 (RSA) or -8 (Ed25519)'),
@@ -110,77 +69,17 @@ export const personSchema = z.strictObject({
     .describe('parties whose command line the person works: his approval does not count for their requests'),
 });
 
-const hoursSchema = z.strictObject({
-  days: z
-    .array(z.enum(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']))
-    .min(1)
-    .default(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'])
-    .describe('days of the week'),
-  from: time.describe('first minute'),
-  to: time.describe('the minute after the last; up to `24:00`'),
-  zone: textField(isZone, 'is not a time zone', 'write for example "Europe/Zurich" or "UTC"').describe(
-    'time zone, such as `Europe/Zurich`',
-  ),
-});
+const { hours, ...askerShape } = ruleShapeOf(REQUEST_CONDITIONS);
 
-function isZone(zone: string): boolean {
-  try {
-    return Boolean(new Intl.DateTimeFormat('en', { timeZone: zone }));
-  } catch {
-    return false;
-  }
-}
-
-/** Conditions on what is signed. They are of use in rules for `sign` only. */
-const contentShape = {
-  kind: oneOf(kindName)
-    .optional()
-    .describe('[kind](content.md#kinds) of the messages; `digest` must be named'),
-  chain: z.int().min(1).optional().describe('id of the chain; 1 is Ethereum'),
-  asset: text.optional().describe('`BTC`, the coin of the chain, or the symbol of a token of this file'),
-  function: oneOf(z.enum(['transfer', 'transferFrom', 'approve', 'permit']))
-    .optional()
-    .describe('`transfer`, `transferFrom`, `approve` or `permit`'),
-  to: oneOf(text).optional().describe('addresses; everybody who gets something must be among them'),
-  amount: amount.optional().describe('the most that one request may move, over all its messages'),
-  perDay: amount.optional().describe('the most that this rule may move in 24 hours'),
-  fee: amount.optional().describe('the most that one request may cost, in the coin of the chain'),
-  contract: oneOf(text).optional().describe('contract for which typed data is meant'),
-  type: oneOf(text).optional().describe('type of typed data'),
-  names: oneOf(text)
-    .optional()
-    .describe('names in a certificate; all must be among them. `*.example.com` stands for one label'),
-  wildcards: z
-    .boolean()
-    .optional()
-    .describe('whether `*.example.com` in `names` also allows a certificate for the wildcard itself'),
-  purposes: oneOf(purpose)
-    .optional()
-    .describe(
-      '[purposes](#certificates) of a certificate that is no CA; all must be among them. By default `serverAuth` and `clientAuth`',
-    ),
-  ca: z.boolean().default(false).describe('whether certificates may make their holder a CA'),
-  days: z
-    .int()
-    .min(0)
-    .optional()
-    .describe('for how many days a certificate or token may be valid, and in how many days it must end'),
-  user: oneOf(text).optional().describe('of an SSH login'),
-  host: oneOf(text).optional().describe('of an SSH login: name or fingerprint of the server'),
-  namespace: oneOf(text).optional().describe('of an SSH signature, such as `git`'),
-  issuer: oneOf(text).optional().describe('`iss` of a token'),
-  subject: oneOf(text).optional().describe('`sub` of a token'),
-  audience: oneOf(text).optional().describe('`aud` of a token; all must be among them'),
-};
+/** The fields of a rule that are no conditions. A new condition needs a row in conditions.ts, or nothing would judge it. */
+type OtherField = 'name' | 'operation' | 'approvals' | 'of' | 'consoles';
 
 export const ruleSchema = z.strictObject({
   name: title.describe('title, which people and logs read'),
   operation: z.enum(OPERATIONS).describe(`${OPERATIONS.map((name) => `\`${name}\``).join(', ')}`),
-  from: oneOf(partyName).optional().describe('parties that ask'),
-  client: oneOf(personName).optional().describe('clients of these parties; needs `from`'),
-  key: oneOf(keyName).optional().describe('name or whole id of the key'),
-  ...contentShape,
-  hours: hoursSchema.optional().describe('when it can be signed'),
+  ...askerShape,
+  ...ruleShapeOf(CONTENT_CONDITIONS),
+  hours,
   approvals: count(0).describe('how many different people must approve; 0: nobody'),
   of: oneOf(text).optional().describe('who can approve: people and `@groups`; by default everybody'),
   consoles: count(1)
@@ -189,7 +88,7 @@ export const ruleSchema = z.strictObject({
       'at the consoles of how many different parties, each by another person as far as there are enough; by default 2, ' +
         'or 1 where one person suffices',
     ),
-});
+} satisfies Record<ConditionName | OtherField, z.ZodType>);
 
 /** The request of a test has at most one message, whose facts stand beside what every request has. */
 export const testRequestSchema = z.strictObject({
@@ -204,24 +103,7 @@ export const testRequestSchema = z.strictObject({
     'use lower-case letters, digits and hyphens',
   ).optional(),
   kind: kindName.optional(),
-  chain: z.int().min(1).optional(),
-  asset: text.optional(),
-  function: z.enum(['transfer', 'transferFrom', 'approve', 'permit']).optional(),
-  to: oneOf(text).optional(),
-  amount: amount.optional(),
-  fee: amount.optional(),
-  contract: text.optional(),
-  type: text.optional(),
-  names: oneOf(text).optional(),
-  purposes: oneOf(purpose).optional(),
-  ca: z.boolean().optional(),
-  days: z.int().min(0).optional(),
-  user: text.optional(),
-  host: text.optional(),
-  namespace: text.optional(),
-  issuer: text.optional(),
-  subject: text.optional(),
-  audience: oneOf(text).optional(),
+  ...EXAMPLE_FACTS,
 });
 
 export const testSchema = z.strictObject({

@@ -1,5 +1,6 @@
 /** An approval policy in sentences: what each rule allows, and who takes part in it. */
 import { approversOf, consolesOf } from './approval-checks.js';
+import { CONTENT_ROWS, REQUEST_ROWS } from './approval-conditions.js';
 import type { ApprovalPolicy, Rule } from './approval-policy.js';
 
 /** Lines for a terminal, two or three for each rule, then one for each person. */
@@ -18,23 +19,17 @@ export function summaryOf(policy: ApprovalPolicy): string[] {
   ];
 }
 
-/** Conditions whose value is the most that they allow. */
-const LIMITS: readonly string[] = ['amount', 'perDay', 'fee', 'days'];
-const OTHERS: readonly string[] = ['name', 'operation', 'hours', 'approvals', 'of', 'consoles'];
+/** The hours are told last. */
+const ROWS = [...REQUEST_ROWS, ...CONTENT_ROWS].toSorted(
+  (a, b) => Number(a.field === 'hours') - Number(b.field === 'hours'),
+);
 
-function conditionsOf(rule: Rule): string[] {
-  const conditions = Object.entries(rule)
-    .filter(([field, value]) => !OTHERS.includes(field) && value !== undefined && value !== false)
-    .map(([field, value]) => {
-      if (field === 'wildcards') return 'also for wildcards';
-      if (field === 'ca') return 'also for a CA';
-      const text = Array.isArray(value) ? value.join(' or ') : String(value);
-      return `${field} ${LIMITS.includes(field) ? `up to ${text}` : text}`;
-    });
-  const { hours } = rule;
-  if (hours === undefined) return conditions;
-  return [...conditions, `${hours.days.join(' ')} ${hours.from} to ${hours.to} (${hours.zone})`];
-}
+const conditionsOf = (rule: Rule): string[] =>
+  ROWS.flatMap(({ field, words, isLimit }) => {
+    const value = rule[field];
+    if (value === undefined || value === false) return [];
+    return words?.(value) ?? `${field} ${isLimit ? 'up to ' : ''}${[value].flat().join(' or ')}`;
+  });
 
 function approvalsOf(rule: Rule, policy: ApprovalPolicy): string {
   const { approvals, of = ['everybody'] } = rule;

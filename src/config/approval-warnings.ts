@@ -1,9 +1,9 @@
 /** What an approval policy allows and its authors may not have meant. */
-import { unitsOf } from '../content/amount.js';
-import { TLS_PURPOSES } from '../content/purposes.js';
 import type { Policy, PolicyNode } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
-import { approversOf, consolesOf, itemsOf, LISTED } from './approval-checks.js';
+import { approversOf, consolesOf, listedOf } from './approval-checks.js';
+import { itemsOf } from './approval-comparisons.js';
+import { CONTENT_ROWS, REQUEST_ROWS } from './approval-conditions.js';
 import type { ApprovalPolicy, Rule } from './approval-policy.js';
 
 /**
@@ -53,9 +53,8 @@ function* warningsOfRule(rule: Rule, policy: ApprovalPolicy, signers: Policy | u
     yield `can never be met: it needs ${consoles} consoles, and there are ${policy.consoles.size}`;
   else if (operation === 'sign' && consoles > fewestOf(signers))
     yield `can never be met with a key that ${fewestOf(signers)} parties sign: it needs ${consoles} consoles, and a request stands only at those of its signers`;
-  for (const field of LISTED)
-    if (rule[field] !== undefined && itemsOf(rule[field], policy.lists).length === 0)
-      yield `allows nothing: ${rule[field].join(', ')} is empty`;
+  for (const [, texts] of listedOf(rule))
+    if (itemsOf(texts, policy.lists).length === 0) yield `allows nothing: ${texts.join(', ')} is empty`;
   const isPermit =
     rule.function?.every((name) => name === 'permit') || kind?.join() === 'ethereum-typed-data';
   if ((amount ?? perDay) !== undefined && fee === undefined && !isPermit)
@@ -81,11 +80,9 @@ function* warningsWithoutPeople(rule: Rule): Generator<string> {
   if (operation !== 'sign' || perDay !== undefined) return;
   if (asset !== undefined) yield 'pays without a person, as often as anybody asks: add perDay';
   else if (!hasContent(rule)) yield 'has everything signed, and no person sees it';
-  else if (LIMITING.every((field) => rule[field] === undefined)) yield 'has no limit, and needs no person';
+  else if (!CONTENT_ROWS.some(({ field, narrowsUse }) => narrowsUse && rule[field] !== undefined))
+    yield 'has no limit, and needs no person';
 }
-
-/** Conditions that limit what a signature is good for. A kind does not, nor does a contract: it may move any amount. */
-const LIMITING = ['names', 'days', 'user', 'host', 'namespace', 'issuer', 'subject', 'audience'] as const;
 
 /** What the people of a rule for each of these operations can do to a key, without those who approve its signatures. */
 const SIDE_DOORS: Partial<Record<Rule['operation'], string>> = {
@@ -118,7 +115,7 @@ function mayMeet(some: ReadonlySet<string>, others: readonly string[]): boolean 
 
 /** Whether a rule says what may be signed. Recipients alone do not: they could be sent anything. */
 const hasContent = (rule: Rule): boolean =>
-  rule.kind !== undefined || LISTED.some((field) => field !== 'to' && rule[field] !== undefined);
+  rule.kind !== undefined || listedOf(rule).some(([field]) => field !== 'to');
 
 /** Who can change the file can do everything else. */
 function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {
@@ -137,38 +134,16 @@ function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {
 
 /** Whether `wide` allows whatever `narrow` allows, with no more approvals. */
 function isWithin(narrow: Rule, wide: Rule, people: ReadonlyMap<Rule, ReadonlySet<string>>): boolean {
-  const isSubset = (some: readonly string[] | undefined, all: readonly string[] | undefined): boolean => {
-    if (all === undefined) return true;
-    const texts = new Set(all);
-    return some?.every((text) => texts.has(text)) ?? false;
-  };
-  const isAtMost = (some: string | undefined, most: string | undefined): boolean =>
-    most === undefined || (some !== undefined && unitsOf(some) <= unitsOf(most));
+  const rules = { wide, narrow };
   return (
     narrow.operation === wide.operation &&
-    SETS.every((field) => isSubset(narrow[field], wide[field])) &&
-    // Only a rule that names digests allows them.
-    !(wide.kind === undefined && narrow.kind?.includes('digest')) &&
-    (wide.asset === undefined || (narrow.asset === wide.asset && narrow.chain === wide.chain)) &&
-    (wide.chain === undefined || narrow.chain === wide.chain) &&
-    (['amount', 'fee'] as const).every((field) => isAtMost(narrow[field], wide[field])) &&
-    // What was signed is counted for each rule.
-    wide.perDay === undefined &&
-    (wide.days === undefined || (narrow.days !== undefined && narrow.days <= wide.days)) &&
-    (wide.ca || !narrow.ca) &&
-    (wide.names === undefined || wide.wildcards === true || !narrow.wildcards) &&
-    // Without purposes a rule allows those of TLS, and what is no certificate.
-    (wide.purposes === undefined
-      ? isSubset(narrow.purposes ?? [], TLS_PURPOSES)
-      : isSubset(narrow.purposes, wide.purposes)) &&
+    [...REQUEST_ROWS, ...CONTENT_ROWS].every(({ field, covers }) =>
+      covers(wide[field], narrow[field], rules),
+    ) &&
     // A rule for delete that names its keys needs no people of a rule for approvals.
     !(narrow.operation === 'delete' && narrow.key !== undefined && wide.key === undefined) &&
-    (wide.hours === undefined || JSON.stringify(narrow.hours) === JSON.stringify(wide.hours)) &&
     wide.approvals <= narrow.approvals &&
     consolesOf(wide) <= consolesOf(narrow) &&
     (wide.approvals === 0 || [...people.get(narrow)!].every((person) => people.get(wide)!.has(person)))
   );
 }
-
-/** Conditions of which one text must fit, or which all must be among. */
-const SETS = ['from', 'client', 'key', 'function', ...LISTED, 'kind'] as const;

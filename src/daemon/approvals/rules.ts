@@ -4,6 +4,13 @@
  */
 import { approversOf, checksumFaults, consolesOf } from '../../config/approval-checks.js';
 import {
+  amountOf,
+  CONTENT_ROWS,
+  type Judged,
+  REQUEST_ROWS,
+  type ReadRequest,
+} from '../../config/approval-conditions.js';
+import {
   type ApprovalPolicy,
   type PolicyTest,
   parseAcceptedPolicy,
@@ -12,7 +19,6 @@ import {
 import { type Fault, faultyFile } from '../../config/json-file.js';
 import type { PartyName } from '../../core/errors.js';
 import { isKeyName } from '../../storage/keystore/terms.js';
-import { amountOf, type ConditionsCase, OTHER_OPERATION, type ReadRequest, refusals } from './conditions.js';
 import { guardedNames, namesOf } from './key-names.js';
 
 /** What rules see of a request. An `ApprovalRequest` with the names of its key is one. */
@@ -29,7 +35,7 @@ export interface Given {
   readonly console: PartyName;
 }
 
-export interface Circumstances extends Pick<ConditionsCase, 'now' | 'spent'> {
+export interface Circumstances extends Pick<Judged, 'now' | 'spent'> {
   /** People whose approvals do not count. */
   readonly suspended?: ReadonlySet<string> | undefined;
 }
@@ -95,6 +101,20 @@ export function judge(
 }
 
 export type RuleJudgement = Omit<RuleVerdict, 'rule'> & { readonly people: readonly string[] };
+
+/** The reasons why the conditions of `rule` do not hold. */
+function* refusals(rule: Rule, { policy, request, now, spent }: Case): Generator<string> {
+  if (request.operation !== rule.operation) {
+    yield `it is for ${rule.operation}`;
+    return;
+  }
+  const judged: Judged = { rule, request, lists: policy.lists, now, spent };
+  for (const row of REQUEST_ROWS) yield* row.refusals(rule[row.field], judged);
+  if (rule.operation !== 'sign') return;
+  // Every condition would hold for each of no messages.
+  if (request.messages.length === 0) yield 'there is nothing to sign';
+  for (const row of CONTENT_ROWS) yield* row.refusals(rule[row.field], judged);
+}
 
 function judgeBy(rule: Rule, asked: Case): RuleJudgement {
   const reasons = [...new Set(refusals(rule, asked))];
@@ -230,15 +250,15 @@ export function* flawsOf(policy: ApprovalPolicy): Generator<Fault> {
     if (decision !== test.expect)
       yield {
         what: `tests[${index}] ("${test.name}") expects ${test.expect}, and the rules say ${decision}`,
-        hint: `correct one of them: ${rule === undefined ? explained(verdicts, test.request.operation) : `"${rule}" allows it`}`,
+        hint: `correct one of them: ${rule === undefined ? explained(policy, verdicts, test.request.operation) : `"${rule}" allows it`}`,
       };
   }
 }
 
 /** Why no rule allows it. Rules for other operations say nothing about that. */
-const explained = (verdicts: readonly RuleVerdict[], operation: string): string =>
+const explained = ({ rules }: ApprovalPolicy, verdicts: readonly RuleVerdict[], operation: string): string =>
   verdicts
-    .filter(({ reasons: [first] }) => !first?.startsWith(OTHER_OPERATION))
+    .filter((_, index) => rules[index]!.operation === operation)
     .map(({ rule, reasons }) => `"${rule}": ${reasons.join(', ')}`)
     .join('; ') || `there is no rule for ${operation}`;
 

@@ -30,14 +30,14 @@ for (const [name, group] of Object.entries(CURVES)) {
         return undefined;
       }
     };
-      fc.assert(
-        fc.property(first, x, (head, x) => {
-          const bytes = concatBytes(Uint8Array.of(head), bigintToBytes(x, 32));
-          const expected = noble(bytes);
-          if (expected === undefined) assert.throws(() => uncompressed(name, bytes));
-          else assert.deepEqual(Uint8Array.from(uncompressed(name, bytes)), expected);
-        }),
-        { numRuns: 200 },
-      );
+    fc.assert(
+      fc.property(first, x, (head, x) => {
+        const bytes = concatBytes(Uint8Array.of(head), bigintToBytes(x, 32));
+        const expected = noble(bytes);
+        if (expected === undefined) assert.throws(() => uncompressed(name, bytes));
+        else assert.deepEqual(Uint8Array.from(uncompressed(name, bytes)), expected);
+      }),
+      { numRuns: 200 },
+    );
   });
 }

@@ -1,0 +1,157 @@
+/** Compares what a condition allows with what a request has: texts, addresses, names, days and hours. */
+import { plainAddress } from '../content/addresses.js';
+import { hasWrongChecksum } from '../content/checksums.js';
+import type { Facts } from '../content/kind.js';
+import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../content/purposes.js';
+import { memoized } from '../core/memoized.js';
+import { quoted } from '../core/untrusted.js';
+import type { Hours } from './approval-fields.js';
+
+/** The lists of a policy, or its groups, by name. */
+export type Lists = ReadonlyMap<string, readonly string[]>;
+
+/** The items that `text` stands for: those of the list `@name`, or the text itself. */
+export const expand = (text: string, named: Lists): readonly string[] =>
+  text.startsWith('@') ? (named.get(text.slice(1)) ?? []) : [text];
+
+/** The texts of a condition, with the items of a list or the members of a group in place of its `@name`. */
+export const itemsOf = (texts: readonly string[], named: Lists): readonly string[] =>
+  texts.flatMap((text) => expand(text, named));
+
+/** Whether `all` allows each text that `some` allows. A missing condition allows every text. */
+export function isSubset(some: readonly string[] | undefined, all: readonly string[] | undefined): boolean {
+  if (all === undefined) return true;
+  const texts = new Set(all);
+  return some?.every((text) => texts.has(text)) ?? false;
+}
+
+/** How a condition is compared with a fact: both become texts that are the same where the condition allows the fact. */
+export interface Comparison {
+  readonly allowed: (text: string, lists: Lists) => readonly string[];
+  readonly forms: (value: string) => readonly string[];
+}
+export const exactly: Comparison = { allowed: (text) => [text], forms: (value) => [value] };
+/** An address with a wrong checksum, which a policy in force may have, allows nothing: it is probably mistyped. */
+export const asAddress: Comparison = {
+  allowed: (text, lists) => (isMistyped(lists, text) ? [] : [plainAddress(text) ?? text]),
+  forms: (value) => [plainAddress(value) ?? value],
+};
+/** Computed once for each file, because a hundred rules can name one long list. */
+const isMistyped = memoized((_file: Lists, text: string) => hasWrongChecksum(text));
+/** `*.example.com` stands for one label in place of the asterisk, as in certificates. */
+export const asName: Comparison = {
+  allowed: (text) => [text],
+  forms: (name) => [name, name.replace(/^[\w-]+(?=\.)/, '*')],
+};
+/** A certificate for any purpose serves TLS, too. Other purposes must be named: it cannot answer about revocation, for one. */
+export const asPurpose: Comparison = {
+  allowed: (text) =>
+    purposeName(text) === ANY_PURPOSE ? [ANY_PURPOSE, ...TLS_PURPOSES] : [purposeName(text)],
+  forms: (purpose) => [purposeName(purpose)],
+};
+
+/**
+ * What each condition allows, with the items of lists. It is put together once: a list can be long, and so can the recipients
+ * of a request that nobody has approved yet.
+ */
+const known = new WeakMap<readonly string[], ReadonlySet<string>>();
+
+function allowedBy(condition: readonly string[], lists: Lists, { allowed }: Comparison): ReadonlySet<string> {
+  const before = known.get(condition);
+  if (before !== undefined) return before;
+  const texts = new Set(itemsOf(condition, lists).flatMap((text) => allowed(text, lists)));
+  known.set(condition, texts);
+  return texts;
+}
+
+const seen = new WeakMap<readonly string[], ReadonlySet<string>>();
+
+/** Each value once. All rules judge the same list of recipients, as long as the request waits. */
+function distinct(values: readonly string[]): ReadonlySet<string> {
+  const once = seen.get(values) ?? new Set(values);
+  seen.set(values, once);
+  return once;
+}
+
+export const NO_LISTS: Lists = new Map();
+
+export function* mustBeOne(
+  title: string,
+  value: string | undefined,
+  allowed: readonly string[] | undefined,
+  lists = NO_LISTS,
+  comparison = exactly,
+): Generator<string> {
+  if (allowed === undefined) return;
+  if (value === undefined) yield `the ${title} is not known`;
+  else if (!comparison.forms(value).some((form) => allowedBy(allowed, lists, comparison).has(form)))
+    yield `the ${title} ${shown(value)} is not ${shownAll(allowed)}`;
+}
+
+/** Tells the first that is not allowed. */
+export function* mustAllBe(
+  title: string,
+  values: readonly string[] | undefined,
+  allowed: readonly string[] | undefined,
+  lists: Lists,
+  comparison = exactly,
+): Generator<string> {
+  if (allowed === undefined) return;
+  if (values === undefined || values.length === 0) yield `there is no ${title}`;
+  for (const value of distinct(values ?? []))
+    for (const reason of mustBeOne(title, value, allowed, lists, comparison)) {
+      yield reason;
+      return;
+    }
+}
+
+/** Texts of others. */
+export const shown = (text: string): string => (/^[-\w.:*/=@]{1,100}$/.test(text) ? text : quoted(text, 60));
+const shownAll = (texts: readonly string[]): string =>
+  texts.length > 5 ? `one of ${texts.length}` : texts.map(shown).join(', ');
+
+const DAY_MILLIS = 24 * 60 * 60 * 1000;
+
+/** A certificate that begins now by the clock of its author may begin so much later by the clock of this party. */
+const CLOCK_MILLIS = 5 * 60 * 1000;
+
+/** How long a certificate or token is valid: the larger of its lifetime and the time that is left. */
+export function daysOf({ days, expires }: Facts, now: Date | undefined): number | undefined {
+  if (expires === undefined) return days;
+  if (now === undefined) return undefined;
+  const left = expires * 1000 - now.getTime();
+  return days === undefined
+    ? Math.ceil(left / DAY_MILLIS)
+    : Math.max(days, Math.ceil((left - CLOCK_MILLIS) / DAY_MILLIS));
+}
+
+/** By time zone: to make one takes longer than to judge a request. */
+const clocks = new Map<string, Intl.DateTimeFormat>();
+
+function clockOf(zone: string): Intl.DateTimeFormat {
+  // Otherwise a peer could propose one zone in millions of spellings.
+  const timeZone = zone.toLowerCase();
+  const clock =
+    clocks.get(timeZone) ??
+    new Intl.DateTimeFormat('en-GB', {
+      timeZone,
+      weekday: 'short',
+      hour: '2-digit',
+      minute: '2-digit',
+      hourCycle: 'h23',
+    });
+  clocks.set(timeZone, clock);
+  return clock;
+}
+
+/** Whether `now` is one of these hours at their place. */
+export function isWithin({ days, from, to, zone }: Hours, now: Date): boolean {
+  const parts = new Map(
+    clockOf(zone)
+      .formatToParts(now)
+      .map(({ type, value }) => [type, value]),
+  );
+  const time = `${parts.get('hour')}:${parts.get('minute')}`;
+  const day = parts.get('weekday')?.toLowerCase();
+  return days.some((each) => each === day) && from <= time && time < to;
+}

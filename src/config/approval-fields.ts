@@ -1,0 +1,90 @@
+/** The schemas of single values in `approvals.json`. */
+import { z } from 'zod';
+import { DIGITS } from '../content/amount.js';
+import { isKindName } from '../content/content.js';
+import { isPurpose, PURPOSE_NAMES } from '../content/purposes.js';
+import { isPartyName } from '../crypto/access/policy.js';
+import { isKeyName } from '../storage/keystore/terms.js';
+import { rule } from './json-file.js';
+
+/** A text that `isFit`. */
+export const textField = (isFit: (text: string) => boolean, error: string, hint: string) =>
+  z.string().refine(isFit, rule(error, hint));
+
+export const personName = textField(
+  (text) => /^[a-z][a-z0-9-]{0,39}$/.test(text),
+  'is not a name',
+  'use up to 40 lower-case letters, digits and hyphens, a letter first',
+);
+export const title = textField(
+  (text) => /^[!-~]([ -~]{0,78}[!-~])?$/.test(text),
+  'is not a title',
+  'use up to 80 characters, without spaces around them',
+);
+export const partyName = textField(isPartyName, 'is not the name of a party', 'take one of cluster.json');
+export const kindName = textField(isKindName, 'is not a kind of content', 'take one of docs/content.md');
+export const keyName = textField(
+  (text) => isKeyName(text) || /^[0-9a-f]{32}$/.test(text),
+  'is neither the name nor the whole id of a key',
+  'take one of `ecdsa-mpc keys`',
+);
+export const purpose = textField(
+  isPurpose,
+  'is not a purpose of certificates',
+  `use ${PURPOSE_NAMES.join(', ')}, or an object identifier`,
+);
+export const hexHash = textField(
+  (text) => /^[0-9a-f]{64}$/.test(text),
+  'is not the hash of a file',
+  'write the 64 hex digits that `ecdsa-mpc approvals show` prints',
+);
+export const base64url = textField(
+  (text) => text !== '' && Buffer.from(text, 'base64url').toString('base64url') === text,
+  'is not base64url',
+  'copy it as the console shows it',
+);
+const time = textField(
+  (text) => /^([01]\d|2[0-3]):[0-5]\d$|^24:00$/.test(text),
+  'is not a time of the day',
+  'write for example "08:00"',
+);
+export const amount = textField(
+  (text) => /^(0|[1-9]\d*)(\.\d+)?$/.test(text) && text.split('.').every(({ length }) => length <= DIGITS),
+  'is not an amount',
+  'write a decimal number in quotes, such as "250000" or "0.05"',
+);
+export const count = (least: number) =>
+  z
+    .number()
+    .refine(
+      (value) => Number.isInteger(value) && value >= least && value <= 100,
+      rule('is not possible', `use a whole number from ${least} to 100`),
+    );
+export const text = z.string().min(1).max(1000);
+
+/** One text, or a list of which one must fit. */
+export const oneOf = <T extends z.ZodType<string>>(item: T) =>
+  z.preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(item).min(1).max(1000));
+
+export const hoursSchema = z.strictObject({
+  days: z
+    .array(z.enum(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']))
+    .min(1)
+    .default(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'])
+    .describe('days of the week'),
+  from: time.describe('first minute'),
+  to: time.describe('the minute after the last; up to `24:00`'),
+  zone: textField(isZone, 'is not a time zone', 'write for example "Europe/Zurich" or "UTC"').describe(
+    'time zone, such as `Europe/Zurich`',
+  ),
+});
+
+export type Hours = Readonly<z.output<typeof hoursSchema>>;
+
+function isZone(zone: string): boolean {
+  try {
+    return Boolean(new Intl.DateTimeFormat('en', { timeZone: zone }));
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,43 @@
+// What holds for every row of the table of conditions, also for rows that are added later.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CONTENT_ROWS, REQUEST_ROWS } from '#src/config/approval-conditions.js';
+import { parseApprovalPolicy, ruleSchema } from '#src/config/approval-policy.js';
+import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
+import { policyFile } from '../support/approvals.js';
+
+const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
+const OPEN = { name: 'open', operation: 'sign', approvals: 0 };
+const HOURS = { from: '08:00', to: '17:00', zone: 'UTC' };
+
+test('every condition refuses a request whose fact is not known', () => {
+  const request = { from: 'alice', operation: 'sign', messages: [{ kind: 'text', facts: {} }] };
+  const decisionBy = (conditions: object): string | undefined => {
+    const { data: rule } = ruleSchema.safeParse({ ...OPEN, ...conditions });
+    const circumstances = { now: undefined, spent: () => '0' };
+    return rule && judge({ ...policy, rules: [rule] }, request, [], circumstances).decision;
+  };
+  assert.equal(decisionBy({}), 'approved');
+  for (const { field, schema } of [...REQUEST_ROWS, ...CONTENT_ROWS]) {
+    // A switch allows more, and has a test of its own.
+    if (schema.safeParse(true).success) continue;
+    const values = ['wanted', '1', 1, 'jwt', 'permit', 'codeSigning', HOURS];
+    const decisions = values.flatMap((value) => decisionBy({ [field]: value }) ?? []);
+    assert.deepEqual([...new Set(decisions)], ['rejected'], field);
+  }
+});
+
+test('a test of the policy that fails by the hours of a rule names that rule, and no rule of another operation', () => {
+  const request = { operation: 'sign', from: 'alice', kind: 'text' };
+  const file = {
+    ...policyFile(),
+    rules: [
+      { ...OPEN, name: 'office hours', hours: { ...HOURS, days: ['mon'] } },
+      { name: 'changes', operation: 'approvals', approvals: 1 },
+    ],
+    tests: [{ name: 'evening', request, at: '2026-03-02T20:00:00Z', expect: 'approved' }],
+  };
+  assert.throws(() => readApprovalPolicy(JSON.stringify(file), 'approvals.json'), {
+    hint: 'correct one of them: "office hours": it is for mon, 08:00 to 17:00 (UTC)',
+  });
+});
