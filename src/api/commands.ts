@@ -8,7 +8,7 @@ import { printable } from '../core/untrusted.js';
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
-import type { Caller } from '../daemon/initiator.js';
+import type { Caller } from '../daemon/own-request.js';
 import { timedOut } from '../daemon/request-errors.js';
 import { chooseKey } from '../party/choose-key.js';
 import { commandEvent } from '../party/one-shot.js';

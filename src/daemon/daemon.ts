@@ -15,7 +15,8 @@ import { Certificates } from './certificates.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, type ControlMessage, decodeControl } from './control-messages.js';
 import { Deletions } from './deletions.js';
-import { type Caller, Initiator } from './initiator.js';
+import { Initiator } from './initiator.js';
+import type { Caller } from './own-request.js';
 import { type FailureListener, Participant } from './participant.js';
 import { PoolRefiller } from './pool-refiller.js';
 

@@ -3,7 +3,7 @@
  * approved. Nothing begins that was not approved here, by the id of its whole content.
  */
 import { equalBytes, fromHex, toHex } from '../core/bytes.js';
-import { Condition, Semaphore } from '../core/condition.js';
+import { Condition } from '../core/condition.js';
 import { asMpcError, type ErrorCode, invariant, MpcError, type PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import type { Request } from '../party/operations/table.js';
@@ -14,10 +14,11 @@ import type { Approval, Decision } from './approvals/approval-request.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, failureToTell, hasRoom, MAX_REASON } from './control-messages.js';
 import { BusyError } from './key-lock.js';
-import { Batch, OpenRequest, tooLateToReject } from './open-request.js';
+import { Batch, tooLateToReject } from './open-request.js';
+import { PeerPacing } from './peer-pacing.js';
+import { PeerRequest } from './peer-request.js';
 import { runOperation } from './run-operation.js';
 import {
-  type AnyRequest,
   approvalRequest,
   countSignatures,
   describeRequest,
@@ -29,54 +30,11 @@ import {
   validateRequest,
 } from './validate-request.js';
 
-/**
- * Requests that end without a result could fill the log. The n-th one of a peer in a row makes its next request wait n
- * times so many milliseconds. A peer whose requests all fail so causes 10 MB a day. Others do not notice it.
- */
-const FAILURE_MILLIS = 20;
-const MAX_FAILURE_MILLIS = 10_000;
-
 type ParticipantContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'audit')
   | ('record' | 'synced' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
 >;
-
-class PeerRequest extends OpenRequest {
-  /** It is in the audit log: its peer had no other request to be read before. */
-  isRecorded = false;
-  /** The initiator has ended it. If it was done there, it may still run here for a while. */
-  isEnded = false;
-  /** It is on no list any more. */
-  isGone = false;
-  /** The initiator has asked for it again while it was ending. */
-  isAskedAgain = false;
-  /** Its initiator wants the key reserved. */
-  needsKey = false;
-  /** When its approval ends, once there is one, and the timer for that. */
-  until: Date | undefined;
-  expiry: Disposable | undefined;
-
-  /** The same, once this party has found that it can take part. */
-  valid: ValidRequest | undefined;
-
-  constructor(
-    readonly request: AnyRequest,
-    readonly since: Date,
-    /** Takes approvals of people until it is disposed. */
-    readonly approvals: Disposable,
-  ) {
-    super(request.id);
-  }
-
-  get isApproved(): boolean {
-    return this.until !== undefined;
-  }
-
-  get isRunning(): boolean {
-    return this.batch !== undefined;
-  }
-}
 
 /** A request of a peer, for lists. */
 export type PeerRequestState = Pick<
@@ -92,10 +50,7 @@ export class Participant implements Disposable {
   readonly #approval: Approval;
   readonly #failed: FailureListener;
   readonly #requests = new Map<string, PeerRequest>();
-  /** One request of each peer is read at a time, so that none can keep this party from reading those of others. */
-  readonly #reading = new Map<PartyName, Semaphore>();
-  /** How many requests of each peer have ended without a result since the last one with a result. */
-  readonly #failures = new Map<PartyName, number>();
+  readonly #pacing: PeerPacing;
   readonly #condition = new Condition();
   #isStopping = false;
 
@@ -103,6 +58,7 @@ export class Participant implements Disposable {
     this.#context = context;
     this.#approval = approval;
     this.#failed = failed;
+    this.#pacing = new PeerPacing(context.clock);
   }
 
   list(): readonly PeerRequestState[] {
@@ -162,7 +118,7 @@ export class Participant implements Disposable {
   /** Records the request, and reads it, when those before it have been read. */
   async #read(open: PeerRequest): Promise<ValidRequest> {
     const { request, over } = open;
-    using _place = await this.#placesOf(request.from).enter(over.signal);
+    using _place = await this.#pacing.turnOf(request.from, over.signal);
     // It may have ended since it got its place.
     over.signal.throwIfAborted();
     this.record(request.id);
@@ -177,21 +133,6 @@ export class Participant implements Disposable {
     record(requestedRecord(open.request));
     emit(requestEvent(self, open.request));
     open.isRecorded = true;
-  }
-
-  #placesOf(peer: PartyName): Semaphore {
-    const places = this.#reading.get(peer) ?? new Semaphore(1);
-    this.#reading.set(peer, places);
-    return places;
-  }
-
-  /** Has the next request of `peer` wait, since one has ended without a result. */
-  async #slowDown(peer: PartyName): Promise<void> {
-    const count = (this.#failures.get(peer) ?? 0) + 1;
-    this.#failures.set(peer, count);
-    const place = await this.#placesOf(peer).enter(NEVER);
-    const millis = Math.min(count * FAILURE_MILLIS, MAX_FAILURE_MILLIS);
-    this.#context.clock.after(millis, () => place[Symbol.dispose]());
   }
 
   /**
@@ -337,7 +278,7 @@ export class Participant implements Disposable {
     if (approved) this.#approved(open);
     else {
       this.#remove(open);
-      void this.#slowDown(from);
+      void this.#pacing.failed(from);
     }
     post(from, 'answer', { id: open.id, approved, reason: printable(decided.reason ?? '', MAX_REASON) });
   }
@@ -464,7 +405,7 @@ export class Participant implements Disposable {
       return;
     }
     this.#context.record(failureRecord(open.request.id, error));
-    void this.#slowDown(open.request.from);
+    void this.#pacing.failed(open.request.from);
     this.#close(open, { code: error.code, reason: printable(error.message, MAX_REASON) });
   }
 
@@ -472,7 +413,7 @@ export class Participant implements Disposable {
     const { emit, self: party } = this.#context;
     const { id, from, operation } = open.request;
     const done = failure === undefined;
-    if (done) this.#failures.delete(from);
+    if (done) this.#pacing.succeeded(from);
     this.#remove(open, done);
     emit({ event: 'request-ended', party, id, from, operation: operation.name, done, ...failure });
   }
@@ -486,8 +427,6 @@ function checkTogether(requests: readonly ValidRequest[], exclusive: boolean): v
   if (new Set(requests.map(sessionKindOf)).size > 1 || countSignatures(requests) > MAX_ITEMS)
     throw new MpcError('DISAGREEMENT', 'no session can serve all of these requests');
 }
-
-const NEVER = new AbortController().signal;
 
 const endedAsDone = (initiator: PartyName): MpcError =>
   new MpcError('PEER_ABORTED', `${initiator} has ended it as done`, { culprits: [initiator] });

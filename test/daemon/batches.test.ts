@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import type { Caller } from '#src/daemon/initiator.js';
+import type { Caller } from '#src/daemon/own-request.js';
 import type { RunContext } from '#src/party/operations/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
