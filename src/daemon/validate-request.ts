@@ -15,7 +15,6 @@ import type {
 import { operationOf, type Request } from '../party/operations/table.js';
 import type { AuditEvent } from '../storage/audit/record.js';
 import type { ApprovalRequest } from './approvals/approval-request.js';
-import { nameAfter } from './approvals/key-names.js';
 import { encodeRequest, MAX_REASON, requestId } from './control-messages.js';
 
 /** A request as it came. */
@@ -124,3 +123,24 @@ export const requestEvent = (party: PartyName, { id, from, operation, facts }: A
   ...facts,
   ...hashFields(facts.items),
 });
+
+/** The name that a request gives its key; `null`: none. `undefined`: the request leaves names as they are. */
+export function nameAfter(request: Request): string | null | undefined {
+  switch (request.operation) {
+    case 'terms':
+    case 'import':
+      return request.name;
+    case 'reshare':
+      return request.newcomers.length > 0 ? request.terms.name : undefined;
+    case 'delete':
+      return null;
+    // A new key has no other name that it could leave, and completing a pending key keeps its name.
+    case 'keygen':
+    case 'sign':
+    case 'refresh':
+    case 'approvals':
+      return undefined;
+    default:
+      return request satisfies never;
+  }
+}

@@ -3,31 +3,9 @@
  * or gives up such a name comes under other rules, and the people who can change the rules must agree.
  */
 import type { ApprovalPolicy, Rule } from '../../config/approval-policy.js';
-import type { Request } from '../../party/operations/table.js';
 import type { KeyTerms } from '../../storage/keystore/terms.js';
 
 type Name = KeyTerms['name'];
-
-/** The name that a request gives its key; `null`: none. `undefined`: the request leaves names as they are. */
-export function nameAfter(request: Request): Name | undefined {
-  switch (request.operation) {
-    case 'terms':
-    case 'import':
-      return request.name;
-    case 'reshare':
-      return request.newcomers.length > 0 ? request.terms.name : undefined;
-    case 'delete':
-      return null;
-    // A new key has no other name that it could leave, and completing a pending key keeps its name.
-    case 'keygen':
-    case 'sign':
-    case 'refresh':
-    case 'approvals':
-      return undefined;
-    default:
-      return request satisfies never;
-  }
-}
 
 export interface KeyNames {
   /** The name by which rules judge the key. */
@@ -37,7 +15,8 @@ export interface KeyNames {
 }
 
 /**
- * How this party sees the names in a request. `stored` are its terms of the key, and `after` is that of {@link nameAfter}.
+ * How this party sees the names in a request. `stored` are its terms of the key, and `after` is the name that the request
+ * gives the key: `null` for none, `undefined` where the request leaves names as they are.
  *
  * A party that gets a share and brings none takes the name from the request. A false name does not get past the holders: a
  * resharing needs enough of them to sign, and each refuses to give new holders another name than its own.

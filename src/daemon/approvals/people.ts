@@ -12,9 +12,9 @@ import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import { hash } from '../../core/transcript.js';
+import type { AuditEvent } from '../../storage/audit/record.js';
 import { jsonIn, newerVersion } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import type { DaemonContext } from '../context.js';
 import { checkPersonalApproval, personalApprovalSchema } from './assertion.js';
 import {
   type Followed,
@@ -87,7 +87,12 @@ const firstVersion = z
     }),
   );
 
-type PeopleContext = Pick<DaemonContext, 'self' | 'record' | 'sync'>;
+interface PeopleContext {
+  readonly self: PartyName;
+  /** Writes to the audit log, and `sync` puts the records on the disk. */
+  readonly record: (event: AuditEvent) => void;
+  readonly sync: () => void;
+}
 
 export interface Enrolment {
   readonly person: string;
