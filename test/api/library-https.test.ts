@@ -62,6 +62,7 @@ test('the path of the url stays', async () => {
   for (const [end, prefix] of [
     ['', ''],
     ['/', ''],
+    ['/v1/', ''],
     ['/a/mpc', '/a/mpc'],
     ['/mpc/', '/mpc'],
   ]) {

@@ -82,7 +82,6 @@ test('a faulty call gets an MpcError through both doors', async () => {
       [() => key.sign(undefined as never), /neither a text nor bytes/],
       [() => key.sign({ message: { text: 'hello' } as never }), /neither a text nor bytes/],
       [() => key.sign({ message: 'hello', path: '0/5' } as never), /cannot name a path/],
-      [() => key.sign({ message: 'hello' }, { timeout: 5 } as never), /no option "timeout"/],
       [() => key.sign({ message: 'hello' }, { signal: new AbortController() as never }), /AbortSignal/],
       [() => key.signAll({ message: 'hello' } as never), /not a list/],
       [() => key.signAll([]), /items/],

@@ -11,7 +11,7 @@ import { fromHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { Signature } from '../../crypto/curve/ecdsa.js';
 import { requestOperation, runCommand } from '../control/client.js';
-import { bytesOf, checkArgument, checkOptions, isObject } from './arguments.js';
+import { bytesOf, checkArgument, isObject } from './arguments.js';
 import type { Door, KeyFacts, SignOrder } from './door.js';
 import { HttpsDoor } from './https.js';
 
@@ -124,8 +124,8 @@ export class Key {
   /** One request for up to 64 messages. Some kinds, such as `bitcoin`, need several signatures for one message. */
   async signAll(messages: readonly Message[], options: SignOptions = {}): Promise<Signature[]> {
     checkArgument(Array.isArray(messages), 'the messages are not a list', 'give [{ kind, message }]');
-    checkOptions(options, ['signal']);
-    const signal = options.signal ?? undefined;
+    // Other options are passed over: released programs may hand on objects with more fields.
+    const signal = options?.signal ?? undefined;
     const isSignal = signal === undefined || typeof signal.throwIfAborted === 'function';
     checkArgument(isSignal, 'the signal is not an AbortSignal', 'give the `signal` of an AbortController');
     const items = Array.from(messages, (message) => itemOf(message, this.path));

@@ -88,7 +88,9 @@ export class HttpsDoor implements Door {
         `${name} is missing, or has characters that do not belong in it`,
         'give it as `ecdsa-mpc clients add` has shown it',
       );
-    this.#base = parsed.origin + parsed.pathname.replace(/\/+$/, '');
+    const path = parsed.pathname.replace(/\/+$/, '');
+    // `/v1` alone is the beginning of the daemon's own routes, and no place behind a proxy.
+    this.#base = parsed.origin + (path === '/v1' ? '' : path);
     this.#authorization = `Bearer ${accessKeyId.trim()}.${secretAccessKey.trim()}`;
     this.#ca = ca;
   }
