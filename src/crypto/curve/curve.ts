@@ -214,6 +214,15 @@ export class Curve {
     return this.#points(this.parameters.multiplyAllPublic(values, this.#reduced(scalars)));
   }
 
+  /** All k_i·G, all k_i·P_i and all k_i·Q_i for secret k_i that are used in one session only. */
+  multiplyPairs(
+    Ps: readonly Point[],
+    Qs: readonly Point[],
+    ks: readonly bigint[],
+  ): [ofG: Point[], ofPs: Point[], ofQs: Point[]] {
+    return [this.multiplyBaseAll(ks), this.multiplyAll(Ps, ks), this.multiplyAll(Qs, ks)];
+  }
+
   /** The same points, in a form that is encoded without a division. */
   normalized(points: readonly Point[]): Point[] {
     return this.#points(Point.valuesOf(points, this));

@@ -157,8 +157,8 @@ export function transfer(
   if (bases === undefined) return undefined;
 
   const a = Array.from({ length: BASE_TRANSFERS }, () => curve.randomScalar(random));
-  const shared = bases.map((points) => curve.multiplyAll(points, a));
-  const A = concatBytes(...curve.multiplyBaseAll(a).map((A_i) => A_i.toBytes()));
+  const [multiplesOfG, ...shared] = curve.multiplyPairs(...bases, a);
+  const A = concatBytes(...multiplesOfG.map((A_i) => A_i.toBytes()));
   const kept = new Uint8Array(RECEIVER_BYTES);
   kept.set(transcriptOf(context, points, A));
   const writeKey = keyWriter(context, points, A, kept.subarray(TRANSCRIPT_BYTES));

@@ -104,6 +104,12 @@ for (const name of ['P-256', 'secp256k1'] as const) {
     for (const [i, kG] of curve.multiplyBaseAll(scalars).entries())
       assert.ok(kG.equals(curve.multiplyBase(scalars[i]!)), `${i}`);
     assert.deepEqual(curve.multiplyBaseAll([]), []);
+    const [ofG, ofPs, ofQs] = curve.multiplyPairs(all, [...all].reverse(), scalars);
+    for (const [i, k] of scalars.entries()) {
+      assert.ok(ofG[i]!.equals(G.multiplyPublic(k)), `${i}`);
+      assert.ok(ofPs[i]!.equals(all[i]!.multiplyPublic(k)), `${i}`);
+      assert.ok(ofQs[i]!.equals(all.at(-1 - i)!.multiplyPublic(k)), `${i}`);
+    }
   });
 
   test(`${name}: encodings`, () => {
