@@ -38,12 +38,22 @@ const isGiven = (uid: number): boolean => uid === 0 && process.getuid?.() !== 0;
 
 /**
  * Whether `folder` is a Secret or a ConfigMap of Kubernetes: root's, with root's link `..data`, through which the names of
- * the files lead. Its mode lets everybody write, but Kubernetes always mounts it read-only.
+ * the files lead. The mode of such a folder lets everybody write.
  */
 function isVolume(folder: string): boolean {
   if (fs.statSync(folder).uid !== 0 || !exists(join(folder, '..data'))) return false;
   const data = fs.lstatSync(join(folder, '..data'));
   return data.isSymbolicLink() && data.uid === 0;
+}
+
+/** Whether nobody can write to `folder`, whatever its mode says. Kubernetes mounts its volumes like this. */
+function isMountedReadOnly(folder: string): boolean {
+  try {
+    fs.accessSync(folder, fs.constants.W_OK);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EROFS';
+  }
 }
 
 /** What to do about a secret file that {@link isOpenToOthers}. */
@@ -127,7 +137,7 @@ function checkWriters(path: string, stats: fs.Stats): void {
     });
   // The mode of a link means nothing: who can write to its folder can replace it.
   if (stats.isSymbolicLink() || (stats.isDirectory() && (stats.mode & STICKY) !== 0)) return;
-  if ((stats.mode & WRITE) !== 0 && !(stats.isDirectory() && isVolume(path)))
+  if ((stats.mode & WRITE) !== 0 && !(stats.isDirectory() && isVolume(path) && isMountedReadOnly(path)))
     throw new MpcError('FILE', `${shown} can be changed by other users`, {
       hint: `run: chmod go-w ${shown}`,
     });

@@ -1,6 +1,15 @@
 /** Files of other users, and of root: who may use them, and what a command run by root leaves. */
 import assert from 'node:assert/strict';
-import { chmodSync, chownSync, lchownSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import fs, {
+  chmodSync,
+  chownSync,
+  lchownSync,
+  mkdirSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { moveInPlace, PUBLIC, putInPlace, SECRET, writeNewFile } from '#src/storage/files/files.js';
@@ -80,6 +89,18 @@ function mounted(name: string, folderMode: number, mode: number): string {
   return join(volume, 'secret');
 }
 
+/** Has every folder look as if it were mounted read-only. */
+function mountReadOnly(t: TestContext): void {
+  const { mock } = t.mock.method(fs, 'accessSync', () => {
+    throw Object.assign(new Error('read-only file system'), { code: 'EROFS' });
+  });
+  syncBuiltinESMExports();
+  t.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+  });
+}
+
 test('a process that is not root takes secrets from volumes of Kubernetes', { skip: !isRoot }, (t) => {
   chmodSync(folder, 0o755);
   const [own, open, plain, forged] = [
@@ -92,6 +113,9 @@ test('a process that is not root takes secrets from volumes of Kubernetes', { sk
   lchownSync(join(folder, 'forged', '..data'), USER, USER);
   const sound = [own, plain, mounted('sticky', 0o3777, 0o440), mounted('default', 0o3777, 0o640)];
   asUser(t, USER);
+  // A copy of a volume on a disk that can be written: everybody can replace its links.
+  assert.throws(() => checkUnalterable(plain), /plain can be changed by other users/);
+  mountReadOnly(t);
   for (const path of [...sound, join(folder, 'plain', '..2026_01_01', 'secret')]) {
     checkUnalterable(path);
     checkPrivateFile(path, 'a hint');
