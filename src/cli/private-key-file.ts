@@ -48,6 +48,9 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
   const bytes = readBytes(path);
   try {
     const text = savedPem(savedText(bytes));
+    const count = text.match(/-----BEGIN [A-Z ]*PRIVATE KEY-----/g)?.length ?? 0;
+    if (count > 1)
+      throw unreadable(`the file has ${count} private keys`, 'give a file with only the key that you mean');
     const word = unwrapped(text);
     if (/^(?:0x)?[0-9a-f]{64}$/i.test(word)) return found(Secret.own(savedHex(word)!));
     if (word.startsWith('xprv')) return await extendedKey(word);

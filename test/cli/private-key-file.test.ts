@@ -269,3 +269,9 @@ test('keys of OpenSSH that are damaged, too costly or of another type are refuse
     );
   assert.deepEqual(questions, []);
 });
+
+test('a file with two private keys is refused, also if one of them is quoted', async () => {
+  const make = (): string => openssl('ecparam', '-name', 'prime256v1', '-genkey', '-noout').toString();
+  for (const first of [make(), make().replace(/^(?=.)/gm, '> ')])
+    assert.match(await refusal(first + make()), /the file has 2 private keys/);
+});

@@ -196,8 +196,9 @@ export function parseBackup(file: Uint8Array | string): Backup {
     return decodeBackup(typeof file === 'string' ? bytesOfText(file) : file);
   } catch (error) {
     if (!(error instanceof UndecodableError)) throw error;
-    throw new MpcError('BACKUP', `the file is damaged, or is not a backup: ${error.message}`, {
-      hint: 'use an exact copy of the file that was written: a backup with a single changed byte is refused',
+    const why = /not enough (data|entries)/.test(error.message) ? 'its end is missing' : error.message;
+    throw new MpcError('BACKUP', `the file is damaged, or is not a backup: ${why}`, {
+      hint: 'use a whole copy of the backup, without other text: a single changed byte or digit is refused',
     });
   }
 }

@@ -3,6 +3,20 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'a writable copy of a volume is trusted',
+    file: 'storage/files/private',
+    edits: [[' && isMountedReadOnly(path)', '']],
+    test: 'storage/files/owners',
+    named: 'a process that is not root takes secrets',
+  },
+  {
+    name: 'one of two private keys is taken',
+    file: 'cli/private-key-file',
+    edits: [['if (count > 1)', 'if (false)']],
+    test: 'cli/private-key-file',
+    named: 'a file with two private keys',
+  },
+  {
     name: 'the checksum of a WIF key is not compared',
     file: 'cli/wif-key',
     edits: [['!equalBytes(sha256(sha256(payload)).subarray(0, 4), decoded.bytes.subarray(-4))', 'false']],

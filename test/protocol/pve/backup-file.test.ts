@@ -343,6 +343,7 @@ test('only the one canonical encoding is read', () => {
   for (const [name, form] of Object.entries(binaryForms)) {
     assert.throws(() => parseBackup(form), refusal(/is damaged, or is not a backup/), name);
   }
+  assert.throws(() => parseBackup(toHex(file.subarray(0, -40))), refusal(/its end is missing/));
 });
 
 // Any file is either read or refused with BACKUP
