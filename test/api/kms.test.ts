@@ -404,7 +404,9 @@ test('a CreateKey that is sent again makes no second key', async () => {
   assert.equal(first.status, 200);
   const later = signed(client, 'CreateKey', body, new Date(Date.now() + 5_000));
   assert.deepEqual((await post({ ...later, ...call }, body)).body, first.body);
-  const replays = [headers, { ...headers, 'amz-sdk-invocation-id': 'two' }].map((each) => post(each, body));
+  const replays = [headers, { ...headers, 'amz-sdk-invocation-id': 'two' }, later].map((each) =>
+    post(each, body),
+  );
   for (const replay of await Promise.all(replays)) assert.equal(replay.body.__type, 'ThrottlingException');
   assert.equal(countKeys(), count + 1);
 });

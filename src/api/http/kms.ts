@@ -23,7 +23,12 @@ type Handler = (session: ClientSession, input: unknown, attempt: Attempt) => obj
 const HANDLERS: Readonly<Record<string, Handler>> = { ...reading, CreateAlias, CreateKey, Sign, Verify };
 
 /** An attempt that no signature proves, and that repeats no other. */
-const SINGLE: Attempt = { invocation: undefined, isGone: () => false, checkFresh: async () => {} };
+const SINGLE: Attempt = {
+  invocation: undefined,
+  isGone: () => false,
+  noteUse: () => {},
+  checkFresh: async () => {},
+};
 
 /** Carries out the command that the header names. `describeKmsError` answers what it throws. */
 export async function answerKms(

@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'the signature of a retry can be used again',
+    file: 'api/http/kms/retries',
+    edits: [['attempt.noteUse();', ';']],
+    test: 'api/kms',
+    named: 'a CreateKey that is sent again',
+  },
+  {
     name: 'a client names a key that it was given',
     file: 'api/clients/rights',
     edits: [['!hasMade(client, keyId)', 'false']],

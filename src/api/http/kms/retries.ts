@@ -26,6 +26,8 @@ export interface Attempt {
   readonly isGone: () => boolean;
   /** Throws for a signed request that may have been carried out before. */
   readonly checkFresh: () => Promise<void>;
+  /** Notes the signature of a retry, which could otherwise be sent again as a new call. */
+  readonly noteUse: () => void;
 }
 
 /** `useSignature` throws {@link AuthenticationError} for a signature that was used before. */
@@ -38,6 +40,13 @@ export function attemptOf(
   return {
     invocation: invocation ? hashOf(String(invocation)) : undefined,
     isGone: () => socket.destroyed,
+    noteUse() {
+      try {
+        useSignature();
+      } catch (error) {
+        if (!(error instanceof AuthenticationError)) throw error;
+      }
+    },
     async checkFresh() {
       try {
         useSignature();
@@ -83,7 +92,8 @@ export async function answerOnce(
     [...calls].find((call) => call.order === hash && isWanted(call));
   const { invocation } = attempt;
   const retried = () => invocation && find((call) => call.attempt.invocation === invocation);
-  if (!retried()) await attempt.checkFresh();
+  if (retried()) attempt.noteUse();
+  else await attempt.checkFresh();
   const call = retried() || find(isAbandoned) || begin(calls, session.clock, { order: hash, attempt }, ask);
   const wasAnswered = call.state === 'answered';
   call.attempt = attempt;
