@@ -58,6 +58,20 @@ test('a client signs with a key that it has made, also after a restart and under
   assert.deepEqual(idsOf(add('maker')), [given]);
 });
 
+test('a client that makes keys needs no other key, and every other client needs one', async () => {
+  assert.throws(
+    () => commands().clients.add({ name: 'idle', keys: [], may: ['sign'] }),
+    /would have no keys/,
+  );
+  const client = commands().clients.add({ name: 'founder', keys: [], may: ['sign', 'keygen'] });
+  await daemons.restart('alice');
+  assert.deepEqual(idsOf(client), []);
+  await assert.rejects(ask(client, 'sign', { items }), /does not name the key/);
+  const { keyId } = await ask(client, 'keygen', { kinds: ['text'] });
+  assert.equal((await ask(client, 'sign', { key: keyId, items })).keyId, keyId);
+  assert.deepEqual(idsOf(client), [keyId]);
+});
+
 test('the kinds that the operator has chosen also hold for a key that the client has made', async () => {
   const client = add('narrow', ['bytes']);
   const { keyId } = await ask(client, 'keygen', { kinds: ['text'] });

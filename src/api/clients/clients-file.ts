@@ -43,6 +43,8 @@ const clientOfFormat1 = z.strictObject({
 });
 
 const clientSchema = clientOfFormat1.extend({
+  /** A client that makes keys may have been given none. */
+  keys: keyIds.max(MAX_KEYS),
   /** The keys that it has made. */
   made: keyIds.max(MAX_MADE),
   /** Keys whose making it has begun, and not completed. It cannot use them. */

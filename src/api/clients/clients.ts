@@ -34,11 +34,14 @@ export const secretText = ({ secret }: Client): string => Buffer.from(secret).to
 /** As which client the ssh-agent asks. */
 export const SSH_AGENT = 'ssh-agent';
 
+/** The kinds of a client without keys: those of a key whose maker names none. */
+const DEFAULT_KINDS = ['bytes'] as const;
+
 /** What is told of a new client. */
 export const newClient = z.strictObject({
   name: clientNameField.refine((name) => name !== SSH_AGENT, 'is the name of the ssh-agent'),
   /** Names of keys, or the first digits of their ids. */
-  keys: z.array(z.string().max(80)).min(1),
+  keys: z.array(z.string().max(80)),
   /** Default: all that these keys sign, and all that a key of its own making signs. */
   kinds: kindsField.optional(),
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
@@ -88,6 +91,10 @@ export class Clients {
       throw new MpcError('USAGE', `a daemon has at most ${MAX_CLIENTS} clients`, {
         hint: 'remove one that is not used: ecdsa-mpc clients remove NAME',
       });
+    if (keys.length === 0 && !may.includes('keygen'))
+      throw new MpcError('USAGE', `the client ${name} would have no keys`, {
+        hint: 'name its keys with --keys, or let it make keys with --may keygen,sign',
+      });
     if (keys.length > MAX_KEYS)
       throw new MpcError('USAGE', `a client is given at most ${MAX_KEYS} keys, not ${keys.length}`, {
         hint: 'divide the keys among several clients',
@@ -99,7 +106,7 @@ export class Clients {
       accessKeyId: newAccessKeyId(),
       secret: randomBytes(SECRET_BYTES),
       keys: chosen.map(({ keyId }) => keyId),
-      kinds: [...(kinds ?? signed)],
+      kinds: [...(kinds ?? (keys.length === 0 ? DEFAULT_KINDS : signed))],
       may: [...may],
       made: [],
       begun: [],

@@ -144,7 +144,9 @@ function signing(view: ClientView, asked: Order): Order {
   const kinds = kindsOf(view.client, key);
   const items = asked.items?.map(({ kind = kinds.length === 1 ? kinds[0]! : 'bytes', ...item }) => {
     if (kinds.includes(kind)) return { ...item, kind };
-    throw forbidden(view.client, `have ${kind} signed with this key, but ${kinds.join(', ') || 'nothing'}`);
+    const others =
+      kinds.length === 0 ? ', nor any other kind that the key signs' : `, but ${kinds.join(', ')}`;
+    throw forbidden(view.client, `have ${kind} signed with this key${others}`);
   });
   return { ...asked, key: printId(key.keyId), items };
 }

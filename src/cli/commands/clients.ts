@@ -10,7 +10,7 @@ import { requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
 
 interface AddOptions extends SharedOptions {
-  readonly keys: string[];
+  readonly keys?: string[];
   readonly kinds?: KindName[];
   readonly may: Permission[];
 }
@@ -62,9 +62,10 @@ export function clientsCommand(context: CommandContext): Command {
     )
     .argument('<name>', 'a name for the program, which approvers and the audit log see')
     .addOption(
-      new Option('--keys <keys>', 'the keys that it may use, separated by commas')
-        .argParser(namesOption)
-        .makeOptionMandatory(),
+      new Option(
+        '--keys <keys>',
+        'the keys that it may use, separated by commas; needed unless it may make keys',
+      ).argParser(namesOption),
     )
     .addOption(kindsOption('all that these keys sign'))
     .addOption(
@@ -73,7 +74,7 @@ export function clientsCommand(context: CommandContext): Command {
         .default(['sign'], 'sign'),
     )
     .action(async (name: string, _options, self: Command) => {
-      const { keys, kinds, may } = self.optsWithGlobals<AddOptions>();
+      const { keys = [], kinds, may } = self.optsWithGlobals<AddOptions>();
       const added = await run(self, 'add-client', { name, keys, kinds: kinds && [...kinds], may });
       const { accessKeyId, secretAccessKey } = added;
       tell(self, added, [`access key id:      ${accessKeyId}`, `secret access key:  ${secretAccessKey}`]);
@@ -110,4 +111,4 @@ export function clientsCommand(context: CommandContext): Command {
 }
 
 const clientLine = ({ name, accessKeyId, keys, kinds, may }: CommandResult<'clients'>['clients'][number]) =>
-  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ')}; kinds ${kinds.join(', ')}`;
+  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ')}`;
