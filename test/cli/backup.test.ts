@@ -116,9 +116,15 @@ test('verify refuses another key, another party, another share, and what is no p
   await fails(backup('verify', 'alice.hex', '--public-key', 'safe.key.pem'), 2, /not a PEM public key/);
 });
 
-test('an altered file is refused, also where only its last byte or its first differs', async () => {
+test('an altered file is refused, and one that was only saved in another way is not', async () => {
   const text = read('alice.hex');
-  for (const altered of [text.trimEnd(), `\ufeff${text}`, `${text.slice(0, 900)}${text.slice(902)}`]) {
+  writeFileSync(join(cwd, 'saved.hex'), `\ufeff${text.trimEnd()}`);
+  assert.equal((await backup('verify', 'saved.hex')).status, 0);
+  for (const altered of [
+    text.trimEnd().slice(0, -2),
+    `00${text}`,
+    `${text.slice(0, 900)}${text.slice(902)}`,
+  ]) {
     writeFileSync(join(cwd, 'altered.hex'), altered);
     await fails(backup('verify', 'altered.hex'), 5, /^ecdsa-mpc: the file is damaged, or is not a backup/);
   }
