@@ -318,7 +318,7 @@ export const settingsSchema = z.strictObject({
     .prefault('manual')
     .describe(
       'who decides on requests of other parties: `"manual"`, the user, by `approve` and `reject`; `"auto"`, nobody: ' +
-        'everything is approved; a program: `{"command": ["/path/of/a/program", "argument", …], "timeout": "30s"}`; or ' +
+        'everything is approved but what `approveAlso` can name; a program: `{"command": ["/path/of/a/program", "argument", …], "timeout": "30s"}`; or ' +
         '`"policy"`, the rules and people of the approval policy, also on requests of this party itself',
     ),
   ...shape,
