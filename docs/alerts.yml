@@ -1,4 +1,4 @@
-# Alert rules for Prometheus to begin with. docs/operations.md explains the metrics.
+# Alert rules for Prometheus to begin with. docs/monitoring.md explains the metrics.
 groups:
   - name: ecdsa-mpc
     rules:

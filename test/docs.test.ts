@@ -58,11 +58,11 @@ test('the generated tables are those that the program makes now', async () => {
     assert.ok(read(path) === text, `${path}: write them anew with \`make reference\``);
 });
 
-test('docs/operations.md lists what a program that decides is given', () => {
+test('docs/deciding.md lists what a program that decides is given', () => {
   const request = /^export interface ApprovalRequest \{\n(.*?)^\}/ms.exec(
     read('src/daemon/approvals/approval-request.ts'),
   )![1]!;
-  const given = section('docs/operations.md', '## Who approves');
+  const given = section('docs/deciding.md', '## Who approves');
   for (const field of matches(request, /^ {2}readonly (\w+)/gm))
     assert.ok(given.includes(`\`${field}\``), field);
 });
@@ -86,12 +86,12 @@ test('the rules and tests in docs/approvals.md are sound', () => {
   );
 });
 
-test('docs/operations.md lists every metric, and the alert rules use no others', () => {
+test('docs/monitoring.md lists every metric, and the alert rules use no others', () => {
   const source = read('src/api/metrics.ts');
   const named = matches(source, /(?:name: `\$\{PREFIX\}|gauge\(\s*')([a-z_]+)/g).map(
     (name) => `ecdsa_mpc_${name}`,
   );
-  const listed = rows(section('docs/operations.md', '## Monitoring')).slice(1);
+  const listed = rows(read('docs/monitoring.md')).slice(1);
   assert.deepEqual(listed.map(([name]) => name!.replaceAll('`', '')).sort(), named.sort());
   const used = matches(read('docs/alerts.yml'), /(ecdsa_mpc_[a-z_]+)/g);
   assert.deepEqual(
@@ -121,11 +121,11 @@ test('the alert rules fire when they should', (context) => {
   promtool(context, folder, 'test', 'rules', ...readdirSync(folder));
 });
 
-test('Prometheus takes the configuration in docs/operations.md', (context) => {
+test('Prometheus takes the configuration in docs/monitoring.md', (context) => {
   const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-prometheus-'));
   context.after(() => rmSync(folder, { recursive: true }));
   const [, configuration = ''] = /^```yaml\n(.*?)^```/ms.exec(
-    section('docs/operations.md', '### Prometheus'),
+    section('docs/monitoring.md', '## Prometheus'),
   )!;
   writeFileSync(join(folder, 'prometheus.yml'), configuration);
   cpSync(join(root, 'docs', 'alerts.yml'), join(folder, 'alerts.yml'));

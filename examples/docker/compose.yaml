@@ -1,4 +1,4 @@
-# Four parties. docs/operations.md says how to use it.
+# Four parties. docs/deployment.md says how to use it.
 x-party: &party
   image: ecdsa-mpc
   # `docker build` has made it: a registry may have another one of that name.

@@ -267,7 +267,7 @@ const shape = {
     .optional()
     .describe(
       'a program that is given each request that begins to wait for people here, as JSON on its standard input: ' +
-        '`["/path/of/a/program", "argument", …]`; see docs/operations.md',
+        '`["/path/of/a/program", "argument", …]`; see docs/deciding.md',
     ),
   requestTimeout: durationField
     .prefault('24h')

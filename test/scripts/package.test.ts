@@ -121,10 +121,10 @@ test('it becomes a service by the commands in docs/getting-started.md, without a
   }
 });
 
-test('four parties sign in containers, by the commands in docs/operations.md', {
+test('four parties sign in containers, by the commands in docs/deployment.md', {
   skip: NO_COPY,
 }, async () => {
-  const [, section = ''] = /^## Containers\n(.*)/ms.exec(read('docs/operations.md'))!;
+  const [, section = ''] = /^## Containers\n(.*)/ms.exec(read('docs/deployment.md'))!;
   const [setUp = '', keygen = '', approve = '', sign = ''] = [...section.matchAll(/^```\n(.*?)^```/gms)].map(
     ([, commands = '']) => commands.trimEnd(),
   );

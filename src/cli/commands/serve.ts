@@ -31,7 +31,7 @@ export function serveCommand(context: CommandContext): Command {
     .description(
       'Run this party as a daemon. It keeps the links to the other parties, and takes part in the ' +
         'requests that this party approves: by hand (`requests`, `approve`, `reject`), always, or as a ' +
-        'program decides; see the settings in docs/operations.md. The commands `sign`, `refresh`, ' +
+        'program decides; see the settings in docs/deciding.md. The commands `sign`, `refresh`, ' +
         '`keygen`, `keys` and `status` of this party use its daemon. SIGTERM or Ctrl-C ends it when ' +
         'running operations have ended; a second one ends it at once.',
     )
