@@ -24,8 +24,10 @@ test('help loads nothing but the command line', async () => {
   const others = modulesIn(stdout).filter((name) => !name.startsWith('cli/'));
   assert.deepEqual(others.sort(), [
     'config/duration',
+    'core/bytes',
     'core/errors',
     'core/json',
+    'core/saved-text',
     'core/untrusted',
     'network/log',
     'network/throttle',
