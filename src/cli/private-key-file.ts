@@ -8,7 +8,7 @@ import { MpcError } from '../core/errors.js';
 import { jsonSlip } from '../core/json-slips.js';
 import { passphraseForms } from '../core/saved-passphrase.js';
 import { savedPem } from '../core/saved-pem.js';
-import { savedHex, savedText, unwrapped } from '../core/saved-text.js';
+import { forgetLastMatch, savedHex, savedText, unwrapped } from '../core/saved-text.js';
 import { printable } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import { jsonIn, readBytes } from '../storage/files/files.js';
@@ -65,6 +65,7 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
     return await opensslKey(pem.bytes, true, ask, hintFor(word));
   } finally {
     bytes.fill(0);
+    forgetLastMatch();
   }
 }
 

@@ -1,5 +1,5 @@
 /** PEM (RFC 7468) as people save it: indented, quoted in a mail, wrapped anew, or on one line in a password manager. */
-import { unwrapped } from './saved-text.js';
+import { forgetLastMatch, unwrapped } from './saved-text.js';
 
 const DASHES = '-----';
 /** The header of a key that OpenSSL has encrypted in its traditional form (RFC 1421). */
@@ -25,6 +25,7 @@ export function savedPem(text: string): string {
     }
     isAfterBlock = block !== undefined && isBlank(parts[at]!);
   }
+  forgetLastMatch();
   return pem;
 }
 

@@ -99,6 +99,9 @@ export function savedPieces(): (piece: Uint8Array) => Uint8Array {
   };
 }
 
+/** V8 keeps the text of the last match of any regular expression alive. This replaces that text, which may be a secret. */
+export const forgetLastMatch = (): void => void /^/.test('');
+
 /** `text` without any white space, also without the invisible characters that web pages and mail put into long words. */
 export const unwrapped = (text: string): string => text.replace(/[\s\u00ad\u200b-\u200d\u2060]+/g, '');
 
