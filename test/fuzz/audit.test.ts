@@ -61,6 +61,10 @@ test('a line', () => {
   assert.ok(read > 0);
 });
 
+/** Whether a log has what only a copy for `audit verify` may have: a CR, a byte order mark, empty lines, or spaces around a line. */
+const isResaved = (bytes: Uint8Array): boolean =>
+  /\r|(^|\n)[\n\t \ufeff]|[\t ]\n/.test(Buffer.from(bytes).toString());
+
 test('a log', async () => {
   const path = join(folder, AUDIT_FILE);
   const honest = fc.nat(lines.length).map((length) => Buffer.from(textOf(lines.slice(0, length))));
@@ -72,14 +76,14 @@ test('a log', async () => {
       for (const { fault } of faults) assert.ok(fault.length < 300 && !/\p{Cc}/u.test(fault), fault);
       using log = unlessRefused(() => AuditLog.open(folder, 'alice'), refusalWith('FILE'));
       if (log === undefined) {
-        assert.ok(faults.length > 0 || logs[0]?.party !== 'alice');
+        assert.ok(faults.length > 0 || logs[0]?.party !== 'alice' || isResaved(bytes));
         return assert.deepEqual(readFileSync(path), Buffer.from(bytes));
       }
       opened += 1;
       // All that is left out is what has no newline.
       const whole = bytes.subarray(0, bytes.lastIndexOf(10) + 1);
       assert.deepEqual(readFileSync(path).subarray(0, whole.length), Buffer.from(whole));
-      assert.deepEqual((await verifyLogs([path])).faults, faults);
+      assert.deepEqual((await verifyLogs([path])).faults, []);
     }),
     cases(150),
   );

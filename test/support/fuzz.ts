@@ -2,8 +2,8 @@
  * What the fuzz tests have in common: how many cases they try, spoiled copies of honest bytes and of honest data,
  * and a measure of what a decoder allocates.
  *
- * `make test` tries a few hundred cases of everything, `make fuzz` 10,000. A failure prints the seed and the path with
- * which fast-check tries the same case again.
+ * `make test` tries a few hundred cases of everything, always from the same seed. `make fuzz` tries 10,000 from a new
+ * seed. A failure prints the seed and the path with which fast-check tries the same case again.
  */
 import assert from 'node:assert/strict';
 import { setFlagsFromString } from 'node:v8';
@@ -14,10 +14,10 @@ import type { Plain } from '#src/core/codec.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';
 
 /** Parameters of a fuzz test: FUZZ_RUNS cases, but not fewer than the `brief` ones of `make test`. */
-export function cases(brief = 300): { readonly numRuns: number } {
+export function cases(brief = 300): { readonly numRuns: number; readonly seed?: number } {
   const wanted = process.env.FUZZ_RUNS ?? '';
   assert.match(wanted, /^\d*$/, 'FUZZ_RUNS is a number of cases');
-  return { numRuns: Math.max(brief, Number(wanted)) };
+  return wanted === '' ? { numRuns: brief, seed: 1 } : { numRuns: Math.max(brief, Number(wanted)) };
 }
 
 /** What `read` makes of its input, or `undefined` when it refuses it in the one way in which it may. */

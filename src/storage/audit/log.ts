@@ -43,6 +43,7 @@ const FULL_BYTES = 16 * 1024 * 1024;
 const NEWEST = 30;
 
 const NEWLINE = Uint8Array.of(10);
+const CR = 13;
 
 /** Events with which a file begins that continues another. */
 const CARRIED: ReadonlySet<AuditEvent['event']> = new Set(['continued', 'carried', 'begun']);
@@ -86,8 +87,8 @@ export class AuditLog implements Disposable {
   #read(): number {
     const chain = new Chain(this.party);
     for (const line of this.#file.lines(MAX_RECORD_BYTES)) {
-      // A line that is longer than any record was not left by a crash.
-      if (!line.isWhole && line.bytes !== undefined) return line.bytes.length;
+      // No crash leaves a line that is longer than any record, or a CR: an editor may have made one line of all records.
+      if (!line.isWhole && line.bytes !== undefined && !line.bytes.includes(CR)) return line.bytes.length;
       const { record, fault } = line.isWhole ? chain.read(line) : { fault: 'has no end' };
       if (fault === NEWER) throw newerVersion(this.#file.path);
       if (record === undefined || fault !== undefined)

@@ -324,6 +324,15 @@ test('a log that was changed in any line is refused, and stays as it is', () => 
   }
 });
 
+test('a log that was saved with other line ends is refused, and is not cut as the rest of a crash', () => {
+  const folder = newFolder();
+  const lines = writeLog(folder, 'alice', everything('alice'));
+  for (const end of ['\r', '\r\n']) {
+    writeFileSync(join(folder, AUDIT_FILE), lines.map((line) => line + end).join(''));
+    refused(folder, /: line 1 /);
+  }
+});
+
 test('lines dropped, repeated, swapped, put in or of another log are refused', () => {
   const folder = newFolder();
   const lines = writeLog(folder, 'alice', everything('alice'));
