@@ -1,8 +1,8 @@
 /** Carries out the commands of a daemon's users, whichever door they come through. */
 import type { z } from 'zod';
-import { formatDuration } from '../config/duration.js';
 import { anyOf } from '../core/abort-signal.js';
 import { compiled } from '../core/codec.js';
+import { formatDuration } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';

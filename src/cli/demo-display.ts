@@ -1,5 +1,5 @@
 /** Shows the parties of `demo`: one changing line per party on a terminal, plain lines elsewhere, or JSON. */
-import { formatDuration } from '../config/duration.js';
+import { formatDuration } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
 import { terminalSafe } from '../core/untrusted.js';
 import type { PartyEvent, StepMillis } from '../party/events.js';

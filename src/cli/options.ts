@@ -2,8 +2,8 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ServiceControl } from '../api/serve.js';
-import { parseDuration } from '../config/duration.js';
 import type { KindName } from '../content/content.js';
+import { parseDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';

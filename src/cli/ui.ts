@@ -1,6 +1,6 @@
 /** Prints events, results and errors, as text or JSON. */
 import { inspect } from 'node:util';
-import { formatDuration } from '../config/duration.js';
+import { formatDuration } from '../core/duration.js';
 import type { MpcError, PartyName } from '../core/errors.js';
 import { asciiJson, folded, terminalSafe, WIDTH } from '../core/untrusted.js';
 import type { CeremonyDone, DaemonEvent, PartyEvent, StepName } from '../party/events.js';

@@ -7,11 +7,11 @@
  */
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
+import { MAX_DURATION_MILLIS, parseDuration } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { checkProgram, displayPath, exists, isPlainFile, readText } from '../storage/files/files.js';
 import { checkUnalterable } from '../storage/files/private.js';
 import { type Address, parseListenAddress } from './cluster.js';
-import { MAX_DURATION_MILLIS, parseDuration } from './duration.js';
 import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
 
 /** A program of the user that the daemon runs: see daemon/approvals/program.ts. */

@@ -2,8 +2,9 @@
  * Tells which stored keys cannot be used. The opening of the state folder finds damaged manifests. Shares take longer, so they
  * are read here, one at a time while the daemon works: a damaged one is known before it is needed.
  */
+
+import { pause } from '../core/clock.js';
 import { asMpcError, type MpcError } from '../core/errors.js';
-import { pause } from '../party/clock.js';
 import type { DaemonContext } from './context.js';
 
 /** Pause before each key, which takes up to a millisecond. */

@@ -2,8 +2,8 @@
 import type { ClusterConfig } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import type { Random } from '../core/bytes.js';
+import type { Clock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
-import type { Clock } from '../party/clock.js';
 import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
 import type { KeyKind, SessionContext } from '../party/session.js';

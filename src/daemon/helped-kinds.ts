@@ -1,5 +1,5 @@
 /** The kinds of presignatures that this party has lately helped its peers to make. A set-up stays loaded for each of them. */
-import type { Clock } from '../party/clock.js';
+import type { Clock } from '../core/clock.js';
 import type { PresignatureKind } from '../party/operations/operation.js';
 import { kindName } from './presignature-pool.js';
 

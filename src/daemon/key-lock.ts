@@ -10,9 +10,10 @@
  * A peer that has a key reserved and does nothing, or begins and never goes on, would keep the key from everybody else.
  * So each peer has a limited time on each key, for all its requests together.
  */
+
+import type { Clock } from '../core/clock.js';
 import { Condition } from '../core/condition.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import type { Clock } from '../party/clock.js';
 
 /** The key is in use. The same can be tried again later. */
 export class BusyError extends MpcError {

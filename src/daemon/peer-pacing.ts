@@ -1,7 +1,8 @@
 /** Paces the reading of each peer's requests, so that no peer can hold up the others or fill the audit log. */
+
+import type { Clock } from '../core/clock.js';
 import { Semaphore } from '../core/condition.js';
 import type { PartyName } from '../core/errors.js';
-import type { Clock } from '../party/clock.js';
 
 /**
  * The n-th request of a peer in a row that ends without a result makes the next one wait n times so many milliseconds. A peer

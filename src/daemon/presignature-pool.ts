@@ -4,9 +4,9 @@
  * their parts of it for that party.
  */
 import { equalBytes } from '../core/bytes.js';
+import type { Clock } from '../core/clock.js';
 import { Semaphore } from '../core/condition.js';
 import { invariant, type PartyName } from '../core/errors.js';
-import type { Clock } from '../party/clock.js';
 import type { PresignatureKind } from '../party/operations/operation.js';
 import { printId } from '../protocol/key-share.js';
 import type { Presignature } from '../protocol/presign.js';

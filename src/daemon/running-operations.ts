@@ -1,6 +1,7 @@
 /** The operations that are running, for `status`. */
+
+import type { Clock } from '../core/clock.js';
 import { Condition } from '../core/condition.js';
-import type { Clock } from '../party/clock.js';
 import type { Progress } from '../protocol/session/run.js';
 
 export interface RunningOperation {

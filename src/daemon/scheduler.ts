@@ -3,9 +3,9 @@
  * that needs its key alone has all participants reserve the key first. A failed attempt is repeated while no share has left.
  */
 import { setImmediate } from 'node:timers/promises';
+import { pause } from '../core/clock.js';
 import { Condition, Semaphore } from '../core/condition.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { pause } from '../party/clock.js';
 import type { Outcome } from '../party/operations/operation.js';
 import { MAX_ITEMS } from '../protocol/sign.js';
 import { MAX_ATTEMPTS } from './control-messages.js';

@@ -5,6 +5,7 @@
  */
 import { partiesOf } from '../config/cluster.js';
 import { toHex } from '../core/bytes.js';
+import type { Clock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import { messageDigest } from '../crypto/curve/digest.js';
@@ -12,7 +13,6 @@ import type { KeyShare, Sharing } from '../protocol/key-share.js';
 import { confirmRound } from '../protocol/session/run.js';
 import { Keystore } from '../storage/keystore/keystore.js';
 import { type BackupMaker, backupText, type MadeBackup } from './backup.js';
-import type { Clock } from './clock.js';
 import type { CeremonyDone, EventSink, PartyEvent, StepMillis, StepName } from './events.js';
 import { STEPS } from './events.js';
 import { NO_LOG } from './key-log.js';

@@ -7,6 +7,7 @@
  */
 import type { ClusterConfig } from '../config/cluster.js';
 import { equalBytes } from '../core/bytes.js';
+import type { Clock } from '../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import {
   type AgreedSharing,
@@ -35,7 +36,6 @@ import type {
   StoredKey,
 } from '../storage/keystore/keystore.js';
 import type { KeyTerms } from '../storage/keystore/terms.js';
-import type { Clock } from './clock.js';
 import { ShareEraser } from './erasure.js';
 import type { EventSink, PartyEvent } from './events.js';
 import type { KeyLog } from './key-log.js';

@@ -4,10 +4,10 @@
  */
 import { clusterParty } from '../config/cluster.js';
 import { randomBytes } from '../core/bytes.js';
+import { systemClock } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
-import { systemClock } from './clock.js';
 import type { PartyEvent } from './events.js';
 import { CommandLog } from './key-log.js';
 import { KeyRing } from './key-ring.js';

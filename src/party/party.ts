@@ -5,10 +5,10 @@
 
 import type { ClusterConfig } from '../config/cluster.js';
 import { clusterParty } from '../config/cluster.js';
-import { formatDuration } from '../config/duration.js';
 import { type Identity, loadIdentity } from '../config/identity.js';
 import { anyOf, type CombinedSignal } from '../core/abort-signal.js';
 import { randomBytes } from '../core/bytes.js';
+import { formatDuration } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
 import { MpcError } from '../core/errors.js';
 import { engineName } from '../crypto/math/modpow.js';

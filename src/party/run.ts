@@ -2,12 +2,12 @@
 
 import { clusterParty, partiesOf } from '../config/cluster.js';
 import { type Secret, toHex } from '../core/bytes.js';
+import { systemClock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import { messageDigest } from '../crypto/curve/digest.js';
 import { recipientFromPem } from '../protocol/pve/recipient.js';
 import type { RecoveryKey } from './backup.js';
-import { systemClock } from './clock.js';
 import type { CeremonyDone } from './events.js';
 import { type Party, type PartyOptions, withParty } from './party.js';
 import { resolveQuorum } from './quorum.js';

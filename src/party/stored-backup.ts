@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import type { ClusterConfig } from '../config/cluster.js';
 import { equalBytes, type Secret } from '../core/bytes.js';
+import type { Clock } from '../core/clock.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { isConsistent } from '../crypto/access/sharing.js';
 import { type KeyShare, makeKeyShare, printId, type Sharing } from '../protocol/key-share.js';
@@ -14,7 +15,6 @@ import { checkNewFile, displayPath, PUBLIC, writeNewFile } from '../storage/file
 import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
 import { BackupMaker, backupText } from './backup.js';
 import { checkComplete, checkParties } from './choose-key.js';
-import type { Clock } from './clock.js';
 import type { EventSink } from './events.js';
 
 /** Where a backup goes. */

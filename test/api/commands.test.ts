@@ -14,12 +14,12 @@ import {
   type Status,
 } from '#src/api/schemas.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { encodeControl, MAX_REQUEST_BYTES } from '#src/daemon/control-messages.js';
-import { systemClock } from '#src/party/clock.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { isOperation } from '#src/party/operations/table.js';
 import { factsOf } from '#src/party/sharing-facts.js';

@@ -9,9 +9,9 @@ import { type CommandContext, handleCommand } from '#src/api/commands.js';
 import type { OperationResult } from '#src/api/schemas.js';
 import type { KindName } from '#src/content/content.js';
 import { fromHex, randomBytes, Secret } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
 import { encode } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
-import { systemClock } from '#src/party/clock.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Daemons, DaemonsWithKey, hasRequests, nobody } from '../support/daemons.js';
 

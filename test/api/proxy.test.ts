@@ -13,7 +13,7 @@ import { Announcements, ClientRequests } from '#src/api/clients/requests.js';
 import type { CommandContext } from '#src/api/commands.js';
 import { serveApplications } from '#src/api/http/server.js';
 import { connect } from '#src/api/library/connect.js';
-import { systemClock } from '#src/party/clock.js';
+import { systemClock } from '#src/core/clock.js';
 import { printId } from '#src/protocol/key-share.js';
 import { freePort, HOST } from '../network/node.js';
 import { TestAuthority } from '../support/certs.js';

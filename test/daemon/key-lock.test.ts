@@ -1,8 +1,8 @@
 // Who may use a key at the same time.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { systemClock } from '#src/core/clock.js';
 import { BusyError, KeyLock, KeyLocks } from '#src/daemon/key-lock.js';
-import { systemClock } from '#src/party/clock.js';
 import { TestClock } from '../support/clock.js';
 
 const never = new AbortController().signal;

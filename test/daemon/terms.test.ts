@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
 import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-messages.js';
-import { systemClock } from '#src/party/clock.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import { keygen } from '#src/party/operations/keygen.js';
 import type { Request } from '#src/party/operations/table.js';

@@ -5,6 +5,7 @@ import { after, describe, test } from 'node:test';
 import { handleCommand } from '#src/api/commands.js';
 import type { Status } from '#src/api/schemas.js';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
+import { type Clock, systemClock } from '#src/core/clock.js';
 import { ERROR_CODES, type PartyName } from '#src/core/errors.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import {
@@ -15,7 +16,6 @@ import {
   type Subject,
 } from '#src/daemon/control-messages.js';
 import type { PeerRequestState } from '#src/daemon/participant.js';
-import { type Clock, systemClock } from '#src/party/clock.js';
 import type { PresignatureKind, RunContext } from '#src/party/operations/operation.js';
 import { makePresignatures } from '#src/party/operations/presign.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';

@@ -9,8 +9,8 @@ import { readCertificate, readPrivateKey } from '#src/config/certificate-files.j
 import { signRequests } from '#src/config/certificate-requests.js';
 import { makeAuthorityAlone } from '#src/config/certs.js';
 import { loadCluster } from '#src/config/cluster.js';
-import { MAX_DURATION_MILLIS, parseDuration } from '#src/config/duration.js';
 import { loadIdentity } from '#src/config/identity.js';
+import { MAX_DURATION_MILLIS, parseDuration } from '#src/core/duration.js';
 import { MpcError } from '#src/core/errors.js';
 import { leaves, parsePolicy } from '#src/crypto/access/policy.js';
 import { OPENSSL_REQUEST, requestFor, SPELT_OUT_REQUEST } from '../support/certificate-requests.js';

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { systemClock } from '#src/party/clock.js';
 import { terms } from '#src/party/operations/terms.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';

@@ -5,11 +5,11 @@
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { toHex } from '#src/core/bytes.js';
+import type { Clock } from '#src/core/clock.js';
+import { pause } from '#src/core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import type { Approval, Decision } from '#src/daemon/approvals/approval-request.js';
-import type { Clock } from '#src/party/clock.js';
-import { pause } from '#src/party/clock.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { Outcome } from '#src/party/operations/operation.js';
 import { operationOf } from '#src/party/operations/table.js';

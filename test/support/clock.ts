@@ -1,5 +1,5 @@
 /** Time that passes when the test says so. */
-import type { Clock } from '#src/party/clock.js';
+import type { Clock } from '#src/core/clock.js';
 
 export class TestClock implements Clock {
   #millis = 0;

@@ -4,8 +4,8 @@
  * Of a request that has ended only that answer is kept, as text.
  */
 import { createHash } from 'node:crypto';
+import type { Clock } from '../../core/clock.js';
 import { asMpcError, describeError, type ErrorDescription, MpcError } from '../../core/errors.js';
-import type { Clock } from '../../party/clock.js';
 import type { EventSink } from '../../party/events.js';
 import type { OperationResult } from '../schemas.js';
 import { Room, type RoomLimits } from './room.js';

@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import { anyOf } from '../../core/abort-signal.js';
 import { fromHex, toHex } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
-import type { Clock } from '../../party/clock.js';
 import type { EventSink } from '../../party/events.js';
 import { KeyDates } from '../../party/key-dates.js';
 import { digestsOf, itemOrder } from '../../party/operations/sign.js';

@@ -6,8 +6,8 @@
  */
 import { createHash } from 'node:crypto';
 import type { Random } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
-import type { Clock } from '../../party/clock.js';
 
 const LINK_MILLIS = 10 * 60_000;
 const SESSION_MILLIS = 12 * 60 * 60_000;

@@ -3,7 +3,7 @@
  * on the way could send the request again. Repeated requests for a signature need no guard: they get the first answer
  * (clients/requests.ts).
  */
-import type { Clock } from '../../party/clock.js';
+import type { Clock } from '../../core/clock.js';
 import { Room } from '../clients/room.js';
 import { AuthenticationError, MAX_SKEW_MILLIS, type Signed } from './authenticate.js';
 

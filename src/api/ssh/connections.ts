@@ -3,7 +3,7 @@
  * keep theirs for days. So a connection is closed only when room is short, and never in the middle of a login.
  */
 import type { Socket } from 'node:net';
-import type { Clock } from '../../party/clock.js';
+import type { Clock } from '../../core/clock.js';
 
 const MAX_CONNECTIONS = 1024;
 /** A client counts as active for so long after a message. sshd gives a login as much time (`LoginGraceTime`). */

@@ -137,7 +137,7 @@ async function createBackup(
   return await withStore(options, { self, ...context }, async (store) => {
     const [{ createBackup: create }, { systemClock }, { WorkerPool }] = await Promise.all([
       import('../../api/create-backup.js'),
-      import('../../party/clock.js'),
+      import('../../core/clock.js'),
       import('../../protocol/compute/pool.js'),
     ]);
     const pool = new WorkerPool();

@@ -4,9 +4,10 @@
  * A command decides by its exit status: 0 approves. Everything else rejects, also if the command cannot be started, is
  * killed, or takes too long. The first line that it prints is the reason.
  */
-import { formatDuration } from '../../config/duration.js';
+
 import { type ApprovalCommand, type ApprovalRule, GRAVE, type Grave } from '../../config/settings.js';
 import { Semaphore } from '../../core/condition.js';
+import { formatDuration } from '../../core/duration.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { Approval, ApprovalRequest, Decision } from './approval-request.js';

@@ -3,11 +3,12 @@
  * as the approval policy demands, or their time is over. Whoever decides names a request by its id, the hash of its whole
  * content.
  */
-import { formatDuration } from '../../config/duration.js';
+
 import { whenAborted } from '../../core/abort-signal.js';
+import type { Clock } from '../../core/clock.js';
+import { formatDuration } from '../../core/duration.js';
 import { MpcError, throwIfAborted } from '../../core/errors.js';
 import { printable, quoted } from '../../core/untrusted.js';
-import type { Clock } from '../../party/clock.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
 
 const MAX_REASON = 200;

@@ -5,13 +5,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { z } from 'zod';
 import { fromHex, toHex } from '#src/core/bytes.js';
+import { pause } from '#src/core/clock.js';
 import { decodeAs, encode, encodeAs, type Plain } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { allOf, type Policy, parsePolicy, policyBytes } from '#src/crypto/access/policy.js';
 import { CONTROL_SCHEMAS, encodeRequest, type Subject } from '#src/daemon/control-messages.js';
 import { runOperation } from '#src/daemon/run-operation.js';
 import { describeRequest } from '#src/daemon/validate-request.js';
-import { pause } from '#src/party/clock.js';
 import { operationOf, type Request, requestSchema } from '#src/party/operations/table.js';
 import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { decodeFrame, encodeFrame, header } from '#src/protocol/session/frames.js';

@@ -1,12 +1,12 @@
 /** Lets a plan happen among real daemons with real key stores and sessions. */
 import { equalBytes, Secret } from '#src/core/bytes.js';
+import type { Clock } from '#src/core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
 import { formatPolicy, leaves, parsePolicy } from '#src/crypto/access/policy.js';
 import { share } from '#src/crypto/access/sharing.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import type { Clock } from '#src/party/clock.js';
 import type { Outcome } from '#src/party/operations/operation.js';
 import { type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';

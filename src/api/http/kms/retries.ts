@@ -8,9 +8,9 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { toHex } from '../../../core/bytes.js';
+import type { Clock } from '../../../core/clock.js';
 import { memoized } from '../../../core/memoized.js';
 import { messageDigest } from '../../../crypto/curve/digest.js';
-import type { Clock } from '../../../party/clock.js';
 import type { Client } from '../../clients/clients.js';
 import { type ClientRequest, REMEMBERED_MILLIS } from '../../clients/requests.js';
 import type { ClientSession } from '../../clients/session.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { formatDuration, MAX_DURATION_MILLIS, parseDuration } from '#src/config/duration.js';
+import { formatDuration, MAX_DURATION_MILLIS, parseDuration } from '#src/core/duration.js';
 
 test('durations are read as Go reads them', () => {
   const cases: Readonly<Record<string, number>> = {

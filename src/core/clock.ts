@@ -1,4 +1,4 @@
-import { whenAborted } from '../core/abort-signal.js';
+import { whenAborted } from './abort-signal.js';
 
 /** Time, as a party and its daemon see it: given from outside, so that tests can drive it. */
 export interface Clock {
