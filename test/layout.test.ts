@@ -114,7 +114,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'content/json.ts',
     'config/approval-changes.ts',
     'config/approval-draft.ts',
-    'config/bundle.ts',
+    'certificates/bundle.ts',
     'storage/audit/record.ts',
     // These read what this program has just written.
     'api/clients/requests.ts',

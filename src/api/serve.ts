@@ -1,7 +1,7 @@
 /** `serve`: one party as a daemon with all its doors, from the opening of its audit log to its end. */
 import { setImmediate } from 'node:timers/promises';
+import { type Identity, loadIdentity } from '../certificates/identity.js';
 import { type ClusterConfig, checkClusterUnalterable, clusterParty, partiesOf } from '../config/cluster.js';
-import { type Identity, loadIdentity } from '../config/identity.js';
 import type { ApiAddress, ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
 import { whenAborted } from '../core/abort-signal.js';
 import { randomBytes } from '../core/bytes.js';

@@ -59,7 +59,7 @@ export async function temporaryExample(): Promise<string> {
   }));
   const path = join(folder, 'cluster.json');
   writeNewFile(path, JSON.stringify({ ca_cert: 'rootCA.pem', parties }), PUBLIC);
-  const { makeCertificates } = await import('../config/certs.js');
+  const { makeCertificates } = await import('../certificates/trial-ca.js');
   await makeCertificates(loadCluster(path));
   return path;
 }

@@ -3,9 +3,9 @@
  * life of a daemon, and takes it down afterwards.
  */
 
+import { type Identity, loadIdentity } from '../certificates/identity.js';
 import type { ClusterConfig } from '../config/cluster.js';
 import { clusterParty } from '../config/cluster.js';
-import { type Identity, loadIdentity } from '../config/identity.js';
 import { anyOf, type CombinedSignal } from '../core/abort-signal.js';
 import { randomBytes } from '../core/bytes.js';
 import { formatDuration } from '../core/duration.js';

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { loadIdentity } from '#src/certificates/identity.js';
 import { loadCluster } from '#src/config/cluster.js';
-import { loadIdentity } from '#src/config/identity.js';
 import { command, type Ended } from '../support/command.js';
 import { PASSPHRASE, temporaryFolder } from '../support/stored-keys.js';
 

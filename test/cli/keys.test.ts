@@ -15,7 +15,7 @@ import {
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { KeyDescription } from '#src/api/schemas.js';
-import { makeCertificates } from '#src/config/certs.js';
+import { makeCertificates } from '#src/certificates/trial-ca.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import {

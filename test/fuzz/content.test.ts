@@ -21,8 +21,8 @@ import {
   parseTransaction,
   serializeTransaction,
 } from 'viem';
+import { issueAuthority, issueParty, issueRequest } from '#src/certificates/issue.js';
 import type { ClusterParty } from '#src/config/cluster.js';
-import { issueAuthority, issueParty, issueRequest } from '#src/config/issue.js';
 import { describe, KINDS, type KindName, readContent } from '#src/content/content.js';
 import type { Context, Reading } from '#src/content/kind.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';

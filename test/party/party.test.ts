@@ -5,7 +5,7 @@ import { getEventListeners, once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { makeCertificates } from '#src/config/certs.js';
+import { makeCertificates } from '#src/certificates/trial-ca.js';
 import { loadCluster, partiesOf } from '#src/config/cluster.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';

@@ -1,8 +1,8 @@
 /** Stored structures may change only together with their versions. */
 import { test } from 'node:test';
 import { clientsSchema } from '#src/api/clients/clients.js';
+import { bundleSchema } from '#src/certificates/bundle.js';
 import { approvalPolicySchema } from '#src/config/approval-policy.js';
-import { bundleSchema } from '#src/config/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { peopleSchema } from '#src/daemon/approvals/people.js';
 import { storedChange } from '#src/daemon/approvals/policy-file.js';

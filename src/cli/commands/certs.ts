@@ -1,6 +1,6 @@
 /** `ecdsa-mpc certs`: makes, signs, installs and checks the TLS certificates of the cluster. */
 import { Command, InvalidArgumentError } from 'commander';
-import type { CertificateFile } from '../../config/certs.js';
+import type { CertificateFile } from '../../certificates/trial-ca.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { addExamples } from '../help.js';
 import { daysOption, type SharedOptions } from '../options.js';
@@ -57,7 +57,7 @@ async function makeCerts(options: CertsOptions): Promise<void> {
   ]);
   const cluster = loadCluster(options.config);
   if (options.ifNone && exists(cluster.caCertPath)) return;
-  const { makeCertificates } = await import('../../config/certs.js');
+  const { makeCertificates } = await import('../../certificates/trial-ca.js');
   const files = await makeCertificates(cluster);
   if (options.json) printJson({ event: 'certs', files });
   else for (const file of files) printLine(await describe(file));
@@ -95,8 +95,8 @@ async function makeCa({ config, json }: SharedOptions): Promise<void> {
   const [{ loadCluster }, { makeAuthorityAlone }, { readCertificate }, { fingerprintOf }] = await Promise.all(
     [
       import('../../config/cluster.js'),
-      import('../../config/certs.js'),
-      import('../../config/certificate-files.js'),
+      import('../../certificates/trial-ca.js'),
+      import('../../certificates/files.js'),
       import('../../network/certificate.js'),
     ],
   );
@@ -152,7 +152,7 @@ async function request(options: RequestOptions): Promise<void> {
   const self = partyOf(options, 'request');
   const [{ loadCluster }, { makeRequest }, { displayPath }] = await Promise.all([
     import('../../config/cluster.js'),
-    import('../../config/certificate-requests.js'),
+    import('../../certificates/requests.js'),
     import('../../storage/files/files.js'),
   ]);
   const { out, newKey } = options;
@@ -233,8 +233,8 @@ async function sign(files: readonly string[], options: SignOptions): Promise<voi
     });
   const [{ loadCluster }, { signRequests }, { makeBundles }, { displayPath }] = await Promise.all([
     import('../../config/cluster.js'),
-    import('../../config/certificate-requests.js'),
-    import('../../config/bundle.js'),
+    import('../../certificates/requests.js'),
+    import('../../certificates/bundle.js'),
     import('../../storage/files/files.js'),
   ]);
   const cluster = loadCluster(options.config);
@@ -293,8 +293,8 @@ async function install(file: string, options: SharedOptions): Promise<void> {
   const [{ loadCluster }, { installCertificate }, { isBundle, installBundle }, { displayPath }] =
     await Promise.all([
       import('../../config/cluster.js'),
-      import('../../config/own-certificate.js'),
-      import('../../config/bundle.js'),
+      import('../../certificates/install.js'),
+      import('../../certificates/bundle.js'),
       import('../../storage/files/files.js'),
     ]);
   const bundle = isBundle(file) ? installBundle(options.config, file, options.self) : undefined;
@@ -339,7 +339,7 @@ async function check(options: CheckOptions): Promise<void> {
   const self = partyOf(options, 'check');
   const [{ loadCluster }, { checkOwnCertificate }, { displayPath }] = await Promise.all([
     import('../../config/cluster.js'),
-    import('../../config/own-certificate.js'),
+    import('../../certificates/install.js'),
     import('../../storage/files/files.js'),
   ]);
   const own = checkOwnCertificate(loadCluster(options.config), self, options.within);

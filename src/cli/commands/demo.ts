@@ -92,7 +92,7 @@ async function loadChecked(
 ): Promise<ClusterConfig> {
   const [{ loadCluster }, { loadIdentity }, { resolveQuorum }, { certifyExample }] = await Promise.all([
     import('../../config/cluster.js'),
-    import('../../config/identity.js'),
+    import('../../certificates/identity.js'),
     import('../../party/quorum.js'),
     import('../example-cluster.js'),
   ]);

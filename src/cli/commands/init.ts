@@ -141,7 +141,7 @@ async function makeCluster(
 
 /** Makes the TLS key, and a request for its certificate. */
 async function makeKey(cluster: ClusterConfig, { name }: ClusterParty, made: Made): Promise<void> {
-  const { makeRequest } = await import('../../config/certificate-requests.js');
+  const { makeRequest } = await import('../../certificates/requests.js');
   const { request, key } = await makeRequest(cluster, name);
   made(key.path);
   made(request);

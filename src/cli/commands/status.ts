@@ -41,7 +41,7 @@ async function status(options: SharedOptions, { signal }: CommandContext): Promi
 async function offline(options: SharedOptions, self: PartyName): Promise<void> {
   const [{ clusterParty, loadCluster }, { loadIdentity }] = await Promise.all([
     import('../../config/cluster.js'),
-    import('../../config/identity.js'),
+    import('../../certificates/identity.js'),
   ]);
   const cluster = loadCluster(options.config, options);
   const { address } = clusterParty(cluster, self);

@@ -1,11 +1,11 @@
 /** Reads and checks the certificates and keys that a cluster file names. Errors name the file and what to do. */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
+import type { ClusterConfig, ClusterParty } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { fingerprintOf, isWeak, judgeCertificate } from '../network/certificate.js';
 import { displayPath, readPem } from '../storage/files/files.js';
 import { closingHint, isOpenToOthers } from '../storage/files/private.js';
-import type { ClusterConfig, ClusterParty } from './cluster.js';
 
 export const certificateError = (message: string, hint: string, cause?: unknown): MpcError =>
   new MpcError('CERTIFICATE', message, { hint, cause });

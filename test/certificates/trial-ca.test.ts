@@ -16,9 +16,9 @@ import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
-import { makeCertificates } from '#src/config/certs.js';
+import { loadIdentity } from '#src/certificates/identity.js';
+import { makeCertificates } from '#src/certificates/trial-ca.js';
 import { type ClusterConfig, loadCluster } from '#src/config/cluster.js';
-import { loadIdentity } from '#src/config/identity.js';
 import { TestAuthority } from '../support/certs.js';
 
 const DAY = 86_400_000;

@@ -4,6 +4,7 @@
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { dirname } from 'node:path';
+import type { ClusterConfig, ClusterParty } from '../config/cluster.js';
 import { MpcError } from '../core/errors.js';
 import { displayPath, exists, makeFolder, PUBLIC, SECRET, writeNewFile } from '../storage/files/files.js';
 import {
@@ -15,8 +16,7 @@ import {
   invocation,
   readCertificate,
   readPrivateKey,
-} from './certificate-files.js';
-import type { ClusterConfig, ClusterParty } from './cluster.js';
+} from './files.js';
 import { isP256, issueAuthority, issueParty } from './issue.js';
 
 /** One file of the cluster after {@link makeCertificates}. `absent`: a private key that is kept on another machine. */

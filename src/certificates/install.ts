@@ -1,6 +1,7 @@
 /** A party's own certificate: installs it with its key, and checks how long it is valid. */
 import { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
+import { type ClusterConfig, type ClusterParty, clusterParty } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import {
   displayPath,
@@ -22,11 +23,10 @@ import {
   readCertificate,
   readPrivateKey,
   renewHint,
-} from './certificate-files.js';
-import { asidePath, nextKeyPath } from './certificate-requests.js';
-import { type ClusterConfig, type ClusterParty, clusterParty } from './cluster.js';
+} from './files.js';
 import { loadIdentity } from './identity.js';
 import { DAY_MILLIS } from './issue.js';
+import { asidePath, nextKeyPath } from './requests.js';
 
 export interface InstalledCertificate extends CertificateFacts {
   readonly key: string;

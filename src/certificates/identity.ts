@@ -5,6 +5,8 @@
  * A party *is* the one name of the cluster among the DNS names of its certificate. The common name and the host mean
  * nothing: a party that moves to another host keeps its certificate.
  */
+
+import { type ClusterConfig, clusterParty } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { fingerprintOf } from '../network/certificate.js';
 import {
@@ -13,8 +15,7 @@ import {
   checkPartyCertificate,
   readCertificate,
   readPrivateKey,
-} from './certificate-files.js';
-import { type ClusterConfig, clusterParty } from './cluster.js';
+} from './files.js';
 
 /** Checked TLS files of one party. */
 export interface Identity {

@@ -7,14 +7,14 @@ import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
+import { type ClusterConfig, clusterParty, loadCluster, parseCluster, partiesOf } from '../config/cluster.js';
+import { parseFields, parseJson } from '../config/json-file.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { fingerprintOf } from '../network/certificate.js';
 import { displayPath, exists, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
-import { certificateIn, readCertificate } from './certificate-files.js';
-import { asidePath } from './certificate-requests.js';
-import { type ClusterConfig, clusterParty, loadCluster, parseCluster, partiesOf } from './cluster.js';
-import { parseFields, parseJson } from './json-file.js';
-import { type InstalledCertificate, install } from './own-certificate.js';
+import { certificateIn, readCertificate } from './files.js';
+import { type InstalledCertificate, install } from './install.js';
+import { asidePath } from './requests.js';
 
 /** A file NAME.bundle. */
 export const bundleSchema = z.strictObject({

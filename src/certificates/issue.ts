@@ -4,9 +4,9 @@
  */
 import { createHash, createPublicKey, type KeyObject, webcrypto, type X509Certificate } from 'node:crypto';
 import type { Extension } from '@peculiar/x509';
+import type { ClusterParty } from '../config/cluster.js';
 import { equalBytes, fromHex, randomBytes, toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
-import type { ClusterParty } from './cluster.js';
 
 export const DAY_MILLIS = 24 * 60 * 60 * 1_000;
 const CA_DAYS = 3_650;

@@ -6,6 +6,7 @@
 import { createPublicKey, type KeyObject, verify, X509Certificate } from 'node:crypto';
 import { dirname, join, resolve } from 'node:path';
 import type { Pkcs10CertificateRequest } from '@peculiar/x509';
+import { type ClusterConfig, type ClusterParty, clusterParty } from '../config/cluster.js';
 import { equalBytes } from '../core/bytes.js';
 import { sequenceOf } from '../core/der.js';
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -29,9 +30,7 @@ import {
   invocation,
   readCertificate,
   readPrivateKey,
-} from './certificate-files.js';
-import { newKey } from './certs.js';
-import { type ClusterConfig, type ClusterParty, clusterParty } from './cluster.js';
+} from './files.js';
 import {
   DAY_MILLIS,
   isIpAddress,
@@ -45,6 +44,7 @@ import {
   type Signer,
   type X509Library,
 } from './issue.js';
+import { newKey } from './trial-ca.js';
 
 // The party's machine
 

@@ -25,18 +25,18 @@ import { basename, dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
+import { loadIdentity } from '#src/certificates/identity.js';
+import { checkOwnCertificate, installCertificate } from '#src/certificates/install.js';
+import { keyFingerprint } from '#src/certificates/issue.js';
 import {
   isSignedRequest,
   makeRequest,
   type SignedCertificate,
   type SignOptions,
   signRequests,
-} from '#src/config/certificate-requests.js';
-import { makeAuthorityAlone, makeCertificates } from '#src/config/certs.js';
+} from '#src/certificates/requests.js';
+import { makeAuthorityAlone, makeCertificates } from '#src/certificates/trial-ca.js';
 import { type ClusterConfig, loadCluster } from '#src/config/cluster.js';
-import { loadIdentity } from '#src/config/identity.js';
-import { keyFingerprint } from '#src/config/issue.js';
-import { checkOwnCertificate, installCertificate } from '#src/config/own-certificate.js';
 import { closeAll, freePort, HOST, TestNode } from '../network/node.js';
 import {
   derOf,
