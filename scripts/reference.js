@@ -6,13 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { Help } from 'commander';
 import { z } from 'zod';
 import { COMMANDS, operationResult } from '../dist/api/schemas.js';
+import { approvalPolicySchema, personSchema, ruleSchema, testSchema } from '../dist/approvals/policy.js';
 import { buildProgram } from '../dist/cli/program.js';
-import {
-  approvalPolicySchema,
-  personSchema,
-  ruleSchema,
-  testSchema,
-} from '../dist/config/approval-policy.js';
 import { clusterSchema } from '../dist/config/cluster.js';
 import { settingsSchema } from '../dist/config/settings.js';
 import { ERROR_CODES } from '../dist/core/errors.js';

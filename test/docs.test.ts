@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { warningsOf } from '#src/config/approval-warnings.js';
-import { readApprovalPolicy } from '#src/daemon/approvals/rules.js';
+import { readApprovalPolicy } from '#src/approvals/rules.js';
+import { warningsOf } from '#src/approvals/warnings.js';
 import { policyFile } from './support/approvals.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');

@@ -112,8 +112,8 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'core/json.ts',
     'config/json-file.ts',
     'content/json.ts',
-    'config/approval-changes.ts',
-    'config/approval-draft.ts',
+    'approvals/changes.ts',
+    'approvals/draft.ts',
     'certificates/bundle.ts',
     'storage/audit/record.ts',
     // These read what this program has just written.

@@ -3,8 +3,8 @@
  * table. Operations on keys are commands, too; their orders stand in party/operations.
  */
 import { z } from 'zod';
-import { personalApprovalSchema } from '../daemon/approvals/assertion.js';
-import { firstUse, passkeyField, personField } from '../daemon/approvals/people.js';
+import { personalApprovalSchema } from '../approvals/assertion.js';
+import { firstUse, passkeyField, personField } from '../approvals/people.js';
 import { keyField } from '../party/operations/fields.js';
 import { backupField } from '../party/stored-backup.js';
 import { KEY_STATES } from '../storage/keystore/terms.js';

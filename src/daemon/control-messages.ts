@@ -3,6 +3,8 @@
  * and when it begins. What is done is agreed on once more, and checked, by the sessions of the operation.
  */
 import { z } from 'zod';
+import { personalApprovalSchema } from '../approvals/assertion.js';
+import { firstUse, MAX_SUSPENDED, personField } from '../approvals/people.js';
 import { toHex } from '../core/bytes.js';
 import { bytesField, compiled, decodeAs, encodeAs, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
@@ -17,8 +19,6 @@ import { toldOf } from '../protocol/session/blame.js';
 import { certificateSchema } from '../protocol/share-proof.js';
 import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
-import { personalApprovalSchema } from './approvals/assertion.js';
-import { firstUse, MAX_SUSPENDED, personField } from './approvals/people.js';
 import { BusyError } from './key-lock.js';
 
 /** Longest request: a message of 1 MiB, which every approver gets, and the names of all parties. */

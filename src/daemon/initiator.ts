@@ -2,6 +2,8 @@
  * The initiator keeps the requests of this party's own users. It asks every participant for approval, and waits for people where
  * the approval policy decides. The scheduler then runs the approved requests.
  */
+
+import type { PersonalApproval } from '../approvals/assertion.js';
 import { whenAborted } from '../core/abort-signal.js';
 import { Condition } from '../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
@@ -12,7 +14,6 @@ import { operationOf, type Request } from '../party/operations/table.js';
 import { withOtherQuorum } from '../party/quorum.js';
 import { toldOf } from '../protocol/session/blame.js';
 import type { Decision } from './approvals/approval-request.js';
-import type { PersonalApproval } from './approvals/assertion.js';
 import {
   type ControlBody,
   failureAt,

@@ -1,4 +1,6 @@
 /** One attempt at requests that run together, at each participant: the operation, and what the audit log records of it. */
+
+import type { Counted } from '../approvals/spending.js';
 import { toHex } from '../core/bytes.js';
 import { asMpcError, invariant } from '../core/errors.js';
 import type { EventSink, PartyEvent } from '../party/events.js';
@@ -6,7 +8,6 @@ import type { Outcome, RunContext, ShareFacts } from '../party/operations/operat
 import { printId } from '../protocol/key-share.js';
 import type { Presignature } from '../protocol/presign.js';
 import type { AuditEvent } from '../storage/audit/record.js';
-import type { Counted } from './approvals/spending.js';
 import type { DaemonContext } from './context.js';
 import { approvalRequest, signaturesOf, type ValidRequest } from './validate-request.js';
 

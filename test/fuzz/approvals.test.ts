@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
-import { summaryOf } from '#src/config/approval-summary.js';
-import { warningsOf } from '#src/config/approval-warnings.js';
-import { checkPersonalApproval, personalApprovalSchema } from '#src/daemon/approvals/assertion.js';
-import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
+import { checkPersonalApproval, personalApprovalSchema } from '#src/approvals/assertion.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
+import { summaryOf } from '#src/approvals/summary.js';
+import { warningsOf } from '#src/approvals/warnings.js';
 import { CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals.js';
 import { cases, refusalWith, spoiledData, spoiledText, unlessRefused } from '../support/fuzz.js';
 

@@ -1,12 +1,12 @@
 /** Stored structures may change only together with their versions. */
 import { test } from 'node:test';
 import { clientsSchema } from '#src/api/clients/clients.js';
+import { peopleSchema } from '#src/approvals/people.js';
+import { approvalPolicySchema } from '#src/approvals/policy.js';
+import { spendingSchema } from '#src/approvals/spending.js';
 import { bundleSchema } from '#src/certificates/bundle.js';
-import { approvalPolicySchema } from '#src/config/approval-policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { peopleSchema } from '#src/daemon/approvals/people.js';
 import { storedChange } from '#src/daemon/approvals/policy-file.js';
-import { spendingSchema } from '#src/daemon/approvals/spending.js';
 import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/protocol/pve/backup-file.js';
 import { FORMAT_VERSION as AUDIT_VERSION, recordSchema } from '#src/storage/audit/record.js';
 import { HEADER_VERSION, headerSchema } from '#src/storage/keystore/header.js';

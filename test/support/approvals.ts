@@ -1,7 +1,7 @@
 /** People with passkeys of all algorithms, and approval policies that name them. */
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
-import type { Passkey } from '#src/config/approval-policy.js';
-import { approvalChallenge, type PersonalApproval } from '#src/daemon/approvals/assertion.js';
+import { approvalChallenge, type PersonalApproval } from '#src/approvals/assertion.js';
+import type { Passkey } from '#src/approvals/policy.js';
 
 /** What an authenticator and a browser put into an approval, beside what the person decides. */
 export interface Ceremony {

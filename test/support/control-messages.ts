@@ -1,9 +1,9 @@
 /** A control message of every subject, and a request for every operation. The compiler finds those that are missing. */
 
-import type { Passkey } from '#src/config/approval-policy.js';
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { Passkey } from '#src/approvals/policy.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
-import type { PersonalApproval } from '#src/daemon/approvals/assertion.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
 import type { OperationName, Request } from '#src/party/operations/table.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';

@@ -1,6 +1,6 @@
 /** People who approve requests at the consoles of daemons, in memory and as processes. */
-import type { PersonalApproval } from '#src/daemon/approvals/assertion.js';
-import { enrolmentId, type FirstUse } from '#src/daemon/approvals/people.js';
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import { enrolmentId, type FirstUse } from '#src/approvals/people.js';
 import { type Authenticator, CONSOLES, PEOPLE, policyFile } from './approvals.js';
 import type { DaemonProcesses } from './daemon-processes.js';
 import type { TestDaemon } from './daemons.js';

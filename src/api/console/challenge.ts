@@ -1,8 +1,8 @@
 /** What a passkey signs in a browser: the decision on a request, or that it is the new passkey of a person. */
 import { z } from 'zod';
+import { approvalChallenge, type PersonalApproval } from '../../approvals/assertion.js';
+import { enrolmentId, passkeyField, personField } from '../../approvals/people.js';
 import { MpcError } from '../../core/errors.js';
-import { approvalChallenge, type PersonalApproval } from '../../daemon/approvals/assertion.js';
-import { enrolmentId, passkeyField, personField } from '../../daemon/approvals/people.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { parse } from '../commands.js';
 

@@ -1,7 +1,7 @@
 /** `ecdsa-mpc approvals`: the approval policy, which says who must approve what, and what it says of a request. */
 import { Command } from 'commander';
 import type { CommandName, CommandOrder, CommandResult } from '../../api/schemas.js';
-import type { ApprovalPolicy } from '../../config/approval-policy.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { MpcError } from '../../core/errors.js';
 import { folded, terminalSafe } from '../../core/untrusted.js';
 import type { Policy } from '../../crypto/access/policy.js';
@@ -139,8 +139,8 @@ async function write(file: string, options: SharedOptions, run: Run): Promise<vo
   ] = await Promise.all([
     import('../../config/cluster.js'),
     import('../../config/settings.js'),
-    import('../../config/approval-draft.js'),
-    import('../../config/approval-policy.js'),
+    import('../../approvals/draft.js'),
+    import('../../approvals/policy.js'),
     import('../../storage/files/files.js'),
   ]);
   const cluster = loadCluster(options.config);
@@ -165,8 +165,8 @@ async function write(file: string, options: SharedOptions, run: Run): Promise<vo
 
 async function checkFile(file: string, options: SharedOptions): Promise<void> {
   const [{ summaryOf }, { warningsOf }] = await Promise.all([
-    import('../../config/approval-summary.js'),
-    import('../../config/approval-warnings.js'),
+    import('../../approvals/summary.js'),
+    import('../../approvals/warnings.js'),
   ]);
   const policy = await soundFile(file);
   tellStraySpace(file, policy);
@@ -193,7 +193,7 @@ async function signersOf({ config }: SharedOptions): Promise<Policy | undefined>
 /** The approval policy in a file, if it is sound and its tests hold. */
 async function soundFile(file: string): Promise<ApprovalPolicy> {
   const [{ readApprovalPolicy }, { readText }] = await Promise.all([
-    import('../../daemon/approvals/rules.js'),
+    import('../../approvals/rules.js'),
     import('../../storage/files/files.js'),
   ]);
   return readApprovalPolicy(readText(file), file);

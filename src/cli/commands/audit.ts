@@ -128,7 +128,7 @@ async function verify(
 ): Promise<void> {
   const [{ verifyLogs }, { RecordedApprovals }] = await Promise.all([
     import('../../storage/audit/verify.js'),
-    import('../../daemon/approvals/recorded-approvals.js'),
+    import('../../approvals/recorded-approvals.js'),
   ]);
   const { contains: heads, lost } = options;
   const peopleChecker = () => new RecordedApprovals();

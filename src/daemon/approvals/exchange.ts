@@ -3,6 +3,9 @@
  * missed, new passkeys, suspensions, and what people have decided. Decisions on a request go through its initiator to all who
  * take part.
  */
+
+import type { PersonalApproval } from '../../approvals/assertion.js';
+import type { FirstUse } from '../../approvals/people.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
@@ -13,8 +16,6 @@ import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import type { Initiator } from '../initiator.js';
 import type { Participant } from '../participant.js';
-import type { PersonalApproval } from './assertion.js';
-import type { FirstUse } from './people.js';
 import type { PolicyChange } from './policy-file.js';
 
 /** A change reaches all parties within such a time. Only then a difference is worth telling. */

@@ -3,8 +3,15 @@
  * must have approved it with their passkeys. Every daemon judges by itself, also requests of its own users, and takes no
  * peer's word for an approval: it checks each one.
  */
-import { changesOf, newWarnings } from '../../config/approval-changes.js';
-import type { ApprovalPolicy } from '../../config/approval-policy.js';
+
+import { checkPersonalApproval, checkRejection, type PersonalApproval } from '../../approvals/assertion.js';
+import { changesOf, newWarnings } from '../../approvals/changes.js';
+import { type KeyNames, namesOf } from '../../approvals/key-names.js';
+import { enrolmentId, type FirstUse, People } from '../../approvals/people.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { type Judgement, judge } from '../../approvals/rules.js';
+import { type Counted, NOTHING_COUNTED, Spending } from '../../approvals/spending.js';
+import type { Followed } from '../../approvals/suspensions.js';
 import { partiesOf } from '../../config/cluster.js';
 import type { Field, Token } from '../../content/kind.js';
 import { fromHex } from '../../core/bytes.js';
@@ -18,14 +25,8 @@ import type { DaemonContext } from '../context.js';
 import { encodeRequest, MAX_APPROVALS, requestId } from '../control-messages.js';
 import type { ValidRequest } from '../validate-request.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
-import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
-import { type KeyNames, namesOf } from './key-names.js';
 import type { ManualApprovals } from './manual-approvals.js';
-import { enrolmentId, type FirstUse, People } from './people.js';
 import { INSTALL, type PolicyChange, PolicyFile } from './policy-file.js';
-import { type Judgement, judge } from './rules.js';
-import { type Counted, NOTHING_COUNTED, Spending } from './spending.js';
-import type { Followed } from './suspensions.js';
 
 /** How often waiting requests are judged again, since rules know the time of day and what was signed in 24 hours. */
 const JUDGE_MILLIS = 60_000;

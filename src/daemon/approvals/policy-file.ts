@@ -14,7 +14,8 @@ import {
   type ApprovalPolicy,
   MAX_POLICY_BYTES,
   parseAcceptedPolicy,
-} from '../../config/approval-policy.js';
+} from '../../approvals/policy.js';
+import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/rules.js';
 import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
@@ -23,7 +24,6 @@ import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { DaemonContext } from '../context.js';
 import { CONTROL_SCHEMAS, type ControlBody } from '../control-messages.js';
-import { checkFlawless, flawsOf, readApprovalPolicy } from './rules.js';
 
 const MAX_CHANGE_BYTES = 1024 * 1024;
 

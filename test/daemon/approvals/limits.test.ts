@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { encodeFunctionData, erc20Abi, hexToBytes, serializeTransaction } from 'viem';
-import { APPROVALS_FILE } from '#src/config/approval-policy.js';
+import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { PAYEE, policyFile } from '../../support/approvals.js';
 import { clusterFolders } from '../../support/cluster-folder.js';
 import { DaemonProcesses } from '../../support/daemon-processes.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import type { PersonalApproval } from '#src/daemon/approvals/assertion.js';
+import type { PersonalApproval } from '#src/approvals/assertion.js';
 import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-messages.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { Authenticator, policyFile } from '../../support/approvals.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
-import { APPROVALS_FILE } from '#src/config/approval-policy.js';
+import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { type CONSOLES, type PEOPLE, policyFile } from '../../support/approvals.js';
 import { clusterFolders } from '../../support/cluster-folder.js';
 import { assertSigned, DaemonProcesses } from '../../support/daemon-processes.js';

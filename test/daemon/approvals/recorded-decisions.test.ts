@@ -1,9 +1,9 @@
 // Which decisions of people count when `audit verify` reads them in a log.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
-import type { PersonalApproval } from '#src/daemon/approvals/assertion.js';
-import { RecordedApprovals } from '#src/daemon/approvals/recorded-approvals.js';
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import type { AuditEvent, AuditEventOf } from '#src/storage/audit/record.js';
 import { CONSOLES, PEOPLE, policyFile } from '../../support/approvals.js';
 

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { explain, giveApproval } from '#src/api/approvals.js';
+import type { PersonalApproval } from '#src/approvals/assertion.js';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
-import type { PersonalApproval } from '#src/daemon/approvals/assertion.js';
 import {
   type ControlBody,
   encodeControl,

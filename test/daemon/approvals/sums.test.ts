@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { encodeFunctionData, erc20Abi, hexToBytes, parseEther, serializeTransaction } from 'viem';
+import { Spending } from '#src/approvals/spending.js';
 import { readContent } from '#src/content/content.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { Spending } from '#src/daemon/approvals/spending.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { PAYEE, policyFile } from '../../support/approvals.js';
 import { keyOn } from '../../support/content.js';

@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a rejection under another file is dropped',
-    file: 'daemon/approvals/assertion',
+    file: 'approvals/assertion',
     edits: [['{ ...policy, hash: rejection.policy }', 'policy']],
     test: 'daemon/approvals/rejections',
     named: 'whichever file and time',

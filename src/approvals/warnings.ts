@@ -1,10 +1,10 @@
 /** What an approval policy allows and its authors may not have meant. */
 import type { Policy, PolicyNode } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
-import { approversOf, consolesOf, listedOf } from './approval-checks.js';
-import { itemsOf } from './approval-comparisons.js';
-import { CONTENT_ROWS, REQUEST_ROWS } from './approval-conditions.js';
-import type { ApprovalPolicy, Rule } from './approval-policy.js';
+import { approversOf, consolesOf, listedOf } from './checks.js';
+import { itemsOf } from './comparisons.js';
+import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
+import type { ApprovalPolicy, Rule } from './policy.js';
 
 /**
  * Sentences for people, without full stops. Takes little time, also for a file that a peer proposes. `signers` says who signs

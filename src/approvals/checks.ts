@@ -1,14 +1,14 @@
 /** What the schema of the approval policy cannot say: names that must lead somewhere, and conditions that need others. */
 import { createPublicKey, type KeyObject } from 'node:crypto';
+import { type Fault, show } from '../config/json-file.js';
+import { checksumFault, tokenFaults } from '../config/token-list.js';
 import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum-assets.js';
 import { memoized } from '../core/memoized.js';
-import { expand, itemsOf } from './approval-comparisons.js';
-import { CONTENT_ROWS, type ConditionName } from './approval-conditions.js';
-import type { ApprovalPolicy, Passkey, Rule } from './approval-policy.js';
-import { type Fault, show } from './json-file.js';
-import { checksumFault, tokenFaults } from './token-list.js';
+import { expand, itemsOf } from './comparisons.js';
+import { CONTENT_ROWS, type ConditionName } from './conditions.js';
+import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
 
 /** The people whose approvals count for a rule, each once. */
 export const approversOf = ({ of }: Pick<Rule, 'of'>, policy: ApprovalPolicy): readonly string[] =>

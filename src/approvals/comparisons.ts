@@ -5,7 +5,7 @@ import type { Facts } from '../content/kind.js';
 import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../content/purposes.js';
 import { memoized } from '../core/memoized.js';
 import { quoted } from '../core/untrusted.js';
-import type { Hours } from './approval-fields.js';
+import type { Hours } from './fields.js';
 
 /** The lists of a policy, or its groups, by name. */
 export type Lists = ReadonlyMap<string, readonly string[]>;

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
 import {
   approvalChallenge,
   checkPersonalApproval,
   type PersonalApproval,
   personalApprovalSchema,
-} from '#src/daemon/approvals/assertion.js';
-import { Authenticator, type Ceremony, CONSOLES, PEOPLE, policyFile } from '../../support/approvals.js';
+} from '#src/approvals/assertion.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { Authenticator, type Ceremony, CONSOLES, PEOPLE, policyFile } from '../support/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
 const ID = 'ab'.repeat(32);

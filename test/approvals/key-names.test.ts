@@ -1,12 +1,12 @@
 /** A key takes or gives up a name that a rule mentions only with the people of a rule for approvals. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
-import { namesOf } from '#src/daemon/approvals/key-names.js';
-import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
-import { policyFile } from '../../support/approvals.js';
-import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../../support/named-keys.js';
-import { policyWith } from '../../support/people.js';
+import { namesOf } from '#src/approvals/key-names.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
+import { policyFile } from '../support/approvals.js';
+import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../support/named-keys.js';
+import { policyWith } from '../support/people.js';
 
 /** How `rules` judge a request that gives the key `from` the name `to`. `given` are `person@console`. */
 function judged(rules: readonly Rule[], from: string | null, to: string | null, ...given: string[]) {

@@ -5,13 +5,13 @@ import { test } from 'node:test';
 import { Attributes, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { readContent } from '#src/content/content.js';
 import { bytesToBigint } from '#src/core/bytes.js';
-import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
-import { policyFile } from '../../support/approvals.js';
-import { keyOn } from '../../support/content.js';
-import { policyWith } from '../../support/people.js';
+import { policyFile } from '../support/approvals.js';
+import { keyOn } from '../support/content.js';
+import { policyWith } from '../support/people.js';
 
 const NOW = new Date('2026-03-02T12:00:00Z');
 const DAY = 86_400_000;

@@ -9,8 +9,8 @@
  * suspension from the one that it has overruled, also if it was away in between.
  */
 import { z } from 'zod';
-import type { PartyName } from '../../core/errors.js';
-import type { AuditEventOf } from '../../storage/audit/record.js';
+import type { PartyName } from '../core/errors.js';
+import type { AuditEventOf } from '../storage/audit/record.js';
 
 /** Most names in the list of a greeting. */
 export const MAX_SUSPENDED = 1_000;

@@ -2,24 +2,14 @@
  * Judges requests by the rules of the approval policy. A rule refuses a request when one of its conditions does not hold,
  * or cannot be judged because something is not known. Otherwise it allows the request, once enough people have approved.
  */
-import { approversOf, checksumFaults, consolesOf } from '../../config/approval-checks.js';
-import {
-  amountOf,
-  CONTENT_ROWS,
-  type Judged,
-  REQUEST_ROWS,
-  type ReadRequest,
-} from '../../config/approval-conditions.js';
-import {
-  type ApprovalPolicy,
-  type PolicyTest,
-  parseAcceptedPolicy,
-  type Rule,
-} from '../../config/approval-policy.js';
-import { type Fault, faultyFile } from '../../config/json-file.js';
-import type { PartyName } from '../../core/errors.js';
-import { isKeyName } from '../../storage/keystore/terms.js';
+
+import { type Fault, faultyFile } from '../config/json-file.js';
+import type { PartyName } from '../core/errors.js';
+import { isKeyName } from '../storage/keystore/terms.js';
+import { approversOf, checksumFaults, consolesOf } from './checks.js';
+import { amountOf, CONTENT_ROWS, type Judged, REQUEST_ROWS, type ReadRequest } from './conditions.js';
 import { guardedNames, namesOf } from './key-names.js';
+import { type ApprovalPolicy, type PolicyTest, parseAcceptedPolicy, type Rule } from './policy.js';
 
 /** What rules see of a request. An `ApprovalRequest` with the names of its key is one. */
 export interface JudgedRequest extends ReadRequest {

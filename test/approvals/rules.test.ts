@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
-import type { Facts } from '#src/content/kind.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import {
   type Circumstances,
   type Given,
   type JudgedRequest,
   judge,
   readApprovalPolicy,
-} from '#src/daemon/approvals/rules.js';
-import { PAYEE, type PolicyFile, policyFile } from '../../support/approvals.js';
+} from '#src/approvals/rules.js';
+import type { Facts } from '#src/content/kind.js';
+import { PAYEE, type PolicyFile, policyFile } from '../support/approvals.js';
 
 /** The sound file, changed. */
 function policyWith(change: (file: PolicyFile) => void = () => {}) {

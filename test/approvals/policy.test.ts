@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createPublicKey, ECDH, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { OPERATIONS, parseApprovalPolicy } from '#src/config/approval-policy.js';
+import { OPERATIONS, parseApprovalPolicy } from '#src/approvals/policy.js';
 import { requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, PEOPLE, type PolicyFile, policyFile } from '../support/approvals.js';
 

@@ -1,9 +1,9 @@
 /** Files refuse an address with a wrong checksum, and say where it stands. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseAcceptedPolicy, parseApprovalPolicy } from '#src/config/approval-policy.js';
+import { parseAcceptedPolicy, parseApprovalPolicy } from '#src/approvals/policy.js';
+import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { parseCluster } from '#src/config/cluster.js';
-import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals.js';
 
 const MISTYPED = PAYEE.replace('6991', '6919');

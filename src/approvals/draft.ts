@@ -2,7 +2,7 @@
 import type { Token } from '../content/kind.js';
 import type { PartyName } from '../core/errors.js';
 import { asciiOnly } from '../core/untrusted.js';
-import type { ApprovalPolicy, Passkey } from './approval-policy.js';
+import type { ApprovalPolicy, Passkey } from './policy.js';
 
 /** A passkey that a person has used at two consoles. */
 export interface NewPasskey {

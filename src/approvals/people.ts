@@ -7,15 +7,15 @@
  * Suspensions, such as after the loss of a phone: suspensions.ts. Each change of them is in the audit log.
  */
 import { z } from 'zod';
-import type { ApprovalPolicy, Passkey } from '../../config/approval-policy.js';
-import { toHex } from '../../core/bytes.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
-import { savedText } from '../../core/saved-text.js';
-import { hash } from '../../core/transcript.js';
-import type { AuditEvent } from '../../storage/audit/record.js';
-import { jsonIn, newerVersion } from '../../storage/files/files.js';
-import type { SecretFolder } from '../../storage/files/folder.js';
+import { toHex } from '../core/bytes.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import { savedText } from '../core/saved-text.js';
+import { hash } from '../core/transcript.js';
+import type { AuditEvent } from '../storage/audit/record.js';
+import { jsonIn, newerVersion } from '../storage/files/files.js';
+import type { SecretFolder } from '../storage/files/folder.js';
 import { checkPersonalApproval, personalApprovalSchema } from './assertion.js';
+import type { ApprovalPolicy, Passkey } from './policy.js';
 import {
   type Followed,
   personField,

@@ -4,6 +4,8 @@
  * describes the file; daemon/approvals/rules.ts judges requests by it.
  */
 import { z } from 'zod';
+import { type FileWords, faultyFile, parseFields, parseJson, rule, within } from '../config/json-file.js';
+import { tokenList, tokenSchema } from '../config/token-list.js';
 import { readObject } from '../content/json.js';
 import type { Token } from '../content/kind.js';
 import { toHex } from '../core/bytes.js';
@@ -11,14 +13,14 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
 import { isKeyName } from '../storage/keystore/terms.js';
-import { checksumFaults, faultsOf } from './approval-checks.js';
+import { checksumFaults, faultsOf } from './checks.js';
 import {
   CONTENT_CONDITIONS,
   type ConditionName,
   EXAMPLE_FACTS,
   REQUEST_CONDITIONS,
   ruleShapeOf,
-} from './approval-conditions.js';
+} from './conditions.js';
 import {
   amount,
   base64url,
@@ -33,9 +35,7 @@ import {
   text,
   textField,
   title,
-} from './approval-fields.js';
-import { type FileWords, faultyFile, parseFields, parseJson, rule, within } from './json-file.js';
-import { tokenList, tokenSchema } from './token-list.js';
+} from './fields.js';
 
 export const APPROVALS_FILE = 'approvals.json';
 export const MAX_POLICY_BYTES = 128 * 1024;

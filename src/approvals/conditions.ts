@@ -20,7 +20,7 @@ import {
   mustBeOne,
   NO_LISTS,
   shown,
-} from './approval-comparisons.js';
+} from './comparisons.js';
 import {
   amount,
   hoursSchema,
@@ -31,7 +31,7 @@ import {
   personName,
   purpose,
   text,
-} from './approval-fields.js';
+} from './fields.js';
 
 /** What conditions see of a request. */
 export interface ReadRequest {

@@ -5,12 +5,12 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import type { ApprovalPolicy, Rule } from '../../config/approval-policy.js';
-import { DIGITS, decimal, sumOf, unitsOf } from '../../content/amount.js';
-import { invariant, MpcError } from '../../core/errors.js';
-import { memoized } from '../../core/memoized.js';
-import { jsonIn, newerVersion } from '../../storage/files/files.js';
-import type { SecretFolder } from '../../storage/files/folder.js';
+import { DIGITS, decimal, sumOf, unitsOf } from '../content/amount.js';
+import { invariant, MpcError } from '../core/errors.js';
+import { memoized } from '../core/memoized.js';
+import { jsonIn, newerVersion } from '../storage/files/files.js';
+import type { SecretFolder } from '../storage/files/folder.js';
+import type { ApprovalPolicy, Rule } from './policy.js';
 import type { Count } from './rules.js';
 
 export const SPENDING_FILE = 'spending.json';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { firstDraft, nextDraft } from '#src/config/approval-draft.js';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
-import { readApprovalPolicy } from '#src/daemon/approvals/rules.js';
+import { firstDraft, nextDraft } from '#src/approvals/draft.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { readApprovalPolicy } from '#src/approvals/rules.js';
 import { Authenticator, policyFile } from '../support/approvals.js';
 
 const read = (text: string) => readApprovalPolicy(text, 'approvals.json');

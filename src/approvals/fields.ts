@@ -1,11 +1,11 @@
 /** The schemas of single values in `approvals.json`. */
 import { z } from 'zod';
+import { rule } from '../config/json-file.js';
 import { DIGITS } from '../content/amount.js';
 import { isKindName } from '../content/content.js';
 import { isPurpose, PURPOSE_NAMES } from '../content/purposes.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
-import { rule } from './json-file.js';
 
 /** A text that `isFit`. */
 export const textField = (isFit: (text: string) => boolean, error: string, hint: string) =>

@@ -1,10 +1,10 @@
 // What a daemon keeps of the first uses of new passkeys, and what it tells of suspensions.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
-import { enrolmentId, type FirstUse, People } from '#src/daemon/approvals/people.js';
-import { MAX_SUSPENDED, Suspensions } from '#src/daemon/approvals/suspensions.js';
-import { Authenticator, CONSOLES, policyFile } from '../../support/approvals.js';
+import { enrolmentId, type FirstUse, People } from '#src/approvals/people.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { MAX_SUSPENDED, Suspensions } from '#src/approvals/suspensions.js';
+import { Authenticator, CONSOLES, policyFile } from '../support/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
 

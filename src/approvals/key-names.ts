@@ -2,8 +2,9 @@
  * The names of keys, as rules judge them. A rule that names a key holds for whichever key has that name. So a key that takes
  * or gives up such a name comes under other rules, and the people who can change the rules must agree.
  */
-import type { ApprovalPolicy, Rule } from '../../config/approval-policy.js';
-import type { KeyTerms } from '../../storage/keystore/terms.js';
+
+import type { KeyTerms } from '../storage/keystore/terms.js';
+import type { ApprovalPolicy, Rule } from './policy.js';
 
 type Name = KeyTerms['name'];
 

@@ -1,7 +1,7 @@
 /** An approval policy in sentences: what each rule allows, and who takes part in it. */
-import { approversOf, consolesOf } from './approval-checks.js';
-import { CONTENT_ROWS, REQUEST_ROWS } from './approval-conditions.js';
-import type { ApprovalPolicy, Rule } from './approval-policy.js';
+import { approversOf, consolesOf } from './checks.js';
+import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
+import type { ApprovalPolicy, Rule } from './policy.js';
 
 /** Lines for a terminal, two or three for each rule, then one for each person. */
 export function summaryOf(policy: ApprovalPolicy): string[] {

@@ -4,14 +4,14 @@
  */
 import { createPublicKey, verify } from 'node:crypto';
 import { z } from 'zod';
-import type { ApprovalPolicy } from '../../config/approval-policy.js';
-import { type JsonObject, readObject } from '../../content/json.js';
-import { sha256, utf8 } from '../../content/kind.js';
-import { concatBytes, equalBytes, fromHex } from '../../core/bytes.js';
-import { invariant, MpcError, type PartyName } from '../../core/errors.js';
-import { hash } from '../../core/transcript.js';
-import { quoted } from '../../core/untrusted.js';
-import { personalApproval } from '../../storage/audit/record.js';
+import { type JsonObject, readObject } from '../content/json.js';
+import { sha256, utf8 } from '../content/kind.js';
+import { concatBytes, equalBytes, fromHex } from '../core/bytes.js';
+import { invariant, MpcError, type PartyName } from '../core/errors.js';
+import { hash } from '../core/transcript.js';
+import { quoted } from '../core/untrusted.js';
+import { personalApproval } from '../storage/audit/record.js';
+import type { ApprovalPolicy } from './policy.js';
 
 /** As it travels and is stored. Texts without another description are base64url. */
 export interface PersonalApproval {

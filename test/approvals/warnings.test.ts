@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
-import { warningsOf } from '#src/config/approval-warnings.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { warningsOf } from '#src/approvals/warnings.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { Authenticator, type PolicyFile, policyFile } from '../support/approvals.js';
 

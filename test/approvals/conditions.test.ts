@@ -1,9 +1,9 @@
 // What holds for every row of the table of conditions, also for rows that are added later.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CONTENT_ROWS, REQUEST_ROWS } from '#src/config/approval-conditions.js';
-import { parseApprovalPolicy, ruleSchema } from '#src/config/approval-policy.js';
-import { judge, readApprovalPolicy } from '#src/daemon/approvals/rules.js';
+import { CONTENT_ROWS, REQUEST_ROWS } from '#src/approvals/conditions.js';
+import { parseApprovalPolicy, ruleSchema } from '#src/approvals/policy.js';
+import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { policyFile } from '../support/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');

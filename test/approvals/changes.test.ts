@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changesOf, newWarnings } from '#src/config/approval-changes.js';
-import { parseApprovalPolicy } from '#src/config/approval-policy.js';
+import { changesOf, newWarnings } from '#src/approvals/changes.js';
+import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals.js';
 
 const policyWith = (change: (file: PolicyFile) => void) => {

@@ -3,11 +3,12 @@
  * person, and that enough of them stand before each request that the approval policy has approved. Whether the request
  * itself fitted the rule cannot be checked any more: the log has no messages, only their hashes.
  */
-import { type ApprovalPolicy, parseAcceptedPolicy, type Rule } from '../../config/approval-policy.js';
-import { asMpcError, type PartyName } from '../../core/errors.js';
-import type { AuditRecord } from '../../storage/audit/record.js';
+
+import { asMpcError, type PartyName } from '../core/errors.js';
+import type { AuditRecord } from '../storage/audit/record.js';
 import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
 import { guardedNames } from './key-names.js';
+import { type ApprovalPolicy, parseAcceptedPolicy, type Rule } from './policy.js';
 import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 
 /** One approval that was checked again. */

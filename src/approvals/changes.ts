@@ -2,8 +2,8 @@
 import type { Field } from '../content/kind.js';
 import { asciiJson } from '../core/untrusted.js';
 import type { Policy } from '../crypto/access/policy.js';
-import type { ApprovalPolicy } from './approval-policy.js';
-import { warningsOf } from './approval-warnings.js';
+import type { ApprovalPolicy } from './policy.js';
+import { warningsOf } from './warnings.js';
 
 /** One field for each person, group, list, rule, … that is not the same: what was removed (`-`), and what is new (`+`). */
 export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readonly Field[] {

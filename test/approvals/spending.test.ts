@@ -3,11 +3,11 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { type ApprovalPolicy, parseApprovalPolicy } from '#src/config/approval-policy.js';
+import { type ApprovalPolicy, parseApprovalPolicy } from '#src/approvals/policy.js';
+import { SPENDING_FILE, Spending } from '#src/approvals/spending.js';
 import { MpcError } from '#src/core/errors.js';
-import { SPENDING_FILE, Spending } from '#src/daemon/approvals/spending.js';
 import { folderInMemory, folderOnDisk } from '#src/storage/files/folder.js';
-import { policyFile } from '../../support/approvals.js';
+import { policyFile } from '../support/approvals.js';
 
 const path = mkdtempSync(join(tmpdir(), 'mpc-spending-'));
 after(() => rmSync(path, { recursive: true }));
