@@ -21,7 +21,7 @@ const FLOORS: readonly (readonly string[])[] = [
   ['protocol/compute'],
   ['protocol/multiplication'],
   ['protocol'],
-  ['protocol/pve'],
+  ['protocol/backup'],
   ['storage/files'],
   ['storage/keystore', 'storage/audit'],
   ['network'],
@@ -40,13 +40,13 @@ const folderOf = (path: string): string | undefined =>
 const floorOf = (folder: string | undefined): number =>
   FLOORS.findIndex((row) => folder !== undefined && row.includes(folder));
 /** Up to here code is given its randomness, and reads no clock, file, log or environment. */
-const PURE = floorOf('protocol/pve');
+const PURE = floorOf('protocol/backup');
 
 /** Modules that only some folders or files may import. */
 const RESERVED: readonly (readonly [module: RegExp, ...owners: string[]])[] = [
   [/^node:fs/, 'storage/files', 'storage/keystore', 'cli'],
   [/^node:(tls|net|https?|http2|dgram|dns)/, 'network', 'api'],
-  [/^node:child_process$/, 'cli', 'party/recovery-key.ts', 'daemon/approvals/program.ts'],
+  [/^node:child_process$/, 'cli', 'party/backups/recovery-key.ts', 'daemon/approvals/program.ts'],
   [/^(node:worker_threads|piscina)$/, 'protocol/compute'],
   [/^@noble\/hashes\//, 'crypto/curve', 'core', 'content'],
   [/^@noble\//, 'crypto/curve', 'core'],
@@ -75,7 +75,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     /RSA_NO_PADDING/,
     'crypto/math/roots.ts',
     'crypto/math/rsa-power.ts',
-    'protocol/pve/recipient.ts',
+    'protocol/backup/recipient.ts',
   ],
   [
     'a power in time that depends on the exponent',
@@ -99,7 +99,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     /\bmultiply(Base)?Public\b/,
     'crypto/curve',
     'crypto/access/sharing.ts',
-    'protocol/pve/pve.ts',
+    'protocol/backup/pve.ts',
     'protocol/sign.ts',
   ],
   ['the end of the process', /process\.(exit|abort)\b/, 'cli/main.ts'],

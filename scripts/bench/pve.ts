@@ -1,9 +1,9 @@
 /** Backups among four parties: time to make, verify and open one, and its size, by curve and kind of recovery key. */
 import { CURVE_NAMES } from '#src/crypto/curve/parameters.js';
-import { recoverShare, statementOf } from '#src/protocol/pve/backup.js';
-import { backupToText, parseBackup } from '#src/protocol/pve/backup-file.js';
-import { verify } from '#src/protocol/pve/pve.js';
-import { SCHEMES } from '#src/protocol/pve/recipient.js';
+import { recoverShare, statementOf } from '#src/protocol/backup/backup.js';
+import { backupToText, parseBackup } from '#src/protocol/backup/backup-file.js';
+import { verify } from '#src/protocol/backup/pve.js';
+import { SCHEMES } from '#src/protocol/backup/recipient.js';
 import { backupOf, newRecoveryKey, sharedKey } from '#test/support/backups.js';
 import { cpuMillis, millis, printTable } from './measure.js';
 

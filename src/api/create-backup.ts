@@ -1,6 +1,7 @@
 /** Backs up the share in force of a stored key: a command of daemons, and one that works without any. */
+
+import { type BackupContext, backUpStored, confirmedOf, newTarget } from '../party/backups/stored-backup.js';
 import { chooseKey } from '../party/choose-key.js';
-import { type BackupContext, backUpStored, confirmedOf, newTarget } from '../party/stored-backup.js';
 import { describeOutcome } from './describe.js';
 import type { CommandOrder, OperationResult } from './schemas.js';
 

@@ -5,8 +5,8 @@
 import { z } from 'zod';
 import { personalApprovalSchema } from '../approvals/assertion.js';
 import { firstUse, passkeyField, personField } from '../approvals/people.js';
+import { backupField } from '../party/backups/stored-backup.js';
 import { keyField } from '../party/operations/fields.js';
-import { backupField } from '../party/stored-backup.js';
 import { KEY_STATES } from '../storage/keystore/terms.js';
 import { newClient } from './clients/clients.js';
 

@@ -134,6 +134,6 @@ async function checkOrder<N extends OperationName>(name: N, order: OrderOf<N>): 
 
 /** Where a backup goes. A daemon runs in another folder, and may not read its user's files. */
 export async function backupPlace(to: string, out: string): Promise<{ to: string; file: string }> {
-  const { readRecipientText } = await import('../party/recipient-text.js');
+  const { readRecipientText } = await import('../party/backups/recipient-text.js');
   return { to: readRecipientText(to), file: resolve(out) };
 }

@@ -3,12 +3,12 @@ import { dirname, join } from 'node:path';
 import type { BackupPlace } from '../config/settings.js';
 import { Semaphore } from '../core/condition.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import { readRecipientText } from '../party/backups/recipient-text.js';
+import type { BackupTarget } from '../party/backups/stored-backup.js';
 import type { RunContext } from '../party/operations/operation.js';
-import { readRecipientText } from '../party/recipient-text.js';
-import type { BackupTarget } from '../party/stored-backup.js';
+import { fingerprint, type Recipient } from '../protocol/backup/recipient.js';
+import { recipientFromText } from '../protocol/backup/trustees-file.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
-import { fingerprint, type Recipient } from '../protocol/pve/recipient.js';
-import { recipientFromText } from '../protocol/pve/trustees-file.js';
 import { checkNewFile } from '../storage/files/files.js';
 import type { DaemonContext } from './context.js';
 

@@ -12,7 +12,7 @@ import { messageDigest } from '../crypto/curve/digest.js';
 import type { KeyShare, Sharing } from '../protocol/key-share.js';
 import { confirmRound } from '../protocol/session/run.js';
 import { Keystore } from '../storage/keystore/keystore.js';
-import { type BackupMaker, backupText, type MadeBackup } from './backup.js';
+import { type BackupMaker, backupText, type MadeBackup } from './backups/recovery.js';
 import type { CeremonyDone, EventSink, PartyEvent, StepMillis, StepName } from './events.js';
 import { STEPS } from './events.js';
 import { NO_LOG } from './key-log.js';

@@ -6,8 +6,8 @@ import { systemClock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import { messageDigest } from '../crypto/curve/digest.js';
-import { recipientFromPem } from '../protocol/pve/recipient.js';
-import type { RecoveryKey } from './backup.js';
+import { recipientFromPem } from '../protocol/backup/recipient.js';
+import type { RecoveryKey } from './backups/recovery.js';
 import type { CeremonyDone } from './events.js';
 import { type Party, type PartyOptions, withParty } from './party.js';
 import { resolveQuorum } from './quorum.js';
@@ -40,14 +40,14 @@ type Steps = Awaited<ReturnType<typeof loadSteps>>;
 async function loadSteps() {
   const [{ ceremony }, { BackupMaker }, { curveByName }] = await Promise.all([
     import('./ceremony.js'),
-    import('./backup.js'),
+    import('./backups/recovery.js'),
     import('../crypto/curve/curve.js'),
   ]);
   return { ceremony, BackupMaker, curveByName };
 }
 
 async function newRecoveryKey({ background }: Party): Promise<RecoveryKey> {
-  const { makeRecoveryKey } = await import('./backup.js');
+  const { makeRecoveryKey } = await import('./backups/recovery.js');
   return makeRecoveryKey(background);
 }
 

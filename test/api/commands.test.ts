@@ -23,8 +23,8 @@ import { encodeControl, MAX_REQUEST_BYTES } from '#src/daemon/control-messages.j
 import type { PartyEvent } from '#src/party/events.js';
 import { isOperation } from '#src/party/operations/table.js';
 import { factsOf } from '#src/party/sharing-facts.js';
+import { fingerprint, recipientFromPem } from '#src/protocol/backup/recipient.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { fingerprint, recipientFromPem } from '#src/protocol/pve/recipient.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import {
   type Daemons,

@@ -8,7 +8,7 @@ import { after, before, test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
-import { backupToText } from '#src/protocol/pve/backup-file.js';
+import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { allShares, backupOf, newRecoveryKey, PARTIES } from '../support/backups.js';
 import { command, LAUNCHER } from '../support/command.js';
 

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
-import { backupToText } from '#src/protocol/pve/backup-file.js';
-import { recipientFromPem } from '#src/protocol/pve/recipient.js';
+import { backupToText } from '#src/protocol/backup/backup-file.js';
+import { recipientFromPem } from '#src/protocol/backup/recipient.js';
 import { backupOf, type Shared, sharedKey } from '../support/backups.js';
 import { command, type Ended } from '../support/command.js';
 

@@ -12,7 +12,7 @@ import { parseJson } from '#src/cli/options.js';
 import { readPrivateKey } from '#src/cli/private-key-file.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { loadSettings } from '#src/config/settings.js';
-import { readRecipientText } from '#src/party/recipient-text.js';
+import { readRecipientText } from '#src/party/backups/recipient-text.js';
 import { readRecord, recordLine, startOf } from '#src/storage/audit/record.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { parseHeader } from '#src/storage/keystore/header.js';

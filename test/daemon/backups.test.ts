@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { createBackup } from '#src/api/create-backup.js';
 import { describeKey } from '#src/api/describe.js';
+import { recoverShare } from '#src/protocol/backup/backup.js';
+import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { recoverShare } from '#src/protocol/pve/backup.js';
-import { parseBackup } from '#src/protocol/pve/backup-file.js';
 import { newRecoveryKey } from '../support/backups.js';
 import {
   ask,

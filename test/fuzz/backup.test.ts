@@ -5,18 +5,18 @@ import { before, test } from 'node:test';
 import fc from 'fast-check';
 import { decode, encode, type Plain, UndecodableError } from '#src/core/codec.js';
 import type { MpcError } from '#src/core/errors.js';
-import { recoverShare, statementOf } from '#src/protocol/pve/backup.js';
-import { backupToText, describeBackup, parseBackup } from '#src/protocol/pve/backup-file.js';
-import { verify } from '#src/protocol/pve/pve.js';
+import { recoverShare, statementOf } from '#src/protocol/backup/backup.js';
+import { backupToText, describeBackup, parseBackup } from '#src/protocol/backup/backup-file.js';
+import { verify } from '#src/protocol/backup/pve.js';
 import {
   privateKeyFromPem,
   type Recipient,
   recipientFromPem,
   SCHEMES,
   type Scheme,
-} from '#src/protocol/pve/recipient.js';
-import { isTrustees } from '#src/protocol/pve/trustees.js';
-import { isTrusteesText, recipientFromBytes, recipientFromText } from '#src/protocol/pve/trustees-file.js';
+} from '#src/protocol/backup/recipient.js';
+import { isTrustees } from '#src/protocol/backup/trustees.js';
+import { isTrusteesText, recipientFromBytes, recipientFromText } from '#src/protocol/backup/trustees-file.js';
 import { backupOf, newRecoveryKey, type RecoveryKey, sharedKey } from '../support/backups.js';
 import {
   allocatedBy,

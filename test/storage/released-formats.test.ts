@@ -7,7 +7,7 @@ import { spendingSchema } from '#src/approvals/spending.js';
 import { bundleSchema } from '#src/certificates/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { storedChange } from '#src/daemon/approvals/policy-file.js';
-import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/protocol/pve/backup-file.js';
+import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/protocol/backup/backup-file.js';
 import { FORMAT_VERSION as AUDIT_VERSION, recordSchema } from '#src/storage/audit/record.js';
 import { HEADER_VERSION, headerSchema } from '#src/storage/keystore/header.js';
 import { manifestSchema } from '#src/storage/keystore/manifest.js';

@@ -9,8 +9,8 @@ import assert from 'node:assert/strict';
 import { bytesToBigint, equalBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { POINT_BYTES } from '#src/crypto/curve/curve.js';
-import { statementOf } from '#src/protocol/pve/backup.js';
-import { type Backup, parseBackup } from '#src/protocol/pve/backup-file.js';
+import { statementOf } from '#src/protocol/backup/backup.js';
+import { type Backup, parseBackup } from '#src/protocol/backup/backup-file.js';
 import {
   type Ciphertext,
   challenge,
@@ -22,7 +22,7 @@ import {
   reopen,
   seedAt,
   verify,
-} from '#src/protocol/pve/pve.js';
+} from '#src/protocol/backup/pve.js';
 
 /** As for every backup to one recovery key. */
 const INSTANCES = cutOf('rsa-oaep').instances;

@@ -5,10 +5,9 @@ import { hash } from '#src/core/transcript.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { publicShares, share } from '#src/crypto/access/sharing.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
-import { makeSharing } from '#src/protocol/key-share.js';
-import { statementOf } from '#src/protocol/pve/backup.js';
-import { type BackupSubject, encodeBackup } from '#src/protocol/pve/backup-file.js';
-import { encrypt } from '#src/protocol/pve/pve.js';
+import { statementOf } from '#src/protocol/backup/backup.js';
+import { type BackupSubject, encodeBackup } from '#src/protocol/backup/backup-file.js';
+import { encrypt } from '#src/protocol/backup/pve.js';
 import {
   generateRecipientKey,
   privateKeyFromPem,
@@ -18,7 +17,8 @@ import {
   type RecoveryKeyRecipient,
   recipientFromPem,
   type Scheme,
-} from '#src/protocol/pve/recipient.js';
+} from '#src/protocol/backup/recipient.js';
+import { makeSharing } from '#src/protocol/key-share.js';
 import { testHistory } from './stored-keys.js';
 
 export const PARTIES = ['alice', 'bob', 'charlie', 'dave'];

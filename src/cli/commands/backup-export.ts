@@ -2,8 +2,8 @@
 import { Command } from 'commander';
 import type { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import type { Backup } from '../../protocol/pve/backup-file.js';
-import type { RecipientPrivateKey } from '../../protocol/pve/recipient.js';
+import type { Backup } from '../../protocol/backup/backup-file.js';
+import type { RecipientPrivateKey } from '../../protocol/backup/recipient.js';
 import type { Answers } from '../answers.js';
 import { addExamples } from '../help.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -50,7 +50,7 @@ async function exportKey(
     await Promise.all([
       import('../../storage/files/files.js'),
       import('../../crypto/curve/ecdsa.js'),
-      import('../../protocol/pve/whole-key.js'),
+      import('../../protocol/backup/whole-key.js'),
       import('../../protocol/key-share.js'),
     ]);
   checkNewFile(out);
@@ -90,9 +90,9 @@ async function openBackup(
   answers: Answers,
 ): Promise<Secret> {
   const [{ isTrusteeBackup }, { recoverShare }, { fingerprint }] = await Promise.all([
-    import('../../protocol/pve/opening.js'),
-    import('../../protocol/pve/backup.js'),
-    import('../../protocol/pve/recipient.js'),
+    import('../../protocol/backup/opening.js'),
+    import('../../protocol/backup/backup.js'),
+    import('../../protocol/backup/recipient.js'),
   ]);
   if (isTrusteeBackup(backup)) return openWithTrustees(file, backup, answers);
   const wanted = fingerprint(backup.recipient);

@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { Option } from 'commander';
 import { MpcError } from '../../core/errors.js';
-import type { Backup } from '../../protocol/pve/backup-file.js';
-import type { RecipientPrivateKey } from '../../protocol/pve/recipient.js';
+import type { Backup } from '../../protocol/backup/backup-file.js';
+import type { RecipientPrivateKey } from '../../protocol/backup/recipient.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 
@@ -11,7 +11,7 @@ import { printJson, printLine } from '../ui.js';
 export async function readBackup(file: string): Promise<Backup> {
   const [{ readText }, { parseBackup }] = await Promise.all([
     import('../../storage/files/files.js'),
-    import('../../protocol/pve/backup-file.js'),
+    import('../../protocol/backup/backup-file.js'),
   ]);
   return parseBackup(readText(file));
 }
@@ -47,7 +47,7 @@ export const decryptWithOption = (): Option =>
 /** The private recovery key in a PEM file; or the public one there, if a program uses the private one. */
 export async function readRecoveryKey(file: string, program?: string): Promise<RecipientPrivateKey> {
   const [{ readBytes, readText }, { privateKeyFromPem, recipientFromPem, recoveryKeyOf }] = await Promise.all(
-    [import('../../storage/files/files.js'), import('../../protocol/pve/recipient.js')],
+    [import('../../storage/files/files.js'), import('../../protocol/backup/recipient.js')],
   );
   if (program !== undefined)
     return recoveryKeyOf(recipientFromPem(readText(file)), (input) => runWith(program, input));

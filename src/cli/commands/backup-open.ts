@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import type { Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
-import type { Opening, OpeningRequest, TrusteeBackup } from '../../protocol/pve/opening.js';
+import type { Opening, OpeningRequest, TrusteeBackup } from '../../protocol/backup/opening.js';
 import type { Answers } from '../answers.js';
 import { addExamples } from '../help.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -48,8 +48,8 @@ async function answer(file: string, options: OpenOptions, signal: AbortSignal): 
     { randomBytes, toHex },
     { Answers },
   ] = await Promise.all([
-    import('../../protocol/pve/opening.js'),
-    import('../../protocol/pve/recipient.js'),
+    import('../../protocol/backup/opening.js'),
+    import('../../protocol/backup/recipient.js'),
     import('../../crypto/access/policy.js'),
     import('../../core/bytes.js'),
     import('../answers.js'),
@@ -87,7 +87,7 @@ export async function openWithTrustees(
   backup: TrusteeBackup,
   answers: Answers,
 ): Promise<Secret> {
-  const { areEnough, Opening } = await import('../../protocol/pve/opening.js');
+  const { areEnough, Opening } = await import('../../protocol/backup/opening.js');
   const say = (text: string): boolean => process.stderr.write(`${text}\n`);
   using opening = await Opening.start(backup);
   await showRequest(file, backup, opening.request);
@@ -138,8 +138,8 @@ async function showRequest(
   request: OpeningRequest,
 ): Promise<void> {
   const [{ requestToText }, { fingerprint }, { formatPolicy }] = await Promise.all([
-    import('../../protocol/pve/opening.js'),
-    import('../../protocol/pve/recipient.js'),
+    import('../../protocol/backup/opening.js'),
+    import('../../protocol/backup/recipient.js'),
     import('../../crypto/access/policy.js'),
   ]);
   process.stderr.write(

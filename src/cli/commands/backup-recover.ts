@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import type { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import type { Backup } from '../../protocol/pve/backup-file.js';
+import type { Backup } from '../../protocol/backup/backup-file.js';
 import { addExamples } from '../help.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
@@ -52,7 +52,8 @@ async function recover(file: string, options: RecoverOptions, context: CommandCo
     throw new MpcError('USAGE', '--check writes nothing, and --out does', { hint: 'leave one of them out' });
   const self = check || out !== undefined ? undefined : requireSelf(options, RECOVER_ELSEWHERE);
   const backup = await readBackup(file);
-  if (self !== undefined) (await import('../../party/stored-backup.js')).checkOwner(backup.subject, self);
+  if (self !== undefined)
+    (await import('../../party/backups/stored-backup.js')).checkOwner(backup.subject, self);
   using share = await openBackup(file, backup, options, context);
   if (self !== undefined) await recoverIntoStore(self, backup, share, options, context);
   else if (out !== undefined) {
@@ -68,8 +69,8 @@ async function openBackup(
   { signal }: CommandContext,
 ): Promise<Secret> {
   const [{ isTrusteeBackup }, { recoverShare }] = await Promise.all([
-    import('../../protocol/pve/opening.js'),
-    import('../../protocol/pve/backup.js'),
+    import('../../protocol/backup/opening.js'),
+    import('../../protocol/backup/backup.js'),
   ]);
   if (isTrusteeBackup(backup)) {
     if (recoveryKey !== undefined)
@@ -96,7 +97,7 @@ async function recoverIntoStore(
   context: CommandContext,
 ): Promise<void> {
   const [{ storeRecovered }, { displayPath }, { printId }] = await Promise.all([
-    import('../../party/stored-backup.js'),
+    import('../../party/backups/stored-backup.js'),
     import('../../storage/files/files.js'),
     import('../../protocol/key-share.js'),
   ]);

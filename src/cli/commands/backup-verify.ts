@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedHex, unwrapped } from '../../core/saved-text.js';
 import type { Curve, Point } from '../../crypto/curve/curve.js';
-import type { Expected, VerifiedAgainst } from '../../protocol/pve/backup.js';
+import type { Expected, VerifiedAgainst } from '../../protocol/backup/backup.js';
 import { addExamples } from '../help.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
@@ -50,7 +50,7 @@ async function verify(files: readonly string[], options: VerifyOptions): Promise
       hint: 'compare several with --public-key',
     });
   const [{ verifyBackup }, { inlineCompute }, { randomBytes }] = await Promise.all([
-    import('../../protocol/pve/backup.js'),
+    import('../../protocol/backup/backup.js'),
     import('../../protocol/compute/inline.js'),
     import('../../core/bytes.js'),
   ]);
@@ -66,7 +66,7 @@ async function verify(files: readonly string[], options: VerifyOptions): Promise
   const [{ backup, against }] = verified as [(typeof verified)[number]];
   const note = `checked against: ${AGAINST[against]}`;
   if (!several) return printOutcome(backup, options, { verified: true, against }, note);
-  const { quorumOf } = await import('../../protocol/pve/whole-key.js');
+  const { quorumOf } = await import('../../protocol/backup/whole-key.js');
   const quorum = quorumOf(verified.map((each) => each.backup));
   const { publicKey, epoch } = backup.subject;
   const hex = Buffer.from(publicKey.toUncompressed()).toString('hex');

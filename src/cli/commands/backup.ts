@@ -2,7 +2,7 @@
 import { Command, Option } from 'commander';
 import type { CommandOrder, OperationResult } from '../../api/schemas.js';
 import { MpcError } from '../../core/errors.js';
-import type { BackupDescription } from '../../protocol/pve/backup-file.js';
+import type { BackupDescription } from '../../protocol/backup/backup-file.js';
 import { backupPlace, findDaemon, type OperationOptions } from '../daemon.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, type SharedOptions } from '../options.js';
@@ -65,7 +65,7 @@ function keygenCommand({ signal }: CommandContext): Command {
 async function keygen({ type, out, json }: KeygenOptions, signal: AbortSignal): Promise<void> {
   const [{ PUBLIC, SECRET, exists, writeNewFile }, { makeKeyPair }] = await Promise.all([
     import('../../storage/files/files.js'),
-    import('../../party/recovery-key.js'),
+    import('../../party/backups/recovery-key.js'),
   ]);
   const publicKey = `${out}.pub.pem`;
   const privateKey = `${out}.key.pem`;
@@ -169,7 +169,7 @@ function inspectCommand(): Command {
 }
 
 async function inspect(file: string, { json }: SharedOptions): Promise<void> {
-  const { describeBackup } = await import('../../protocol/pve/backup-file.js');
+  const { describeBackup } = await import('../../protocol/backup/backup-file.js');
   const description = describeBackup(await readBackup(file));
   if (json) return printJson(description);
   for (const line of descriptionLines(description)) printLine(line);

@@ -12,10 +12,10 @@ import type { Signature } from '../../crypto/curve/ecdsa.js';
 import type { KeyShare, Sharing } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { BackupContext, BackupTarget, MadeBackupFile } from '../backups/stored-backup.js';
 import type { KeyRing, OperationContext } from '../key-ring.js';
 import type { PeerState } from '../quorum.js';
 import type { KeyKind } from '../session.js';
-import type { BackupContext, BackupTarget, MadeBackupFile } from '../stored-backup.js';
 
 /** What all participants know of an operation. `Request` is what they get from its initiator, and approve. */
 export interface Operation<Request, Result extends Outcome = KeyOutcome> {

@@ -20,11 +20,11 @@ import {
 import type { KnownSharing } from '../../protocol/succession.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
+import { backUpStored, backupField, type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
 import { inForce } from '../key-ring.js';
 import { listOf, openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
-import { backUpStored, backupField, type MadeBackupFile, newTarget } from '../stored-backup.js';
 import {
   anyPartiesField,
   askedBy,

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { bytesToBigint, randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
-import { statementOf } from '#src/protocol/pve/backup.js';
+import { statementOf } from '#src/protocol/backup/backup.js';
 import {
   type Ciphertext,
   challenge,
@@ -18,8 +18,8 @@ import {
   type Statement,
   seedAt,
   verify,
-} from '#src/protocol/pve/pve.js';
-import { type Recipient, SCHEMES, type Scheme } from '#src/protocol/pve/recipient.js';
+} from '#src/protocol/backup/pve.js';
+import { type Recipient, SCHEMES, type Scheme } from '#src/protocol/backup/recipient.js';
 import { newRecoveryKey, PARTIES, type RecoveryKey, seededRandom, sharedKey } from '../../support/backups.js';
 
 const { instances: INSTANCES, closed: CLOSED } = cutOf('rsa-oaep');

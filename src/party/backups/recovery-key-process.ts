@@ -1,5 +1,5 @@
 /** What runs in the process that recovery-key.ts starts: makes a key, sends it, and waits for its end. */
-import { generateRecipientKey, RECIPIENT_KEY_TYPES } from '../protocol/pve/recipient.js';
+import { generateRecipientKey, RECIPIENT_KEY_TYPES } from '../../protocol/backup/recipient.js';
 import type { MadeKey } from './recovery-key.js';
 
 // Ctrl-C reaches every process of the terminal's group. The parent process decides when this one ends.

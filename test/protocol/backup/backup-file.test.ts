@@ -10,11 +10,11 @@ import { savedText } from '#src/core/saved-text.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName, type Point } from '#src/crypto/curve/curve.js';
 import { keyIdOf } from '#src/crypto/curve/key-id.js';
+import { createBackup, type Expected, recoverShare, verifyBackup } from '#src/protocol/backup/backup.js';
+import { type Backup, backupToText, describeBackup, parseBackup } from '#src/protocol/backup/backup-file.js';
+import { privateKeyFromPem, SCHEMES, type Scheme } from '#src/protocol/backup/recipient.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { makeSharing } from '#src/protocol/key-share.js';
-import { createBackup, type Expected, recoverShare, verifyBackup } from '#src/protocol/pve/backup.js';
-import { type Backup, backupToText, describeBackup, parseBackup } from '#src/protocol/pve/backup-file.js';
-import { privateKeyFromPem, SCHEMES, type Scheme } from '#src/protocol/pve/recipient.js';
 import {
   backupOf,
   newRecoveryKey,

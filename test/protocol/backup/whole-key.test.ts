@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { bytesToBigint, Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
-import type { Backup, BackupSubject } from '#src/protocol/pve/backup-file.js';
-import { quorumOf, rebuildKey } from '#src/protocol/pve/whole-key.js';
+import type { Backup, BackupSubject } from '#src/protocol/backup/backup-file.js';
+import { quorumOf, rebuildKey } from '#src/protocol/backup/whole-key.js';
 import { allShares, PARTIES, type Shared } from '../../support/backups.js';
 
 const THREE = parsePolicy({ threshold: 3, of: PARTIES }, PARTIES);

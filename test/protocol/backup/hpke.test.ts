@@ -12,7 +12,7 @@ import {
   NENC,
   open,
   seal,
-} from '#src/protocol/pve/hpke.js';
+} from '#src/protocol/backup/hpke.js';
 
 const hex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'hex'));
 const NO_AAD = new Uint8Array(0);

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { BackupMaker } from '#src/party/backup.js';
+import { BackupMaker } from '#src/party/backups/recovery.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
-import { newRecoveryKey, sharedKey } from '../support/backups.js';
+import { newRecoveryKey, sharedKey } from '../../support/backups.js';
 
 test('backups are not made or verified any more once the party gives up', async () => {
   const { subject, x } = sharedKey('P-256');

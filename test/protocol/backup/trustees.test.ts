@@ -7,9 +7,9 @@ import { decode, encode, type Plain } from '#src/core/codec.js';
 import { hash } from '#src/core/transcript.js';
 import { parseTrusteePolicy } from '#src/crypto/access/policy.js';
 import { coefficients } from '#src/crypto/access/sharing.js';
-import { statementOf } from '#src/protocol/pve/backup.js';
-import { parseBackup } from '#src/protocol/pve/backup-file.js';
-import { NENC } from '#src/protocol/pve/hpke.js';
+import { statementOf } from '#src/protocol/backup/backup.js';
+import { parseBackup } from '#src/protocol/backup/backup-file.js';
+import { NENC } from '#src/protocol/backup/hpke.js';
 import {
   answerRequest,
   areEnough,
@@ -18,11 +18,11 @@ import {
   requestFromText,
   requestToText,
   type TrusteeBackup,
-} from '#src/protocol/pve/opening.js';
-import { challenge, infoHash, verify } from '#src/protocol/pve/pve.js';
-import { type RecipientPrivateKey, shortForm } from '#src/protocol/pve/recipient.js';
-import { isTrustees, partOf, type Trustees } from '#src/protocol/pve/trustees.js';
-import { recipientFromBytes, recipientFromText } from '#src/protocol/pve/trustees-file.js';
+} from '#src/protocol/backup/opening.js';
+import { challenge, infoHash, verify } from '#src/protocol/backup/pve.js';
+import { type RecipientPrivateKey, shortForm } from '#src/protocol/backup/recipient.js';
+import { isTrustees, partOf, type Trustees } from '#src/protocol/backup/trustees.js';
+import { recipientFromBytes, recipientFromText } from '#src/protocol/backup/trustees-file.js';
 import { backupOf, newRecoveryKey, type RecoveryKey, type Shared, sharedKey } from '../../support/backups.js';
 
 const NAMES = ['ann', 'ben', 'cleo', 'dan', 'eve'];

@@ -21,7 +21,7 @@ import {
   recipientFromSpki,
   SCHEMES,
   type Scheme,
-} from '#src/protocol/pve/recipient.js';
+} from '#src/protocol/backup/recipient.js';
 import { newRecoveryKey, type RecoveryKey } from '../../support/backups.js';
 
 const keys = new Map<Scheme, RecoveryKey>();

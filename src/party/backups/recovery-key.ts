@@ -4,9 +4,9 @@
  */
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { Secret } from '../core/bytes.js';
-import { asMpcError, MpcError, throwIfAborted } from '../core/errors.js';
-import type { RecipientKeyPair, RecipientKeyType } from '../protocol/pve/recipient.js';
+import { Secret } from '../../core/bytes.js';
+import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
+import type { RecipientKeyPair, RecipientKeyType } from '../../protocol/backup/recipient.js';
 
 /** What the process sends, once. */
 export interface MadeKey {

@@ -1,21 +1,21 @@
 /** Backs up stored keys to files, and stores recovered shares. */
 
 import { z } from 'zod';
-import type { ClusterConfig } from '../config/cluster.js';
-import { equalBytes, type Secret } from '../core/bytes.js';
-import type { Clock } from '../core/clock.js';
-import { MpcError, type PartyName } from '../core/errors.js';
-import { isConsistent } from '../crypto/access/sharing.js';
-import { type KeyShare, makeKeyShare, printId, type Sharing } from '../protocol/key-share.js';
-import type { BackupSubject } from '../protocol/pve/backup-file.js';
-import { fingerprint, type Recipient } from '../protocol/pve/recipient.js';
-import { recipientFromText } from '../protocol/pve/trustees-file.js';
-import type { Compute } from '../protocol/session/run.js';
-import { checkNewFile, displayPath, PUBLIC, writeNewFile } from '../storage/files/files.js';
-import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
-import { BackupMaker, backupText } from './backup.js';
-import { checkComplete, checkParties } from './choose-key.js';
-import type { EventSink } from './events.js';
+import type { ClusterConfig } from '../../config/cluster.js';
+import { equalBytes, type Secret } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { isConsistent } from '../../crypto/access/sharing.js';
+import type { BackupSubject } from '../../protocol/backup/backup-file.js';
+import { fingerprint, type Recipient } from '../../protocol/backup/recipient.js';
+import { recipientFromText } from '../../protocol/backup/trustees-file.js';
+import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import type { Compute } from '../../protocol/session/run.js';
+import { checkNewFile, displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
+import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
+import { checkComplete, checkParties } from '../choose-key.js';
+import type { EventSink } from '../events.js';
+import { BackupMaker, backupText } from './recovery.js';
 
 /** Where a backup goes. */
 export interface BackupTarget {

@@ -1,11 +1,11 @@
 /** Makes, verifies and opens backups of one party's shares, encrypted to one recovery key. */
-import { equalBytes, type Secret } from '../core/bytes.js';
-import { MpcError } from '../core/errors.js';
-import type { KeyShare, Sharing } from '../protocol/key-share.js';
-import { createBackup, recoverShare, verifyBackup } from '../protocol/pve/backup.js';
-import { backupToText, parseBackup } from '../protocol/pve/backup-file.js';
-import { privateKeyFromPem, type Recipient, recipientFromPem } from '../protocol/pve/recipient.js';
-import type { Compute } from '../protocol/session/run.js';
+import { equalBytes, type Secret } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { createBackup, recoverShare, verifyBackup } from '../../protocol/backup/backup.js';
+import { backupToText, parseBackup } from '../../protocol/backup/backup-file.js';
+import { privateKeyFromPem, type Recipient, recipientFromPem } from '../../protocol/backup/recipient.js';
+import type { KeyShare, Sharing } from '../../protocol/key-share.js';
+import type { Compute } from '../../protocol/session/run.js';
 import { makeKeyPair } from './recovery-key.js';
 
 /** A backup that this party made. */

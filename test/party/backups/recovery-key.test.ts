@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
-import { makeKeyPair } from '#src/party/recovery-key.js';
-import { RECIPIENT_KEY_TYPES } from '#src/protocol/pve/recipient.js';
+import { makeKeyPair } from '#src/party/backups/recovery-key.js';
+import { RECIPIENT_KEY_TYPES } from '#src/protocol/backup/recipient.js';
 
 test('a recovery key of either kind comes with its public half', async () => {
   for (const type of RECIPIENT_KEY_TYPES) {

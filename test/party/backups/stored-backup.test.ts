@@ -9,12 +9,12 @@ import type { KeyDescription } from '#src/api/schemas.js';
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { toHex } from '#src/core/bytes.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';
+import { confirmedOf, storeRecovered } from '#src/party/backups/stored-backup.js';
 import { checkComplete } from '#src/party/choose-key.js';
-import { confirmedOf, storeRecovered } from '#src/party/stored-backup.js';
+import type { BackupSubject } from '#src/protocol/backup/backup-file.js';
 import type { KeyShare } from '#src/protocol/key-share.js';
-import type { BackupSubject } from '#src/protocol/pve/backup-file.js';
 import type { Keystore, SharingInfo } from '#src/storage/keystore/keystore.js';
-import { openKeystore, PARTIES, testBackup, testKey } from '../support/stored-keys.js';
+import { openKeystore, PARTIES, testBackup, testKey } from '../../support/stored-keys.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-stored-'));
 after(() => rmSync(folder, { recursive: true }));
