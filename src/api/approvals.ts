@@ -5,7 +5,7 @@ import { quoted } from '../core/untrusted.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
-import { approvalRequest } from '../daemon/validate-request.js';
+import { approvalRequest } from '../daemon/requests/validate-request.js';
 import type { CommandOrder, CommandResult } from './schemas.js';
 
 interface Target {

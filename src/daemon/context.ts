@@ -12,12 +12,12 @@ import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEvent } from '../storage/audit/record.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
-import type { Backups } from './backups.js';
 import type { ControlBody, Subject } from './control-messages.js';
-import type { KeyLocks } from './key-lock.js';
-import type { PresignaturePool } from './presignature-pool.js';
+import type { Backups } from './keys/backups.js';
+import type { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
-import type { RunningOperations } from './running-operations.js';
+import type { KeyLocks } from './requests/key-lock.js';
+import type { RunningOperations } from './requests/running-operations.js';
 
 export interface DaemonContext {
   readonly self: PartyName;

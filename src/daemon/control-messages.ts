@@ -19,7 +19,7 @@ import { toldOf } from '../protocol/session/blame.js';
 import { certificateSchema } from '../protocol/share-proof.js';
 import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
-import { BusyError } from './key-lock.js';
+import { BusyError } from './requests/key-lock.js';
 
 /** Longest request: a message of 1 MiB, which every approver gets, and the names of all parties. */
 export const MAX_REQUEST_BYTES = 1024 * 1024 + 8 * 1024;

@@ -10,15 +10,15 @@ import type { Outcome } from '../party/operations/operation.js';
 import { operationOf, type Request } from '../party/operations/table.js';
 import type { Approval } from './approvals/approval-request.js';
 import { ApprovalExchange } from './approvals/exchange.js';
-import { BackupCoverage } from './backup-coverage.js';
-import { Certificates } from './certificates.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, type ControlMessage, decodeControl } from './control-messages.js';
-import { Deletions } from './deletions.js';
-import { Initiator } from './initiator.js';
-import type { Caller } from './own-request.js';
-import { type FailureListener, Participant } from './participant.js';
-import { PoolRefiller } from './pool-refiller.js';
+import { BackupCoverage } from './keys/backup-coverage.js';
+import { Certificates } from './keys/confirmations.js';
+import { Deletions } from './keys/deletions.js';
+import { PoolRefiller } from './presignatures/refiller.js';
+import { Initiator } from './requests/initiator.js';
+import type { Caller } from './requests/own-request.js';
+import { type FailureListener, Participant } from './requests/participant.js';
 
 export interface DaemonOptions {
   readonly context: DaemonContext;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { RequestQueue } from '#src/daemon/request-queue.js';
+import { RequestQueue } from '#src/daemon/requests/request-queue.js';
 import { TestClock } from '../support/clock.js';
 import { countHeld } from '../support/collected.js';
 import { DaemonsWithKey, failure, nobody, signContent } from '../support/daemons.js';

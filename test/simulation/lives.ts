@@ -326,7 +326,7 @@ export class Life {
     );
   }
 
-  /** What src/daemon/certificates.ts does when `to` asks `from`. */
+  /** What src/daemon/keys/confirmations.ts does when `to` asks `from`. */
   #handOn(from: Machine, to: Machine): void {
     const own = to.isUp ? to.key : undefined;
     const found = from.isUp && own ? from.store.certified(own.keyId) : undefined;

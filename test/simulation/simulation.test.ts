@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import type { Secret } from '#src/core/bytes.js';
-import { KeyLock } from '#src/daemon/key-lock.js';
-import { PresignaturePool } from '#src/daemon/presignature-pool.js';
+import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { Recorder } from '#src/daemon/recorder.js';
+import { KeyLock } from '#src/daemon/requests/key-lock.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { planOf, Run } from './scenario.js';
 import { Session } from './sessions.js';

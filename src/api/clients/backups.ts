@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
-import type { BackupFolder } from '../../daemon/backups.js';
+import type { BackupFolder } from '../../daemon/keys/backups.js';
 import { backupField, confirmedOf, type MadeBackupFile } from '../../party/backups/stored-backup.js';
 import { keyField } from '../../party/operations/fields.js';
 import { parseBackup } from '../../protocol/backup/backup-file.js';

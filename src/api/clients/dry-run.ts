@@ -3,7 +3,7 @@ import { MpcError } from '../../core/errors.js';
 import { whyNot } from '../../daemon/approvals/policy-approvals.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
-import { approvalRequest, describeRequest, validateRequest } from '../../daemon/validate-request.js';
+import { approvalRequest, describeRequest, validateRequest } from '../../daemon/requests/validate-request.js';
 import { sign } from '../../party/operations/sign.js';
 import { parse } from '../commands.js';
 import type { Order } from './clients.js';

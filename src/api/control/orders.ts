@@ -4,8 +4,8 @@
  */
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
 import type { Daemon } from '../../daemon/daemon.js';
-import type { Caller } from '../../daemon/own-request.js';
-import type { AnyRequest } from '../../daemon/validate-request.js';
+import type { Caller } from '../../daemon/requests/own-request.js';
+import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import { hashFields, messageFields, SignatureTeller } from '../../party/one-message.js';
 import { type CommandContext, handleCommand } from '../commands.js';
 import type { CommandResult, OperationResult, RequestDescription } from '../schemas.js';

@@ -14,8 +14,8 @@ import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../../core
 import type { TransportLogger } from '../../network/log.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
-import type { Initiator } from '../initiator.js';
-import type { Participant } from '../participant.js';
+import type { Initiator } from '../requests/initiator.js';
+import type { Participant } from '../requests/participant.js';
 import type { PolicyChange } from './policy-file.js';
 
 /** A change reaches all parties within such a time. Only then a difference is worth telling. */

@@ -23,7 +23,7 @@ import { requestSchema } from '../../party/operations/table.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { DaemonContext } from '../context.js';
 import { encodeRequest, MAX_APPROVALS, requestId } from '../control-messages.js';
-import type { ValidRequest } from '../validate-request.js';
+import type { ValidRequest } from '../requests/validate-request.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { INSTALL, type PolicyChange, PolicyFile } from './policy-file.js';

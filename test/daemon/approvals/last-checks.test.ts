@@ -4,8 +4,8 @@ import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
-import { runOperation } from '#src/daemon/run-operation.js';
-import { describeRequest, validateRequest } from '#src/daemon/validate-request.js';
+import { runOperation } from '#src/daemon/requests/run-operation.js';
+import { describeRequest, validateRequest } from '#src/daemon/requests/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { TestClock } from '../../support/clock.js';
 import {

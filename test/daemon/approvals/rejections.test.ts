@@ -13,7 +13,7 @@ import {
   requestId,
   type Subject,
 } from '#src/daemon/control-messages.js';
-import { approvalRequest } from '#src/daemon/validate-request.js';
+import { approvalRequest } from '#src/daemon/requests/validate-request.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { Authenticator, PEOPLE, policyFile } from '../../support/approvals.js';

@@ -5,7 +5,7 @@ import { explain } from '#src/api/approvals.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { nameAfter } from '#src/daemon/validate-request.js';
+import { nameAfter } from '#src/daemon/requests/validate-request.js';
 import { type OperationName, type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { isKeyName } from '#src/storage/keystore/terms.js';

@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a holder judges by the name in the request',
-    file: 'daemon/validate-request',
+    file: 'daemon/requests/validate-request',
     edits: [['request.newcomers.length > 0', 'true']],
     test: 'daemon/approvals/renaming',
     named: 'a false name in a resharing',
@@ -53,7 +53,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a new holder knows no name',
-    file: 'daemon/validate-request',
+    file: 'daemon/requests/validate-request',
     edits: [['return request.newcomers.length > 0 ? request.terms.name : undefined;', 'return undefined;']],
     test: 'daemon/approvals/renaming',
     named: 'holds at a new holder',
@@ -67,14 +67,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a change of terms changes names unseen',
-    file: 'daemon/validate-request',
+    file: 'daemon/requests/validate-request',
     edits: [['return request.name;', 'return undefined;']],
     test: 'daemon/approvals/renaming',
     named: 'one person cannot rename a key',
   },
   {
     name: 'a deletion frees a name unseen',
-    file: 'daemon/validate-request',
+    file: 'daemon/requests/validate-request',
     edits: [["case 'delete': return null;", "case 'delete': return undefined;"]],
     test: 'daemon/approvals/renaming',
     named: 'lets no deletion free a name',

@@ -21,7 +21,7 @@ import type { OperationName, Plan, Step } from './plan.js';
 /** A user gives a request up after so long. */
 const PATIENCE_MILLIS = 2 * OPERATION_MILLIS;
 
-/** A party that has held a key for long must wait before it gets the key alone again: src/daemon/key-lock.ts. */
+/** A party that has held a key for long must wait before it gets the key alone again: src/daemon/requests/key-lock.ts. */
 const REST_MILLIS = 40 * OPERATION_MILLIS;
 
 /** What became of a user's request. */

@@ -1,0 +1,87 @@
+/**
+ * For which keys all parties have a verified backup of their present shares. Each daemon tells its peers which of its shares it
+ * has backed up. A peer can only claim this: nobody sees from here whether its files still exist.
+ */
+import { equalBytes } from '../../core/bytes.js';
+import type { PartyName } from '../../core/errors.js';
+import { inForce } from '../../party/key-ring.js';
+import { printId } from '../../protocol/key-share.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import type { DaemonContext } from '../context.js';
+import { type ControlBody, MAX_BACKED_UP } from '../control-messages.js';
+
+type BackedUp = ControlBody<'backed-up'>['shares'][number];
+
+/** A key, and the parties that are not known to have a backup of their present share. */
+export interface MissingBackups {
+  readonly key: ListedKey;
+  readonly parties: readonly PartyName[];
+}
+
+export class BackupCoverage {
+  readonly #context: Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
+  /** By peer and key id in hex: the shid of the share that it has backed up, as it told last. */
+  readonly #told = new Map<PartyName, Map<string, Uint8Array>>();
+
+  constructor(context: Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>) {
+    this.#context = context;
+  }
+
+  /** Those of `keys` of which not every share in force is known to have a backup. */
+  missing(keys: readonly ListedKey[]): readonly MissingBackups[] {
+    return keys.flatMap((key) => {
+      const id = printId(key.keyId);
+      const { parties, shid } = inForce(key).sharing;
+      const hasBackup = (party: PartyName): boolean => {
+        if (party === this.#context.self) return this.#ownOf(key) !== undefined;
+        const told = this.#told.get(party)?.get(id);
+        return told !== undefined && equalBytes(told, shid);
+      };
+      const missing = parties.filter((party) => !hasBackup(party));
+      return missing.length > 0 ? [{ key, parties: missing }] : [];
+    });
+  }
+
+  /** Tells `peer` of all backups. What it was told before does not count any more: it may have forgotten it. */
+  linkUp(peer: PartyName): void {
+    const shares = this.#context.store
+      .list()
+      .filter((key) => inForce(key).sharing.parties.includes(peer))
+      .flatMap((key) => this.#ownOf(key) ?? []);
+    let at = 0;
+    do {
+      this.#context.post(peer, 'backed-up', { anew: at === 0, shares: shares.slice(at, at + MAX_BACKED_UP) });
+      at += MAX_BACKED_UP;
+    } while (at < shares.length);
+  }
+
+  /** Another share of the key is in force, or there is a new backup: tells its parties. */
+  changed(keyId: Uint8Array): void {
+    const { store, self, isUp, post } = this.#context;
+    const [key] = store.list([keyId]);
+    const own = key && this.#ownOf(key);
+    if (own === undefined) return;
+    for (const peer of inForce(key!).sharing.parties)
+      if (peer !== self && isUp(peer)) post(peer, 'backed-up', { anew: false, shares: [own] });
+  }
+
+  /** `peer` tells of its backups. Only shares of sharings that this party holds, too, are kept: there may be no others. */
+  told(peer: PartyName, { anew, shares }: ControlBody<'backed-up'>): void {
+    const known = (anew ? undefined : this.#told.get(peer)) ?? new Map<string, Uint8Array>();
+    this.#told.set(peer, known);
+    for (const { key: keyId, shid } of shares) {
+      const [key] = this.#context.store.list([keyId]);
+      const isShared = key?.sharings.some(
+        ({ sharing }) => equalBytes(sharing.shid, shid) && sharing.parties.includes(peer),
+      );
+      if (isShared) known.set(printId(keyId), shid);
+    }
+  }
+
+  /** This party's share in force, if it has a backup. */
+  #ownOf(key: ListedKey): BackedUp | undefined {
+    const { shid } = inForce(key).sharing;
+    const isBackedUp = key.backups.some((backup) => equalBytes(backup.shid, shid));
+    return isBackedUp ? { key: key.keyId, shid } : undefined;
+  }
+}

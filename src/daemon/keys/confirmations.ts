@@ -1,0 +1,193 @@
+/**
+ * Hands on the certificates of sharings (docs/protocol.md §9): a party that was cut off while the shares of a key were replaced
+ * learns from any other that all new ones are stored, and erases its old one.
+ */
+import { partiesOf } from '../../config/cluster.js';
+import { fromHex, toHex } from '../../core/bytes.js';
+import { Condition } from '../../core/condition.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import type { TransportLogger } from '../../network/log.js';
+import { inForce } from '../../party/key-ring.js';
+import { expectedAs } from '../../party/operations/reshare.js';
+import { printId, type Sharing } from '../../protocol/key-share.js';
+import { verifyCertificate } from '../../protocol/share-proof.js';
+import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import type { DaemonContext } from '../context.js';
+import type { ControlBody } from '../control-messages.js';
+import { BusyError } from '../requests/key-lock.js';
+
+type CertificatesContext = Pick<
+  DaemonContext,
+  'self' | 'store' | 'keys' | 'locks' | 'isUp' | 'post' | 'cluster' | 'signal' | 'clock'
+>;
+
+/** How long {@link Certificates.forget} waits for a certificate. */
+const ANSWER_MILLIS = 10_000;
+
+/** Whether something of the key waits for its confirmation. */
+const isOpen = ({ sharings, successors }: ListedKey): boolean =>
+  successors.length > 0 || sharings.some(({ confirmed, origin }) => !confirmed && origin !== 'backup');
+
+/**
+ * Whether `told` gives the key to others, after all that this party has seen confirmed. The party has no record of its own to
+ * compare it with. So only one counts whose shid is recomputed: proofs are bound to the shid alone.
+ */
+const hasLeft = ({ sharings }: StoredKey, { history, parties, epoch }: Sharing, self: PartyName): boolean =>
+  history !== undefined &&
+  !parties.includes(self) &&
+  sharings.every(({ confirmed, sharing }) => !confirmed || sharing.epoch < epoch);
+
+export class Certificates {
+  readonly #context: CertificatesContext;
+  readonly #logger: TransportLogger;
+  /** Questions that are open: key ids in hex, after the name of the peer. Nobody else can make this party verify anything. */
+  readonly #asked = new Set<string>();
+  /** By key id in hex: peers that have asked about a key of this party, and the shid that was certified here then. */
+  readonly #askers = new Map<string, Map<PartyName, string | undefined>>();
+  /** Keys whose user agrees that others hold them now. */
+  readonly #forgotten = new Set<string>();
+  readonly #condition = new Condition();
+
+  constructor(context: CertificatesContext, logger: TransportLogger) {
+    this.#context = context;
+    this.#logger = logger;
+  }
+
+  /** Asks `peer` about all keys of which something waits for its confirmation. */
+  linkUp(peer: PartyName): void {
+    for (const key of this.#context.store.list()) if (isOpen(key)) this.#ask(peer, key);
+  }
+
+  /** Asks all peers about this key, if something of it waits for its confirmation: an operation on it has ended. */
+  ended(key: string | undefined): void {
+    const [stored] = key === undefined ? [] : this.#context.store.list([fromHex(key)!]);
+    if (stored !== undefined && isOpen(stored)) for (const peer of this.#peersUp()) this.#ask(peer, stored);
+  }
+
+  /** `from` asks for the certificate of a sharing of the epoch `above`, or a higher one. */
+  asked(from: PartyName, { key, above }: ControlBody<'unconfirmed'>): void {
+    const { store, post } = this.#context;
+    try {
+      const certified = store.certified(key);
+      if (certified !== undefined && certified.sharing.epoch >= above) post(from, 'certificate', certified);
+      if (store.key(key) === undefined) return;
+      const askers = this.#askers.get(toHex(key)) ?? new Map();
+      this.#askers.set(toHex(key), askers.set(from, certified && printId(certified.sharing.shid)));
+    } catch (error) {
+      this.#tellDamage(from, error);
+    }
+  }
+
+  /** Another sharing of the key may be in force. A peer that was cut off may have asked for its certificate too early. */
+  changed(keyId: Uint8Array): void {
+    const askers = this.#askers.get(toHex(keyId));
+    const certified = askers && this.#context.store.certified(keyId);
+    if (askers === undefined || certified === undefined) return;
+    for (const [peer, known] of askers) {
+      if (known === printId(certified.sharing.shid)) continue;
+      askers.delete(peer);
+      this.#context.post(peer, 'certificate', certified);
+    }
+  }
+
+  /** `from` proves that all parties of a sharing have stored their shares. */
+  async received(from: PartyName, told: ControlBody<'certificate'>): Promise<void> {
+    const { keyId } = told.sharing;
+    if (!this.#asked.has(questionOf(from, keyId))) return;
+    try {
+      if (this.#actionFor(from, told) === undefined) return;
+      // The key may have changed while this party waited for it.
+      await this.#alone(keyId, () => this.#actionFor(from, told)?.());
+      this.#condition.changed();
+    } catch (error) {
+      this.#tellDamage(from, error);
+    }
+  }
+
+  /** What this party does because of a certificate. Undefined: it is no news here, or it is false. */
+  #actionFor(
+    from: PartyName,
+    { sharing: told, certificate }: ControlBody<'certificate'>,
+  ): (() => void) | undefined {
+    const { store, self, keys } = this.#context;
+    const stored = store.key(told.keyId);
+    if (stored === undefined) return undefined;
+    const isForgotten = this.#forgotten.has(toHex(told.keyId)) && hasLeft(stored, told, self);
+    const sharing = isForgotten ? told : expectedAs(stored, told, self);
+    if (sharing === undefined || sharing === store.certified(told.keyId)?.sharing) return undefined;
+    this.#asked.delete(questionOf(from, told.keyId));
+    if (verifyCertificate(sharing, certificate))
+      return () => (isForgotten ? keys.forget({ sharing, certificate }) : keys.confirm(sharing, certificate));
+    this.#logger.warn(
+      { peer: from, reason: 'not all parties have proved their shares' },
+      'a false certificate',
+    );
+    return undefined;
+  }
+
+  /** A damaged key must not let a message of a peer end the daemon, which serves other keys, too. */
+  #tellDamage(peer: PartyName, error: unknown): void {
+    if (!(error instanceof MpcError && error.code === 'FILE')) throw error;
+    this.#logger.warn({ peer, reason: `${error.message}: ${error.hint}` }, 'a key cannot be used');
+  }
+
+  /**
+   * Erases this party's share of a key that others hold now, as one of them proves. Throws `USAGE` when nobody does within some
+   * seconds.
+   */
+  async forget(key: StoredKey, signal: AbortSignal): Promise<void> {
+    const { store, self, clock } = this.#context;
+    const id = toHex(key.keyId);
+    const late = new AbortController();
+    const unproved = new MpcError(
+      'USAGE',
+      `no other party proves that ${self} does not hold ${printId(key.keyId)} any more`,
+      {
+        hint: 'nothing was erased; to erase the key at all of its parties: ecdsa-mpc keys delete',
+      },
+    );
+    using _timer = clock.after(ANSWER_MILLIS, () => late.abort(unproved));
+    this.#forgotten.add(id);
+    try {
+      for (const peer of this.#peersUp()) this.#ask(peer, key);
+      await this.#condition.until(
+        () => store.key(key.keyId) === undefined,
+        AbortSignal.any([signal, late.signal]),
+      );
+    } finally {
+      this.#forgotten.delete(id);
+    }
+  }
+
+  #peersUp(): readonly PartyName[] {
+    const { self, cluster, isUp } = this.#context;
+    return partiesOf(cluster).filter((peer) => peer !== self && isUp(peer));
+  }
+
+  #ask(peer: PartyName, key: ListedKey): void {
+    const { keyId } = key;
+    const { confirmed, sharing } = inForce(key);
+    // What waits for its confirmation may have the same epoch as the sharing in force.
+    const above = sharing.epoch + (confirmed && !isOpen(key) ? 1 : 0);
+    this.#asked.add(questionOf(peer, keyId));
+    this.#context.post(peer, 'unconfirmed', { key: keyId, above });
+  }
+
+  /** Runs `act` when nothing else uses the key. If others want it alone, this party asks again when they have ended. */
+  async #alone(keyId: Uint8Array, act: () => void): Promise<void> {
+    const { locks, self, signal } = this.#context;
+    const lock = locks.of(printId(keyId));
+    const id = `certificate ${printId(keyId)}`;
+    try {
+      await lock.reserve(id, self, signal);
+      using _lock = await lock.exclusive(id, signal);
+      act();
+    } catch (error) {
+      if (!(error instanceof BusyError) && !signal.aborted) throw error;
+    } finally {
+      lock.release(id, true);
+    }
+  }
+}
+
+const questionOf = (peer: PartyName, keyId: Uint8Array): string => `${peer} ${toHex(keyId)}`;

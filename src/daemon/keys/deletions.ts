@@ -1,0 +1,189 @@
+/**
+ * Erases the shares of deleted keys when their days of waiting are over (docs/protocol.md §9). This party's clock alone does not
+ * decide that: one start with a wrong date would destroy a key whose deletion could still be cancelled. So its peers must agree, or
+ * its operator.
+ */
+import { equalBytes } from '../../core/bytes.js';
+import { Condition } from '../../core/condition.js';
+import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import { isSatisfied } from '../../crypto/access/policy.js';
+import { checkDue } from '../../party/choose-key.js';
+import { inForce } from '../../party/key-ring.js';
+import { printId } from '../../protocol/key-share.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import { isDue, nameOf } from '../../storage/keystore/terms.js';
+import type { DaemonContext } from '../context.js';
+import type { ControlBody } from '../control-messages.js';
+import { BusyError } from '../requests/key-lock.js';
+
+const LOOK_EVERY_MILLIS = 3_600_000;
+
+/** How long a party waits for the answers of all other holders. After a start their links come up in this time. */
+const ANSWER_MILLIS = 10_000;
+
+/** For which the key is locked, in place of a request. */
+const DELETION = 'deletion';
+
+type DeletionsContext = Pick<
+  DaemonContext,
+  'self' | 'store' | 'keys' | 'locks' | 'emit' | 'clock' | 'random' | 'signal' | 'isUp' | 'post'
+>;
+
+type Answer = ControlBody<'deletion-answer'>['answer'];
+
+/** A question to the other holders of a key. */
+interface Question {
+  readonly message: ControlBody<'deletion'>;
+  readonly peers: readonly PartyName[];
+  readonly answers: Map<PartyName, Answer>;
+}
+
+export class Deletions implements Disposable {
+  readonly #context: DeletionsContext;
+  readonly #failed: (error: MpcError) => void;
+  /** By key id in hex. */
+  readonly #questions = new Map<string, Question>();
+  readonly #condition = new Condition();
+  #timer: Disposable | undefined;
+
+  /** Looks now, and every hour while a key is to be deleted. `failed` is told why a share is not erased yet. */
+  constructor(context: DeletionsContext, failed: (error: MpcError) => void) {
+    this.#context = context;
+    this.#failed = failed;
+    this.#look();
+  }
+
+  /** `peer` can be asked. */
+  linkUp(peer: PartyName): void {
+    for (const { message, peers } of this.#questions.values())
+      if (peers.includes(peer)) this.#context.post(peer, 'deletion', message);
+    if (this.#timer !== undefined) this.#look();
+  }
+
+  /** `from` asks whether the days of a key are over. A party that has erased its share still knows the time. */
+  asked(from: PartyName, { id, key, at }: ControlBody<'deletion'>): void {
+    const { store, clock, post } = this.#context;
+    const [stored] = store.list([key]);
+    const now = clock.now();
+    // A key that cannot be read is on no list, and may be this one.
+    const isUnknown = stored === undefined && store.faults.length > 0;
+    const isOver = now.getTime() >= at && (stored === undefined || isDue(stored.terms, now));
+    const isKept = isUnknown || (stored !== undefined && !isDeleted(stored));
+    post(from, 'deletion-answer', { id, key, answer: isKept ? 'kept' : isOver ? 'agreed' : 'early' });
+  }
+
+  answered(from: PartyName, { id, key, answer }: ControlBody<'deletion-answer'>): void {
+    const question = this.#questions.get(printId(key));
+    if (question === undefined || !equalBytes(question.message.id, id) || !question.peers.includes(from))
+      return;
+    question.answers.set(from, answer);
+    this.#condition.changed();
+  }
+
+  /** The key may have other terms. */
+  changed(keyId: Uint8Array): void {
+    if (this.#context.store.list([keyId]).some(isDeleted)) this.#lookLater();
+  }
+
+  /** Erases the shares of a key, on the word of `by`. Throws `USAGE` unless its days are over by this party's clock. */
+  async erase(
+    { keyId, terms }: ListedKey,
+    by: readonly PartyName[] | 'operator',
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { self, store, keys, locks, emit, clock } = this.#context;
+    const key = printId(keyId);
+    const lock = locks.of(key);
+    try {
+      await lock.reserve(DELETION, self, signal);
+      using _alone = await lock.exclusive(DELETION, signal);
+      const stored = store.key(keyId);
+      if (stored === undefined) return;
+      // The deletion may have been cancelled in the meantime.
+      checkDue(stored, clock.now());
+      keys.erase(keyId, by);
+      emit({ event: 'key-erased', party: self, keyId: key, name: terms.name ?? undefined });
+    } finally {
+      lock.release(DELETION);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#timer?.[Symbol.dispose]();
+  }
+
+  #look(): void {
+    const { store, clock } = this.#context;
+    const deleted = store.list().filter(isDeleted);
+    if (deleted.length > 0) this.#lookLater();
+    for (const key of deleted)
+      if (isDue(key.terms, clock.now()) && !this.#questions.has(printId(key.keyId)))
+        void this.#eraseIfAgreed(key);
+  }
+
+  #lookLater(): void {
+    this.#timer ??= this.#context.clock.after(LOOK_EVERY_MILLIS, () => {
+      this.#timer = undefined;
+      this.#look();
+    });
+  }
+
+  /** Erases the shares if no holder objects, and those that agree are all others, or satisfy the policy: then one is honest. */
+  async #eraseIfAgreed(key: ListedKey): Promise<void> {
+    const { self, keys, random, signal } = this.#context;
+    const { keyId, terms } = key;
+    try {
+      const { parties, policy } = inForce(keys.stored(keyId)).sharing;
+      const message = { id: random(32), key: keyId, at: Date.parse(terms.deletedAt!) };
+      const question: Question = {
+        message,
+        peers: parties.filter((name) => name !== self),
+        answers: new Map(),
+      };
+      this.#questions.set(printId(keyId), question);
+      await this.#ask(question);
+      for (const [peer, answer] of question.answers)
+        if (answer !== 'agreed') throw objection(key, peer, answer);
+      const agreed = [...question.answers.keys()].toSorted();
+      if (agreed.length < question.peers.length && !isSatisfied(policy, new Set(agreed)))
+        throw waits(key, 'too few of its parties can be asked');
+      await this.erase(key, agreed, signal);
+    } catch (error) {
+      if (!signal.aborted && !(error instanceof BusyError)) this.#failed(asMpcError(error));
+    } finally {
+      this.#questions.delete(printId(keyId));
+    }
+  }
+
+  /** Resolves when all have answered, or their time is over. */
+  async #ask({ message, peers, answers }: Question): Promise<void> {
+    const { clock, isUp, post, signal } = this.#context;
+    let isLate = false;
+    using _timer = clock.after(ANSWER_MILLIS, () => {
+      isLate = true;
+      this.#condition.changed();
+    });
+    for (const peer of peers.filter(isUp)) post(peer, 'deletion', message);
+    await this.#condition.until(() => isLate || answers.size === peers.length, signal);
+  }
+}
+
+const isDeleted = ({ terms }: ListedKey): boolean => terms.deletedAt !== null;
+
+function objection(key: ListedKey, peer: PartyName, answer: Exclude<Answer, 'agreed'>): MpcError {
+  if (answer === 'early') return waits(key, `${peer} says that they are not`);
+  const name = nameOf(key);
+  const hint = `if others hold the key now, run \`ecdsa-mpc keys forget ${name}\`; otherwise repeat \`keys enable\` or \`keys delete\``;
+  return waits(key, `${peer} says that the key is not deleted`, hint);
+}
+
+const waits = (
+  key: ListedKey,
+  why: string,
+  hint = `if the date is right and the key is to go, run \`ecdsa-mpc keys erase ${nameOf(key)}\``,
+): MpcError =>
+  new MpcError(
+    'DISAGREEMENT',
+    `the days of the key ${nameOf(key)} are over by the clock of this machine, but ${why}`,
+    { hint },
+  );

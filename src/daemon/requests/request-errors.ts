@@ -1,0 +1,37 @@
+/** What the user is told when a request of this party fails because of its peers. */
+import { MpcError, type PartyName } from '../../core/errors.js';
+
+/**
+ * The error for a request whose time is over while `missing` have not approved it. A party without a link could not approve,
+ * so `hint` is for those that have one.
+ */
+export function timedOut(
+  what: string,
+  missing: readonly PartyName[],
+  { self, isUp }: { readonly self: PartyName; readonly isUp: (peer: PartyName) => boolean },
+  hint: string,
+): MpcError {
+  const away = missing.filter((name) => name !== self && !isUp(name));
+  const silent = missing.filter((name) => !away.includes(name));
+  const reasons = [
+    ...(away.length === 0 ? [] : [`there is no connection to ${away.join(', ')}`]),
+    ...(silent.length === 0 ? [] : [`${silent.join(', ')} did not approve it`]),
+  ];
+  return new MpcError('TIMEOUT', reasons.length === 0 ? what : `${what}: ${reasons.join(', and ')}`, {
+    culprits: missing,
+    hint: away.length === 0 ? hint : 'see why the connection is missing: ecdsa-mpc status; then ask again',
+  });
+}
+
+/**
+ * `error` with the hint for a party that a resharing has removed in its absence, if a peer's refusal sounds like that. A peer
+ * gains nothing by lying: `keys forget` erases nothing without a proof.
+ */
+export function withRemovalHint(error: MpcError, self: PartyName, key: string | undefined): MpcError {
+  const { code, message, culprits } = error;
+  const signs = [` has no key ${key}`, `: ${self} takes no part in it`];
+  const isOfPeer = culprits.some((name) => name !== self);
+  if (key === undefined || !isOfPeer || !signs.some((sign) => message.includes(sign))) return error;
+  const hint = `if the key was reshared without ${self}, erase the old share: ecdsa-mpc keys forget ${key}; otherwise ask those who run ${culprits.join(', ')}`;
+  return new MpcError(code, message, { culprits, hint, cause: error });
+}

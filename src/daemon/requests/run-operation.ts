@@ -1,0 +1,171 @@
+/** One attempt at requests that run together, at each participant: the operation, and what the audit log records of it. */
+
+import type { Counted } from '../../approvals/spending.js';
+import { toHex } from '../../core/bytes.js';
+import { asMpcError, invariant } from '../../core/errors.js';
+import type { EventSink, PartyEvent } from '../../party/events.js';
+import type { Outcome, RunContext, ShareFacts } from '../../party/operations/operation.js';
+import { printId } from '../../protocol/key-share.js';
+import type { Presignature } from '../../protocol/presign.js';
+import type { AuditEvent } from '../../storage/audit/record.js';
+import type { DaemonContext } from '../context.js';
+import { approvalRequest, signaturesOf, type ValidRequest } from './validate-request.js';
+
+/** What becomes of a key and its backups. Every participant tells its own user, whoever has asked. */
+const KEY_EVENTS: ReadonlySet<PartyEvent['event']> = new Set([
+  'key',
+  'refreshed',
+  'reshared',
+  'backup',
+  'backup-verified',
+]);
+
+export interface Attempt {
+  /** Of the first request, from 1. */
+  readonly number: number;
+  /** Whether nothing else runs on the key. */
+  readonly exclusive: boolean;
+  /** The presignatures to use, which are taken over. */
+  readonly presignatures?: readonly Presignature[] | undefined;
+  readonly signal: AbortSignal;
+  /** Tells the callers, who are at the initiator, how it goes. */
+  readonly tellCallers?: EventSink | undefined;
+  /** Told when the presignatures have been made that the requests need. */
+  readonly presigned?: (() => void) | undefined;
+  /** Told when this party is about to give out its shares of signatures: from then on, nothing may be repeated. */
+  readonly released: () => void;
+  /** Where the caller wants a new share to be backed up. Default: where the settings say. */
+  readonly backupTarget?: RunContext['backupTarget'];
+  /** What the caller wants to import. */
+  readonly privateKey?: RunContext['privateKey'];
+  readonly maker?: RunContext['maker'];
+}
+
+/** Takes part in what `requests` ask for, all in one session, and records each if it ends well. Returns their outcomes. */
+export async function runOperation(
+  context: Pick<
+    DaemonContext,
+    | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
+    | ('cluster' | 'store' | 'clock' | 'emit')
+  >,
+  requests: readonly ValidRequest[],
+  {
+    number,
+    exclusive,
+    presignatures = [],
+    signal,
+    tellCallers,
+    presigned,
+    released,
+    backupTarget = context.backups.target,
+    privateKey,
+    maker,
+  }: Attempt,
+): Promise<readonly Outcome[]> {
+  const { record, running, self, keys, policyApprovals } = context;
+  const [first] = requests;
+  invariant(first !== undefined, 'there is nothing to run');
+  const { id, operation, participants, facts } = first;
+  const { name: step } = operation;
+  // In case the operation does not begin.
+  using _presignatures = disposableAll(presignatures);
+  // The terms of the key may have changed since the requests were approved.
+  for (const { content } of requests) operation.participants(content, context);
+  const approved = requests.map(approvalRequest);
+  policyApprovals.confirm(approved);
+  const entries = requests.map((request) =>
+    running.enter({ id: request.id, operation: step, key: facts.key }),
+  );
+  using _entries = disposableAll(entries);
+  const emit: EventSink = (event) => {
+    tellCallers?.(event);
+    if (KEY_EVENTS.has(event.event)) context.emit(event);
+  };
+  return await context.during(participants, signal, async (session) => {
+    const progress = (stage: string, done: number, total: number): void => {
+      for (const entry of entries) entry.progress(stage, done, total);
+      emit({ event: 'progress', party: self, step, stage, done, total });
+    };
+    let counted: Counted | undefined;
+    const ran = operation.run(
+      {
+        keys,
+        session: { progress, ...session },
+        // No two attempts have a name in common: a request begins each attempt at most once.
+        name: `${id} ${number}`,
+        shared: !exclusive,
+        messages: requests.flatMap(({ messages }) => messages),
+        presignatures: presignatures.length > 0 ? presignatures : undefined,
+        presigned,
+        beforeShares: async (shares) => {
+          // An approval may have been taken back at this moment.
+          signal.throwIfAborted();
+          counted = policyApprovals.confirm(approved, true);
+          for (const event of signingRecords(requests, shares)) record(event);
+          released();
+          await context.synced();
+        },
+        emit,
+        clock: context.clock,
+        backupTarget,
+        privateKey,
+        maker,
+        beforeBackup: context.backups.before,
+        changePolicy: () => policyApprovals.change(first),
+      },
+      requests.length === 1 ? first.content : operation.together!(requests.map(({ content }) => content)),
+    );
+    const outcome = await ran.catch((cause: unknown) => {
+      // Every failure after a share has left is `UNDECIDED`. After a bug, nobody knows.
+      const error = asMpcError(cause);
+      if (error.code !== 'UNDECIDED' && error.code !== 'BUG') counted?.takeBack();
+      throw cause;
+    });
+    const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
+    return requests.map((request, i) => {
+      const own = { ...outcome, signatures: signatures?.[i] };
+      record(doneRecord(request.id, own));
+      return own;
+    });
+  });
+}
+
+/** The part of each request in a list that has an entry for every signature. */
+function partsOf<T>(requests: readonly ValidRequest[], list: readonly T[]): readonly (readonly T[])[] {
+  let end = 0;
+  return requests.map((request) => {
+    const start = end;
+    end += signaturesOf(request);
+    return list.slice(start, end);
+  });
+}
+
+const disposableAll = (all: readonly Disposable[]): Disposable => ({
+  [Symbol.dispose]: () => {
+    for (const each of all) each[Symbol.dispose]();
+  },
+});
+
+function signingRecords(requests: readonly ValidRequest[], shares: ShareFacts): AuditEvent[] {
+  const key = printId(shares.keyId);
+  const digests = partsOf(requests, shares.digests);
+  const presignatures = partsOf(requests, shares.presignatures);
+  return requests.map(({ id }, i) => ({
+    event: 'signing',
+    id,
+    key,
+    epoch: shares.epoch,
+    quorum: [...shares.quorum],
+    receivers: [...shares.receivers],
+    digests: digests[i]!.map(toHex),
+    presignatures: presignatures[i]!.map(toHex),
+  }));
+}
+
+const doneRecord = (id: string, { sharing, signatures }: Outcome): AuditEvent => ({
+  event: 'done',
+  id,
+  key: sharing && printId(sharing.keyId),
+  epoch: sharing?.epoch,
+  signatures: signatures?.map(({ der }) => toHex(der)),
+});

@@ -1,0 +1,62 @@
+/** The operations that are running, for `status`. */
+
+import type { Clock } from '../../core/clock.js';
+import { Condition } from '../../core/condition.js';
+import type { Progress } from '../../protocol/session/run.js';
+
+export interface RunningOperation {
+  readonly id: string;
+  readonly operation: string;
+  readonly key?: string | undefined;
+  /** When it began, and its progress. */
+  readonly since: Date;
+  readonly stage: string;
+  readonly done: number;
+  readonly total: number;
+}
+
+export class RunningOperations {
+  readonly #running = new Set<RunningOperation>();
+
+  readonly #condition = new Condition();
+  readonly #clock: Clock;
+  readonly #took: (operation: string, millis: number) => void;
+
+  /** `took` is told how long each operation has run. */
+  constructor(clock: Clock, took: (operation: string, millis: number) => void = () => {}) {
+    this.#clock = clock;
+    this.#took = took;
+  }
+
+  /** Resolves when none is running. Rejects with the signal's reason. */
+  ended(signal: AbortSignal): Promise<void> {
+    return this.#condition.until(() => this.isIdle, signal);
+  }
+
+  get isIdle(): boolean {
+    return this.#running.size === 0;
+  }
+
+  list(): readonly RunningOperation[] {
+    return Array.from(this.#running, (entry) => ({ ...entry }));
+  }
+
+  /** Lists an operation until the result is disposed. Its `progress` takes reports. */
+  enter({
+    id,
+    operation,
+    key,
+  }: Pick<RunningOperation, 'id' | 'operation' | 'key'>): Disposable & { readonly progress: Progress } {
+    const entry = { id, operation, key, since: this.#clock.now(), stage: 'beginning', done: 0, total: 1 };
+    const began = this.#clock.millis();
+    this.#running.add(entry);
+    return {
+      progress: (stage, done, total) => void Object.assign(entry, { stage, done, total }),
+      [Symbol.dispose]: () => {
+        this.#running.delete(entry);
+        this.#condition.changed();
+        this.#took(operation, this.#clock.millis() - began);
+      },
+    };
+  }
+}

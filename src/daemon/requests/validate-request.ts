@@ -1,0 +1,146 @@
+/** A request as each participant understands it, and whether this party can take part in it. */
+import type { MpcError, PartyName } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
+import type { PartyEvent } from '../../party/events.js';
+import { hashFields } from '../../party/one-message.js';
+import { refused, timeOf } from '../../party/operations/fields.js';
+import type {
+  KeyHolder,
+  Operation,
+  Outcome,
+  Participants,
+  ReadMessage,
+  RequestFacts,
+} from '../../party/operations/operation.js';
+import { operationOf, type Request } from '../../party/operations/table.js';
+import type { AuditEvent } from '../../storage/audit/record.js';
+import type { ApprovalRequest } from '../approvals/approval-request.js';
+import { encodeRequest, MAX_REASON, requestId } from '../control-messages.js';
+
+/** A request as it came. */
+export interface AnyRequest {
+  /** Names the initiator and the whole content. */
+  readonly id: string;
+  readonly from: PartyName;
+  /** When its initiator made it, milliseconds since 1970. */
+  readonly made: number;
+  readonly content: Request;
+  readonly operation: Operation<Request, Outcome>;
+  readonly facts: RequestFacts;
+  /** Length of the encoded content. */
+  readonly bytes: number;
+}
+
+/** A request in which this party can take part. */
+export interface ValidRequest extends AnyRequest {
+  readonly participants: Participants;
+  /** What is to be signed, read by this party itself. */
+  readonly messages: readonly ReadMessage[];
+}
+
+export function describeRequest(from: PartyName, content: Request): AnyRequest {
+  const operation = operationOf(content.operation);
+  const facts = { client: content.client ?? undefined, ...operation.facts(content) };
+  const encoded = encodeRequest(content);
+  const id = requestId(from, encoded);
+  return { id, from, made: timeOf(content.nonce), content, operation, facts, bytes: encoded.length };
+}
+
+/**
+ * Throws `DISAGREEMENT`, `CONFIG` or `CONTENT` unless the request fits this party's cluster file and keys, and both its initiator
+ * and this party take part.
+ */
+export async function validateRequest(party: KeyHolder, request: AnyRequest): Promise<ValidRequest> {
+  const { id, from, made, content, operation, facts, bytes } = request;
+  const participants = operation.participants(content, party);
+  const { parties } = participants;
+  for (const name of [from, party.store.party])
+    if (!parties.includes(name)) throw refused(`${name} takes no part in it: ${parties.join(', ')} do`);
+  const messages = (await operation.read?.(content, party)) ?? [];
+  return { id, from, made, content, operation, facts, bytes, participants, messages };
+}
+
+/** How many signatures a request needs. */
+export const signaturesOf = ({ messages }: ValidRequest): number =>
+  messages.reduce((sum, { digests }) => sum + digests.length, 0);
+
+export const countSignatures = (requests: readonly ValidRequest[]): number =>
+  requests.reduce((sum, request) => sum + signaturesOf(request), 0);
+
+/** One session can serve the requests of an initiator of which this is the same. */
+export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers } }: ValidRequest): string =>
+  operation.together === undefined ? id : [key, quorum, receivers].join(' ');
+
+/** The request as an approver gets it. */
+export function approvalRequest(request: ValidRequest): ApprovalRequest {
+  const { id, from, content, operation, facts, participants, messages } = request;
+  const { summary, client, key, quorum, receivers } = facts;
+  return {
+    id,
+    from,
+    client,
+    operation: operation.name,
+    summary,
+    key,
+    name: nameAfter(content),
+    parties: participants.parties,
+    quorum,
+    receivers,
+    messages,
+  };
+}
+
+/** What the audit log records when somebody asks for something. */
+export function requestedRecord({ id, from, made, operation, facts }: AnyRequest): AuditEvent {
+  const { client, key, quorum, receivers, items } = facts;
+  return {
+    event: 'requested',
+    id,
+    from,
+    operation: operation.name,
+    made,
+    client,
+    key,
+    quorum,
+    receivers,
+    items,
+  };
+}
+
+/** What the audit log records when a request ends without a result here. */
+export const failureRecord = (id: string, { code, message }: MpcError): AuditEvent => {
+  const reason = printable(message, MAX_REASON);
+  return code === 'UNDECIDED' ? { event: 'undecided', id, reason } : { event: 'failed', id, code, reason };
+};
+
+/** What the user is told of it. */
+export const requestEvent = (party: PartyName, { id, from, operation, facts }: AnyRequest): PartyEvent => ({
+  event: 'request',
+  party,
+  id,
+  from,
+  operation: operation.name,
+  ...facts,
+  ...hashFields(facts.items),
+});
+
+/** The name that a request gives its key; `null`: none. `undefined`: the request leaves names as they are. */
+export function nameAfter(request: Request): string | null | undefined {
+  switch (request.operation) {
+    case 'terms':
+    case 'import':
+      return request.name;
+    case 'reshare':
+      return request.newcomers.length > 0 ? request.terms.name : undefined;
+    case 'delete':
+      return null;
+    // A new key has no other name that it could leave, and completing a pending key keeps its name.
+    case 'keygen':
+    case 'sign':
+    case 'refresh':
+    case 'approvals':
+      return undefined;
+    default:
+      return request satisfies never;
+  }
+}

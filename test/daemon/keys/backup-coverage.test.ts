@@ -1,0 +1,144 @@
+// For which keys all parties have a backup of their present shares, as each daemon learns it from its peers.
+import assert from 'node:assert/strict';
+import { createPublicKey } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { createBackup } from '#src/api/create-backup.js';
+import { randomBytes } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import { type ControlBody, MAX_BACKED_UP } from '#src/daemon/control-messages.js';
+import { BackupCoverage } from '#src/daemon/keys/backup-coverage.js';
+import type { ListedKey } from '#src/storage/keystore/keystore.js';
+import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
+import { freePort } from '../../network/node.js';
+import { newRecoveryKey } from '../../support/backups.js';
+import { clusterFolders } from '../../support/cluster-folder.js';
+import { DaemonProcesses, resultIn } from '../../support/daemon-processes.js';
+import { type Daemons, DaemonsWithKey, nobody, refreshContent } from '../../support/daemons.js';
+import { until } from '../../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const makeFolder = clusterFolders();
+const folder = mkdtempSync(join(tmpdir(), 'mpc-backup-coverage-'));
+after(() => rmSync(folder, { recursive: true }));
+
+const to = join(folder, 'recovery.pub.pem');
+const { recipient } = await newRecoveryKey('hpke-p256');
+const publicKey = createPublicKey({ key: Buffer.from(recipient.encoded), format: 'der', type: 'spki' });
+writeFileSync(to, publicKey.export({ type: 'spki', format: 'pem' }));
+
+let files = 0;
+async function backUp(daemons: Daemons, self: PartyName): Promise<void> {
+  const { context, daemon, keystore } = daemons.at(self);
+  const order = { backup: { to: readFileSync(to, 'utf8'), file: join(folder, `${self}-${files++}`) } };
+  await createBackup(order, { ...context, beforeBackup: context.backups.before });
+  daemon.keyChanged(keystore.list()[0]!.keyId);
+}
+
+/** Waits until the daemon of `self` knows that just these parties lack a backup. */
+const missingAt = (daemons: Daemons, self: PartyName, ...parties: readonly PartyName[]) =>
+  until(
+    () => {
+      const { daemon, keystore } = daemons.at(self);
+      const missing = daemon.coverage.missing(keystore.list());
+      return missing.flatMap((each) => each.parties).join() === parties.join();
+    },
+    `${self} misses backups of ${parties.join() || 'nobody'}`,
+  );
+
+test('each daemon learns of the backups of all, and that a refresh has made them worthless', async () => {
+  using shared = new DaemonsWithKey(PARTIES, 2);
+  const { daemons, sharing } = await shared.make();
+  for (const self of PARTIES) await daemons.start(self, { backup: { to } });
+  for (const self of PARTIES) await missingAt(daemons, self, ...PARTIES);
+  await backUp(daemons, 'alice');
+  await missingAt(daemons, 'bob', 'bob', 'charlie');
+  for (const self of ['bob', 'charlie']) await backUp(daemons, self);
+  for (const self of PARTIES) await missingAt(daemons, self);
+
+  // The backups of a party count while it is away. When it is back, it tells all of them again, and is told those of others.
+  daemons.kill('bob');
+  await missingAt(daemons, 'alice');
+  await daemons.start('bob', { backup: { to, folder } });
+  for (const self of PARTIES) await missingAt(daemons, self);
+
+  await daemons.at('alice').daemon.ask(refreshContent(sharing), nobody());
+  for (const self of PARTIES) await missingAt(daemons, self, 'alice', 'charlie');
+});
+
+test('`status` and the metrics of a daemon say whose backups are missing', async () => {
+  const parties = ['alice', 'bob'];
+  const { cwd } = await makeFolder('coverage', parties, { multiplication: 'ot' });
+  const monitor = `127.0.0.1:${await freePort()}`;
+  const settings = { presignatures: 0, approval: 'auto', backup: { to } };
+  const daemons = await DaemonProcesses.prepare(cwd, parties, (self) =>
+    self === 'alice' ? { ...settings, monitor } : settings,
+  );
+  await daemons.startAll();
+  resultIn(await daemons.run('alice', 'keygen', '--json', '--name=treasury'));
+  const line = async () => /^Backups: +(.+)$/m.exec((await daemons.run('alice', 'status')).stdout)?.[1];
+  const lacking = 'all shares of 0 of 1 key have a verified backup; missing: treasury';
+  assert.equal(await line(), `${lacking} (alice, bob)`);
+  const made = ['backup', 'create', '--json', `--to=${to}`];
+  resultIn(await daemons.run('alice', ...made, '--out=alice.backup'));
+  assert.equal(await line(), `${lacking} (bob)`);
+  resultIn(await daemons.run('bob', ...made, '--out=bob.backup'));
+  await until(async () => (await daemons.status('alice')).backups.complete === 1, 'alice knows it');
+  assert.equal(await line(), 'all shares of 1 of 1 key have a verified backup');
+  const metrics = await (await fetch(`http://${monitor}/metrics`)).text();
+  assert.match(metrics, /^ecdsa_mpc_keys_backed_up 1$/m);
+});
+
+/** What is listed of a key of these parties whose share has a backup. */
+function keyOf(parties: readonly PartyName[], keyId = randomBytes(16)): ListedKey {
+  const shid = randomBytes(32);
+  const backup = { label: '', epoch: 0, shid, file: '', recipient: '', madeAt: '' };
+  const info = { sharing: { shid, epoch: 0, parties }, confirmed: true, origin: 'keygen' } as const;
+  return { keyId, terms: DEFAULT_TERMS, sharings: [info], backups: [backup] } as unknown as ListedKey;
+}
+
+/** The coverage of `keys` at alice, and the messages that it posts. */
+function coverageOf(keys: readonly ListedKey[]) {
+  const posted: [to: PartyName, body: ControlBody<'backed-up'>][] = [];
+  const list = (ids?: readonly Uint8Array[]) => keys.filter(({ keyId }) => ids?.includes(keyId) ?? true);
+  const post = (to: PartyName, _: string, body: unknown) => void posted.push([to, body as never]);
+  const coverage = new BackupCoverage({ self: 'alice', store: { list }, isUp: () => true, post } as never);
+  return { coverage, posted };
+}
+
+const sharesOf = (...keys: readonly ListedKey[]) =>
+  keys.map(({ keyId, sharings }) => ({ key: keyId, shid: sharings[0]!.sharing.shid }));
+
+test('a peer is told of the shares of the keys that it holds, too, in messages of limited length', () => {
+  const shared = Array.from({ length: MAX_BACKED_UP + 1 }, () => keyOf(['alice', 'bob']));
+  const { coverage, posted } = coverageOf([...shared, keyOf(['alice', 'charlie'])]);
+  coverage.linkUp('bob');
+  assert.deepEqual(posted, [
+    ['bob', { anew: true, shares: sharesOf(...shared.slice(0, -1)) }],
+    ['bob', { anew: false, shares: sharesOf(shared.at(-1)!) }],
+  ]);
+  posted.length = 0;
+  coverage.linkUp('dave');
+  assert.deepEqual(posted, [['dave', { anew: true, shares: [] }]]);
+});
+
+test('a claim counts only for a share of its sender that this party knows, until the sender tells anew', () => {
+  const [own, foreign] = [keyOf(['alice', 'bob']), keyOf(['alice', 'charlie'])];
+  const { coverage } = coverageOf([own, foreign]);
+  const missing = () => coverage.missing([own, foreign]).map(({ key, parties }) => [key, parties]);
+  const none = [
+    [own, ['bob']],
+    [foreign, ['charlie']],
+  ];
+  assert.deepEqual(missing(), none);
+  const [share] = sharesOf(own);
+  const claims = [{ ...share!, shid: randomBytes(32) }, ...sharesOf(foreign), ...sharesOf(keyOf(['bob']))];
+  coverage.told('bob', { anew: true, shares: claims });
+  assert.deepEqual(missing(), none);
+  coverage.told('bob', { anew: false, shares: [share!] });
+  assert.deepEqual(missing(), none.slice(1));
+  coverage.told('bob', { anew: true, shares: [] });
+  assert.deepEqual(missing(), none);
+});

@@ -1,0 +1,94 @@
+// Every daemon backs up its refreshed share, whichever party has asked for the refresh.
+import assert from 'node:assert/strict';
+import { createPublicKey } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { createBackup } from '#src/api/create-backup.js';
+import { describeKey } from '#src/api/describe.js';
+import { recoverShare } from '#src/protocol/backup/backup.js';
+import { parseBackup } from '#src/protocol/backup/backup-file.js';
+import type { Sharing } from '#src/protocol/key-share.js';
+import { newRecoveryKey } from '../../support/backups.js';
+import {
+  ask,
+  assertSigned,
+  type Daemons,
+  DaemonsWithKey,
+  failure,
+  nobody,
+  recordsOf,
+  refreshContent,
+  type TestDaemon,
+} from '../../support/daemons.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+const folder = mkdtempSync(join(tmpdir(), 'mpc-daemon-backups-'));
+after(() => rmSync(folder, { recursive: true }));
+
+const to = join(folder, 'recovery.pub.pem');
+const { recipient, privateKey } = await newRecoveryKey('hpke-p256');
+const publicKey = createPublicKey({ key: Buffer.from(recipient.encoded), format: 'der', type: 'spki' });
+writeFileSync(to, publicKey.export({ type: 'spki', format: 'pem' }));
+
+const refresh = (daemons: Daemons, sharing: Sharing) =>
+  daemons.at('alice').daemon.ask(refreshContent(sharing), nobody());
+
+test('the backup is made where the settings say, opens to the new share, and is told to the user', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.start('alice');
+  await daemons.start('charlie');
+  const { keystore, events } = await daemons.start('bob', { backup: { to, folder } });
+  const { sharing: refreshed } = await refresh(daemons, sharing);
+  const [record] = keystore.key(sharing.keyId)!.backups;
+  assert.equal(record?.epoch, 1);
+  assert.deepEqual(record.shid, refreshed!.shid);
+  using x = recoverShare(parseBackup(readFileSync(record.file, 'utf8')), privateKey);
+  using share = keystore.loadShare(sharing.keyId, refreshed!.shid);
+  assert.deepEqual(x.bytes, share.x.bytes);
+  assert.ok(events.some(({ event }) => event === 'backup-verified'));
+});
+
+test('after a refresh that a peer asked for, status, event and audit log say who has no valid backup', async () => {
+  const { daemons, sharing } = await shared.make();
+  const bob = await daemons.start('bob', { backup: { to, folder } });
+  const charlie = await daemons.start('charlie', { backup: { to } });
+  const { keyId } = sharing;
+  const order = { backup: { to: readFileSync(to, 'utf8'), file: join(folder, 'charlie.backup') } };
+  await createBackup(order, { ...charlie.context, beforeBackup: charlie.context.backups.before });
+  const backedUp = ({ keystore }: TestDaemon) => describeKey(keystore.key(keyId)!).backedUp !== undefined;
+  assert.deepEqual([bob, charlie].map(backedUp), [false, true]);
+  await daemons.start('alice');
+  await refresh(daemons, sharing);
+  const told = ({ events }: TestDaemon) =>
+    events.flatMap((event) => (event.event === 'refreshed' ? [event.backedUp] : []));
+  await until(() => [bob, charlie].every((each) => told(each).length > 0), 'the others have new shares, too');
+  assert.deepEqual([bob, charlie].map(told), [[true], [false]]);
+  assert.deepEqual([bob, charlie].map(backedUp), [true, false]);
+  const epochs = (self: string) => recordsOf(daemons, self, 'backup').map((line) => JSON.parse(line).epoch);
+  assert.deepEqual(['alice', 'bob', 'charlie'].map(epochs), [[], [1], [0]]);
+});
+
+test('a backup that fails ends the refresh, and the old shares stay in force', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.start('alice');
+  await daemons.start('charlie');
+  const place = join(folder, 'of-bob');
+  mkdirSync(place);
+  const { keystore } = await daemons.start('bob', { backup: { to, folder: place } });
+  rmSync(place, { recursive: true });
+  assert.equal((await failure(refresh(daemons, sharing))).code, 'PEER_ABORTED');
+  const epochs = keystore.key(sharing.keyId)!.sharings.map(({ sharing: { epoch } }) => epoch);
+  assert.deepEqual(epochs, [0]);
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+});
+
+test('a daemon does not start without the folder and the recovery key', async () => {
+  const { daemons } = await shared.make();
+  const nowhere = join(folder, 'none');
+  await assert.rejects(daemons.start('alice', { backup: { to, folder: nowhere } }), { code: 'FILE' });
+  await assert.rejects(daemons.start('bob', { backup: { to: nowhere, folder } }), { code: 'FILE' });
+});

@@ -1,0 +1,47 @@
+// A daemon tells of damaged keys soon after its start, and not only when they are needed.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { randomBytes, Secret } from '#src/core/bytes.js';
+import { checkKeys } from '#src/daemon/keys/check-keys.js';
+import { folderInMemory } from '#src/storage/files/folder.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import { TestClock } from '../../support/clock.js';
+import { testKey } from '../../support/stored-keys.js';
+
+test('damaged manifests are told at once, damaged shares as they are read, until the daemon ends', async () => {
+  const folder = folderInMemory();
+  using fileKey = Secret.random(32);
+  {
+    using store = Keystore.inMemory('alice', folder, fileKey.clone());
+    for (let count = 0; count < 4; count += 1) {
+      using share = testKey().share(0);
+      store.addSharing(share, 'keygen');
+    }
+  }
+  const [first, second, , last] = folder
+    .list()
+    .filter((name) => name.endsWith('.key'))
+    .toSorted();
+  const shareOf = (manifest = '') =>
+    folder.list().find((name) => name.startsWith(manifest.slice(0, 32)) && name.endsWith('.share'))!;
+  const damaged = [first!, shareOf(second), shareOf(last)];
+  for (const name of damaged) folder.replace(name, randomBytes(100));
+  const clock = new TestClock();
+  const end = new AbortController();
+  const told: string[] = [];
+  using store = Keystore.inMemory('alice', folder, fileKey.clone());
+  const checked = checkKeys({ store, clock, signal: end.signal }, ({ message }) => told.push(message));
+  const areTold = (...names: readonly string[]): void => {
+    assert.equal(told.length, names.length);
+    for (const [index, name] of names.entries()) assert.ok(told[index]!.includes(name), told[index]);
+  };
+  areTold(damaged[0]!);
+  for (let key = 0; key < 2; key += 1) {
+    clock.pass(1_000);
+    await new Promise(setImmediate);
+  }
+  areTold(...damaged.slice(0, 2));
+  end.abort(new Error('the daemon has ended'));
+  await checked;
+  areTold(...damaged.slice(0, 2));
+});

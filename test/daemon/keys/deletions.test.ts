@@ -1,0 +1,120 @@
+// A daemon erases its share of a deleted key by itself only when the other holders agree that the days are over.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { randomBytes } from '#src/core/bytes.js';
+import { MpcError, type PartyName } from '#src/core/errors.js';
+import type { ControlBody } from '#src/daemon/control-messages.js';
+import { TestClock } from '../../support/clock.js';
+import { assertAgreement, settled } from '../../support/daemons.js';
+import { HOLDERS, HONEST, type Holders, HoldersOfKey } from '../../support/holders.js';
+import { until } from '../../support/until.js';
+
+const DAY = 24 * 3_600_000;
+const key = new HoldersOfKey();
+after(() => key[Symbol.dispose]());
+
+/** Holders of a key that is to be deleted in 30 days, with one clock. */
+async function deleted() {
+  const clock = new TestClock();
+  const warnings: string[] = [];
+  const settings = { clock, warned: (reason: string) => warnings.push(reason) };
+  const holders = await key.start(settings);
+  await holders.order('bob', 'delete', {});
+  /** The days pass, and then the time for answers. */
+  const wait = async (): Promise<void> => {
+    for (const millis of [30 * DAY, 10_000]) {
+      clock.pass(millis);
+      await settled();
+    }
+  };
+  return { holders, clock, settings, warnings, wait };
+}
+
+const withShare = (holders: Holders, parties: readonly PartyName[]): PartyName[] =>
+  parties.filter((self) => holders.key(self) !== undefined);
+
+test('one peer does not suffice; when the other is back and agrees, each party erases its share', async () => {
+  const { holders, clock, settings, warnings, wait } = await deleted();
+  clock.pass(30 * DAY - 1);
+  await settled();
+  assert.deepEqual([withShare(holders, HOLDERS), warnings], [HOLDERS, []]);
+  await holders.loseBob();
+  await wait();
+  assert.deepEqual(withShare(holders, HONEST), HONEST);
+  assert.match(warnings.join(), /but too few of its parties can be asked.*ecdsa-mpc keys erase/);
+  await holders.daemons.start('bob', settings);
+  await until(() => withShare(holders, HOLDERS).length === 0, 'all erase their shares', 10);
+  assert.deepEqual(
+    HOLDERS.map((self) => holders.erasures(self).map(({ why, by, parties }) => `${why} ${by} ${parties}`)),
+    [['deleted parties bob,charlie'], ['deleted parties alice,charlie'], ['deleted parties alice,bob']],
+  );
+  assert.ok(holders.at('alice').events.some(({ event }) => event === 'key-erased'));
+  await assertAgreement(holders.daemons);
+});
+
+test('a start with a clock that is 31 days ahead erases nothing, though one peer agrees', async () => {
+  const { holders, settings, warnings } = await deleted();
+  const ahead = new TestClock();
+  ahead.pass(31 * DAY);
+  // Charlie has nothing but his clock to go by.
+  holders.at('charlie').keystore.eraseKey(holders.sharing.keyId);
+  for (const self of ['bob', 'alice']) await holders.daemons.restart(self, { ...settings, clock: ahead });
+  await until(() => warnings.length > 1, 'the warnings of both', 10);
+  for (const warning of warnings) assert.match(warning, /but charlie says that they are not/);
+  assert.deepEqual(withShare(holders, HOLDERS), ['alice', 'bob']);
+});
+
+for (const [what, terms, words] of [
+  ['cancelled', { state: 'enabled', deletedAt: null }, /but charlie says that the key is not deleted/],
+  ['put off', { deletedAt: '2200-01-01T00:00:00.000Z' }, /but charlie says that they are not/],
+] as const)
+  test(`nobody erases a share while one party has ${what} the deletion`, async () => {
+    const { holders, warnings, wait } = await deleted();
+    holders
+      .at('charlie')
+      .keystore.changeTerms(holders.sharing.keyId, { ...holders.key('charlie')!.terms, ...terms });
+    await wait();
+    assert.deepEqual(withShare(holders, HOLDERS), HOLDERS);
+    assert.match(warnings.join(), words);
+  });
+
+test('peers that satisfy the policy suffice while another one is away', async () => {
+  const clock = new TestClock();
+  const all = [...HOLDERS, 'dave'];
+  const holders = await key.start({ clock }, all);
+  await holders.order('alice', 'reshare', { policy: { threshold: 2, of: all } });
+  await holders.order('alice', 'delete', {});
+  await holders.loseBob();
+  for (const millis of [30 * DAY, 10_000]) {
+    clock.pass(millis);
+    await settled();
+  }
+  assert.deepEqual(withShare(holders, [...HONEST, 'dave']), []);
+});
+
+test('a party that cannot read its key objects', async (context) => {
+  const { holders, warnings, wait } = await deleted();
+  const { keystore } = holders.at('charlie');
+  keystore.eraseKey(holders.sharing.keyId);
+  context.mock.getter(keystore, 'faults', () => [new MpcError('FILE', 'a key is damaged')]);
+  await wait();
+  assert.deepEqual(withShare(holders, HOLDERS), ['alice', 'bob']);
+  assert.match(warnings.join(), /but charlie says that the key is not deleted: .*keys forget/);
+});
+
+test('only a holder can answer, and only the question that is open', async (context) => {
+  const { holders, clock, warnings } = await deleted();
+  const { daemon, context: alice } = holders.at('alice');
+  const { mock } = context.mock.method(alice, 'post', () => {});
+  clock.pass(30 * DAY);
+  const [, , asked] = mock.calls.find(({ arguments: [, subject] }) => subject === 'deletion')!.arguments;
+  const { id, key: keyId } = asked as ControlBody<'deletion'>;
+  for (const peer of ['bob', 'charlie'])
+    daemon.deletions.answered(peer, { id: randomBytes(32), key: keyId, answer: 'agreed' });
+  daemon.deletions.answered('dave', { id, key: keyId, answer: 'kept' });
+  clock.pass(10_000);
+  await settled();
+  assert.deepEqual(withShare(holders, ['alice']), ['alice']);
+  assert.match(warnings.join(), /too few of its parties can be asked/);
+  assert.doesNotMatch(warnings.join(), /dave/);
+});

@@ -1,0 +1,321 @@
+// A record or certificate of a peer changes nothing unless this party has recomputed it, or has stored the same.
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { concatBytes, randomBytes } from '#src/core/bytes.js';
+import { MpcError, type PartyName } from '#src/core/errors.js';
+import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
+import { proofContext } from '#src/crypto/zk/context.js';
+import * as dlog from '#src/crypto/zk/dlog.js';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { operationOf, type Request } from '#src/party/operations/table.js';
+import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
+import { verifyCertificate } from '#src/protocol/share-proof.js';
+import type { CertifiedSharing } from '#src/storage/keystore/keystore.js';
+import { manifestFile, shareFile } from '#src/storage/keystore/manifest.js';
+import { TestClock } from '../../support/clock.js';
+import { failure, settled } from '../../support/daemons.js';
+import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../../support/holders.js';
+import { until } from '../../support/until.js';
+
+const key = new HoldersOfKey();
+after(() => key[Symbol.dispose]());
+
+/** `to` gets a certificate from bob. */
+const show = (holders: Holders, to: PartyName, certified: CertifiedSharing): Promise<void> =>
+  holders.at(to).daemon.receive('bob', 'certificate', encodeControl('certificate', certified));
+
+/** The same, in answer to its question. */
+async function answer(holders: Holders, to: PartyName, certified: CertifiedSharing): Promise<void> {
+  holders.keepCertificates();
+  holders.at(to).daemon.certificates.linkUp('bob');
+  await show(holders, to, certified);
+}
+
+/** The proofs that the parties of `sharing` would give, which has the shares of the first one. */
+function certify(holders: Holders, sharing: Sharing): CertifiedSharing {
+  const { curve, keyId, shid, parties, publicShares } = sharing;
+  const sid = randomBytes(32);
+  const proofs = parties.map((party) => {
+    using share = holders.at(party).keystore.loadShare(keyId, holders.sharing.shid);
+    const context = proofContext({ sid }, { step: 'holding', curve }, party, '*', shid);
+    const { A, z } = dlog.prove(
+      context,
+      { X: publicShares.get(party)! },
+      { x: share.x.toBigint() },
+      randomBytes,
+    );
+    return concatBytes(A.toBytes(), curve.scalarBytes(z));
+  });
+  return { sharing, certificate: { sid, proofs } };
+}
+
+/** A record without history, with the shid of a real sharing: the proofs of alice and bob fit it. */
+function withoutCharlie({ sharing, certificate }: CertifiedSharing): CertifiedSharing {
+  const parties = ['alice', 'bob'];
+  const policy = parsePolicy({ and: parties }, parties);
+  const forged = { ...sharing, history: undefined, epoch: 50, parties, policy };
+  const proofs = certificate.proofs.slice(0, 2);
+  assert.ok(verifyCertificate(forged, { ...certificate, proofs }));
+  return { sharing: forged, certificate: { ...certificate, proofs } };
+}
+
+/** A sound record of the first shares of alice and bob alone. */
+function ofAliceAndBob({ sharing }: Holders, epoch: number): Sharing {
+  const parties = ['alice', 'bob'];
+  const policy: Policy = parsePolicy({ and: parties }, parties);
+  return makeSharing({ ...sharing, policy, epoch }, { ...sharing.history!, sid: randomBytes(32) });
+}
+
+test('real proofs under a record without history erase nothing', async () => {
+  const holders = await key.start();
+  const real = holders.at('bob').keystore.certified(holders.sharing.keyId)!;
+  holders.attempt(1);
+  await answer(holders, 'charlie', withoutCharlie(real));
+  await answer(
+    holders,
+    'charlie',
+    withoutCharlie(certify(holders, holders.key('bob')!.sharings[0]!.sharing)),
+  );
+  assert.equal(holders.epochs('charlie'), '1? 0');
+  assert.deepEqual(holders.key('charlie')!.successors, []);
+  await holders.assertSigns();
+});
+
+test('a certificate confirms a stored sharing only if it was asked for, and all of its proofs hold', async () => {
+  const warnings: string[] = [];
+  const holders = await key.start({ warned: (reason) => warnings.push(reason) });
+  await settled();
+  const certified = certify(holders, holders.attempt(1));
+  await show(holders, 'alice', certified);
+  assert.equal(holders.epochs('alice'), '1? 0');
+  const { sid, proofs } = certified.certificate;
+  await answer(holders, 'alice', { ...certified, certificate: { sid, proofs: proofs.with(2, proofs[1]!) } });
+  assert.equal(holders.epochs('alice'), '1? 0');
+  assert.deepEqual(warnings, ['not all parties have proved their shares']);
+  await answer(holders, 'alice', certified);
+  assert.equal(holders.epochs('alice'), '1');
+});
+
+test('a party leaves a key for the very sharing that it has approved, and for no later one', async () => {
+  const holders = await key.start();
+  const approved = ofAliceAndBob(holders, 1);
+  holders.at('charlie').keystore.addSuccessor(approved);
+  await answer(holders, 'charlie', certify(holders, ofAliceAndBob(holders, 2)));
+  assert.equal(holders.epochs('charlie'), '0');
+  await answer(holders, 'charlie', certify(holders, approved));
+  assert.equal(holders.epochs('charlie'), '');
+  assert.deepEqual(
+    holders.erasures('charlie').map(({ event, why, by, parties }) => ({ event, why, by, parties })),
+    [{ event: 'erased', why: 'left', by: 'parties', parties: ['alice', 'bob'] }],
+  );
+});
+
+test('an operator forgets a key only for a recomputed record of a later epoch without the party', async () => {
+  const holders = await key.start({ clock: new TestClock() });
+  const { daemon } = holders.at('charlie');
+  const forget = (signal: AbortSignal) => daemon.certificates.forget(holders.key('charlie')!, signal);
+  holders.keepCertificates();
+  for (const forged of [
+    withoutCharlie(holders.at('bob').keystore.certified(holders.sharing.keyId)!),
+    certify(holders, ofAliceAndBob(holders, 0)),
+    certify(holders, holders.attempt(1, [])),
+  ]) {
+    const stop = new AbortController();
+    const forgetting = failure(forget(stop.signal));
+    await show(holders, 'charlie', forged);
+    assert.deepEqual([holders.epochs('charlie'), holders.key('charlie')?.successors], ['0', []]);
+    stop.abort(new Error('given up'));
+    await forgetting;
+  }
+  const forgetting = forget(new AbortController().signal);
+  await show(holders, 'charlie', certify(holders, ofAliceAndBob(holders, 1)));
+  await forgetting;
+  assert.deepEqual(
+    holders.erasures('charlie').map(({ event, why, by }) => [event, why, by]),
+    [['erased', 'left', 'operator']],
+  );
+});
+
+test('a party whose signing fails because a peer has got a certificate asks for it', async () => {
+  const holders = await key.start();
+  await settled();
+  // Bob lets only alice store so many attempts that her hello has no room for the one that charlie keeps.
+  const certified = certify(holders, holders.attempt(1));
+  for (let epoch = 2; epoch < 66; epoch += 1) holders.attempt(epoch, ['alice']);
+  await answer(holders, 'charlie', certified);
+  assert.match((await failure(holders.assertSigns())).message, /no sharing is held by every party/);
+  await until(() => holders.epochs('alice').endsWith(' 1'), 'the certificate at alice');
+  await holders.assertSigns();
+});
+
+test('a party that bob alone has cut off gets the certificate, though bob never ends his request', async () => {
+  const holders = await key.start();
+  await settled();
+  holders.keepCertificates();
+  const cut = { round: 'reshare/confirm', from: ['charlie'] };
+  await holders.cutOff(holders.request('bob', 'reshare', {}), cut, () => holders.epochs('alice') === '1');
+  await until(() => holders.epochs('charlie') === '1', 'the certificate at charlie', 10);
+});
+
+test('a party that has asked too early gets the certificate when its peer has it', async () => {
+  const holders = await key.start();
+  await settled();
+  const certified = certify(holders, holders.attempt(1));
+  holders.at('charlie').daemon.certificates.linkUp('alice');
+  await settled();
+  await answer(holders, 'alice', certified);
+  await until(() => holders.epochs('charlie') === '1', 'the certificate at charlie', 10);
+});
+
+test('a party keeps its old share while the new one is damaged, and goes on serving', async () => {
+  const warnings: string[] = [];
+  const holders = await key.start({ warned: (reason) => warnings.push(reason) });
+  const { keyId, shid } = holders.attempt(1);
+  writeFileSync(join(holders.daemons.homes.folderOf('alice'), shareFile(keyId, shid)), 'damaged');
+  await answer(holders, 'alice', certify(holders, holders.key('alice')!.sharings[0]!.sharing));
+  assert.equal(holders.epochs('alice'), '1? 0');
+  assert.match(warnings.join(), /\.share is damaged/);
+  assert.deepEqual(holders.at('alice').faults, []);
+});
+
+test('a question about a damaged key does not end the daemon', async (context) => {
+  const holders = await key.start();
+  const { keyId } = holders.sharing;
+  const { keystore, daemon, faults } = holders.at('alice');
+  context.mock.method(keystore, 'certified', () => {
+    throw new MpcError('FILE', `${manifestFile(keyId)} is damaged`);
+  });
+  await daemon.receive('bob', 'unconfirmed', encodeControl('unconfirmed', { key: keyId, above: 0 }));
+  assert.deepEqual(faults, []);
+});
+
+type Reshare = Extract<Request, { operation: 'reshare' }>;
+
+/** Why alice refuses the request that bob makes of an honest one. */
+function refusalOf(holders: Holders, change: (honest: Reshare) => Partial<Reshare>, order = {}): string {
+  const honest = holders.request('bob', 'reshare', order) as Reshare;
+  try {
+    operationOf('reshare').participants({ ...honest, ...change(honest) }, holders.at('alice').context);
+    return 'none';
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+test('a resharing of a record other than the stored one is refused, whatever its shid', async () => {
+  const holders = await key.start();
+  assert.equal(
+    refusalOf(holders, () => ({})),
+    'none',
+  );
+  for (const fields of [{}, { epoch: 0xfffffffe }]) {
+    const forged = ({ sharing }: Reshare) => ({ sharing: { ...sharing, history: undefined, ...fields } });
+    assert.match(refusalOf(holders, forged), /^alice has no share of epoch \d+ of /);
+  }
+});
+
+test('a resharing whose parties do not fit together is refused', async () => {
+  const holders = await key.start({}, [...HOLDERS, 'dave']);
+  const order = { policy: { and: ['alice', 'dave'] } };
+  for (const change of [
+    { holders: ['alice'], newcomers: [{ party: 'dave', fingerprint: '' }] },
+    { holders: [...HOLDERS, 'dave'], newcomers: [] },
+    { lost: ['charlie'] },
+    { parties: HOLDERS },
+    { newcomers: [] },
+  ])
+    assert.match(
+      refusalOf(holders, () => change, order),
+      /do not fit together/,
+      JSON.stringify(change),
+    );
+  assert.match(
+    refusalOf(holders, ({ parties }) => ({ parties: [...parties, 'erin'] }), order),
+    /erin are not in/,
+  );
+});
+
+test('new holders get no terms that allow more than those of a present one', async () => {
+  const holders = await key.start({}, [...HOLDERS, 'dave']);
+  const { keyId } = holders.sharing;
+  const order = { policy: { and: ['alice', 'dave'] } };
+  const withTerms = (change: Partial<Reshare['terms']>): string =>
+    refusalOf(holders, ({ terms }) => ({ terms: { ...terms, ...change } }), order);
+  const set = (change: object): void =>
+    holders.at('alice').keystore.changeTerms(keyId, { ...holders.key('alice')!.terms, ...change });
+  const other = /^alice has other terms for the key/;
+  assert.match(withTerms({ name: 'rehearsal' }), other);
+  assert.match(withTerms({ kinds: ['bytes', 'digest'] }), other);
+  set({ state: 'disabled' });
+  assert.match(withTerms({}), other);
+  assert.equal(withTerms({ state: 'disabled' }), 'none');
+  set({ state: 'pending-deletion', deletedAt: new Date().toISOString() });
+  assert.match(withTerms({ state: 'disabled' }), other);
+});
+
+test('a key takes no name that another key has here, by a change of terms or by a resharing', async (context) => {
+  const holders = await key.start();
+  const alice = holders.at('alice');
+  const asNewcomer = { lost: ['alice'] };
+  const renamed = holders.request('bob', 'terms', { name: 'taken' });
+  const { terms, ...stored } = holders.key('alice')!;
+  const namesake = { ...stored, keyId: randomBytes(16), terms: { ...terms, name: 'taken' } };
+  context.mock.method(alice.keystore, 'find', () => [namesake]);
+  assert.throws(() => operationOf('terms').participants(renamed, alice.context), /another key named taken/);
+  assert.match(
+    refusalOf(holders, (honest) => ({ terms: { ...honest.terms, name: 'taken' } }), asNewcomer),
+    /another key named taken/,
+  );
+});
+
+test('a change of terms is refused that is older than the terms, or mixes kinds that can pass for each other', async () => {
+  const holders = await key.start();
+  const { keystore, context } = holders.at('alice');
+  const honest = holders.request('bob', 'terms', { state: 'disabled' });
+  assert.ok(honest.operation === 'terms');
+  const check = (content: Request) => () => operationOf('terms').participants(content, context);
+  assert.throws(check({ ...honest, kinds: ['bytes', 'text'] }), /must not sign/);
+  for (const number of [1, 2]) {
+    keystore.changeTerms(honest.key, { ...holders.key('alice')!.terms, number });
+    assert.throws(check(honest), /alice has newer terms/);
+  }
+});
+
+test('an approver reads that a party erases its share, also one that brings none', async () => {
+  const holders = await key.start();
+  const honest = holders.request('bob', 'reshare', { policy: { and: ['alice', 'bob'] } }) as Reshare;
+  const asked = { ...honest, holders: ['alice', 'bob'] };
+  const [read] = await operationOf('reshare').read!(asked, holders.at('charlie').context);
+  const names = read!.fields.filter(({ value }) => value === 'charlie').map(({ name }) => name);
+  assert.deepEqual(names, ['leaves, and erases its share']);
+});
+
+test('a key of version 0.1.0 gets its certificate handed on, and other holders', async () => {
+  const holders = await key.start();
+  const { keyId, shid } = holders.sharing;
+  // That version listed the parties in the order of the cluster file.
+  const old = {
+    ...holders.sharing,
+    shid: randomBytes(32),
+    epoch: 1,
+    history: undefined,
+    parties: HOLDERS.toReversed(),
+  };
+  const certified = certify(holders, old);
+  for (const self of HOLDERS) {
+    const { keystore } = holders.at(self);
+    using share = keystore.loadShare(keyId, shid);
+    keystore.addSharing({ ...share, sharing: old }, 'refresh');
+  }
+  for (const self of HONEST) await answer(holders, self, certified);
+  assert.deepEqual(
+    HONEST.map((self) => holders.epochs(self)),
+    ['1', '1'],
+  );
+  await holders.loseBob();
+  const { sharing } = await holders.order('alice', 'reshare', WITHOUT_BOB);
+  assert.ok(sharing?.history);
+  await holders.assertSigns();
+});

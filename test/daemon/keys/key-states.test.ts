@@ -1,0 +1,186 @@
+// Disabled, archived and deleted keys: each daemon obeys its own terms, and erases its share by itself.
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { safeEncode } from 'zod';
+import { randomBytes } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import { deletion } from '#src/party/operations/delete.js';
+import { operationOf, type Request } from '#src/party/operations/table.js';
+import { terms } from '#src/party/operations/terms.js';
+import type { Sharing } from '#src/protocol/key-share.js';
+import { printId } from '#src/protocol/key-share.js';
+import type { KeyTerms } from '#src/storage/keystore/terms.js';
+import { TestClock } from '../../support/clock.js';
+import { REQUESTS } from '../../support/control-messages.js';
+import {
+  ask,
+  assertAgreement,
+  assertSigned,
+  type Daemons,
+  DaemonsWithKey,
+  failure,
+  hasPresignatures,
+  nobody,
+  recordsOf,
+  refreshContent,
+  settled,
+} from '../../support/daemons.js';
+import { until } from '../../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const HOUR = 3_600_000;
+const shared = new DaemonsWithKey(PARTIES, 2);
+// A run of only those tests that need no key must not remove the folder while the key is made.
+before(() => shared.make());
+after(() => shared[Symbol.dispose]());
+
+const termsAt = (daemons: Daemons, self: PartyName, { keyId }: Sharing): KeyTerms | undefined =>
+  daemons.at(self).keystore.key(keyId)?.terms;
+
+/** Alice has all parties carry out what `requestOf` makes, and waits until they have. */
+async function change(daemons: Daemons, requestOf: (party: object) => Request): Promise<void> {
+  const { daemon, context } = daemons.at('alice');
+  await daemon.ask(requestOf(context), nobody());
+  await settled();
+}
+
+const setState = (daemons: Daemons, state: 'enabled' | 'disabled' | 'archived'): Promise<void> =>
+  change(daemons, (party) => terms.requestOf({ state }, party as never));
+
+const remove = (daemons: Daemons, days?: number): Promise<void> =>
+  change(daemons, (party) => deletion.requestOf({ days }, party as never));
+
+test('a disabled key signs nothing and keeps no presignatures; it is refreshed as ever, and enabled again', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ presignatures: 2 });
+  const { pool } = daemons.at('alice').context;
+  const kind = { keyId: sharing.keyId, quorum: ['alice', 'bob'] };
+  pool.want(kind);
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+  await hasPresignatures(daemons.at('alice'), kind, 2);
+  for (const state of ['disabled', 'archived'] as const) {
+    await setState(daemons, state);
+    for (const self of PARTIES) assert.equal(termsAt(daemons, self, sharing)?.state, state);
+    assert.deepEqual(pool.levels(), []);
+    assert.equal(daemons.at('bob').context.pool.heldFor('alice'), 0);
+    const { message } = await failure(ask(daemons, 'alice', sharing));
+    const name = printId(sharing.keyId);
+    assert.equal(
+      message,
+      `the key ${name} is ${state} at alice: to have it sign, run \`ecdsa-mpc keys enable ${name}\``,
+    );
+  }
+  await daemons.at('alice').daemon.ask(refreshContent(sharing), nobody());
+  await settled();
+  assert.equal(termsAt(daemons, 'bob', sharing)?.state, 'archived');
+  assert.deepEqual(pool.levels(), []);
+  await setState(daemons, 'enabled');
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+  await assertAgreement(daemons);
+});
+
+test('a party at which the key is disabled refuses requests of others, and makes no presignatures for them', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll();
+  const { keys } = daemons.at('bob').context;
+  keys.changeTerms(sharing.keyId, { ...termsAt(daemons, 'bob', sharing)!, state: 'disabled' });
+  const { code, message } = await failure(ask(daemons, 'alice', sharing));
+  assert.equal(code, 'REJECTED');
+  assert.match(message, /is disabled at bob: to have it sign, run `ecdsa-mpc keys enable/);
+  const failures: string[] = [];
+  const { daemon, context } = await daemons.restart('alice', {
+    presignatures: 2,
+    warned: (reason) => failures.push(reason),
+  });
+  context.pool.want({ keyId: sharing.keyId, quorum: ['alice', 'bob'] });
+  daemon.linkUp('bob');
+  await until(() => failures.some((reason) => /is disabled at bob/.test(reason)), 'the refusal of bob');
+});
+
+test('a deleted key waits; one clock erases nothing, and the operator does so when the days are over', async () => {
+  const { daemons, sharing } = await shared.make();
+  const clock = new TestClock();
+  const warnings: string[] = [];
+  await daemons.start('alice', { clock, warned: (reason) => warnings.push(reason) });
+  for (const self of ['bob', 'charlie']) await daemons.start(self);
+  const { daemon, keystore, context, events } = daemons.at('alice');
+  const erase = () => daemon.deletions.erase(keystore.key(sharing.keyId)!, 'operator', context.signal);
+  assert.match((await failure(erase())).message, /is not to be deleted/);
+  const started = clock.now().getTime();
+  await remove(daemons);
+  const { state, deletedAt } = termsAt(daemons, 'alice', sharing)!;
+  assert.deepEqual([state, Date.parse(deletedAt!) - started], ['pending-deletion', 30 * 24 * HOUR]);
+  assert.match((await failure(ask(daemons, 'alice', sharing))).message, /is to be deleted at alice: to have/);
+  clock.pass(30 * 24 * HOUR - 1);
+  assert.match((await failure(erase())).message, /waits until 20/);
+  clock.pass(HOUR);
+  await settled();
+  assert.match(warnings.join(), /by the clock of this machine, but \w+ says that they are not.*keys erase/);
+  // Nothing is erased that an operation is using.
+  const using = context.locks.of(printId(sharing.keyId)).join();
+  const erased = erase();
+  await settled();
+  assert.ok(termsAt(daemons, 'alice', sharing));
+  using[Symbol.dispose]();
+  await erased;
+  assert.equal(termsAt(daemons, 'alice', sharing), undefined);
+  assert.match(recordsOf(daemons, 'alice', 'erased').join(), /"why":"deleted","by":"operator"/);
+  assert.ok(events.some(({ event }) => event === 'key-erased'));
+  await assertAgreement(daemons);
+});
+
+test('a deletion is cancelled by a change that enables the key, and by no other', async () => {
+  const { daemons, sharing } = await shared.make();
+  const clock = new TestClock();
+  await daemons.startAll({ clock });
+  await remove(daemons, 7);
+  assert.throws(() => terms.requestOf({ name: 'renamed' }, daemons.at('alice').context), {
+    message: /is to be deleted/,
+    hint: /^cancel that first: ecdsa-mpc keys enable /,
+  });
+  assert.throws(() => operationOf('reshare').requestOf({}, daemons.at('alice').context), /is to be deleted/);
+  await setState(daemons, 'enabled');
+  clock.pass(8 * 24 * HOUR);
+  await settled();
+  const { state, deletedAt } = termsAt(daemons, 'alice', sharing)!;
+  assert.deepEqual([state, deletedAt], ['enabled', null]);
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+});
+
+test('a resharing has nobody erase a share', () => {
+  const { request } = operationOf('reshare');
+  const { reshare } = REQUESTS;
+  const isSound = (change: Partial<KeyTerms>): boolean =>
+    safeEncode(request, { ...reshare, terms: { ...reshare.terms, ...change } } as Request).success;
+  assert.ok(isSound({}));
+  assert.ok(!isSound({ deletedAt: new Date().toISOString() }));
+  assert.ok(!isSound({ state: 'pending-deletion' }));
+});
+
+test('no request can delete a key within a week', () => {
+  const change = {
+    operation: 'delete',
+    nonce: randomBytes(16),
+    client: null,
+    key: randomBytes(16),
+    number: 1,
+  };
+  assert.ok(deletion.request.safeParse({ ...change, days: 7 }).success);
+  for (const days of [6, 6.5, 0, -1, 366])
+    assert.ok(!deletion.request.safeParse({ ...change, days }).success);
+});
+
+test('an approver reads what will be lost, and when', async () => {
+  const { daemons, sharing } = await shared.make();
+  const { context } = await daemons.start('alice');
+  const request = deletion.requestOf({ days: 60 }, context);
+  const [{ summary, fields }] = (await deletion.read!(request, context)) as [
+    Awaited<ReturnType<NonNullable<typeof deletion.read>>>[0],
+  ];
+  const name = printId(sharing.keyId);
+  assert.equal(summary, `the deletion of the key ${name}, 60 days after all parties have approved`);
+  const text = fields.map((field) => `${field.name}: ${field.value}`).join('\n');
+  assert.match(text, /what is lost: the shares of alice, bob, charlie: nobody can sign with the key/);
+  assert.match(text, new RegExp(`until then \`ecdsa-mpc keys enable ${name}\` cancels it`));
+  assert.match(text, /backups: those that exist still open; this party knows of none of its share/);
+});

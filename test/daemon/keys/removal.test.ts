@@ -1,0 +1,236 @@
+// Whatever bob has done before, alice and charlie can remove him, keep no share that fits his, and use the key.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { randomBytes } from '#src/core/bytes.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
+import { MAX_CUT_OFF } from '#src/party/operations/refresh.js';
+import { operationOf, type Request } from '#src/party/operations/table.js';
+import { highestNumber } from '#src/party/operations/terms.js';
+import { makeSharing } from '#src/protocol/key-share.js';
+import { TestClock } from '../../support/clock.js';
+import { assertAgreement, failure, refreshContent } from '../../support/daemons.js';
+import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../../support/holders.js';
+
+const key = new HoldersOfKey();
+after(() => key[Symbol.dispose]());
+
+/** Returns the epoch of the sharing without bob. */
+async function removeBob(holders: Holders, self = 'alice'): Promise<number> {
+  await holders.loseBob();
+  const { epoch } = (await holders.order(self, 'reshare', WITHOUT_BOB)).sharing!;
+  for (const party of HONEST) {
+    assert.equal(holders.epochs(party), String(epoch));
+    assert.deepEqual(holders.key(party)!.successors, []);
+  }
+  return epoch;
+}
+
+const stateAt = (holders: Holders, self: string): string => holders.key(self)!.terms.state;
+
+/** Bob has alice store a change of the terms, and not charlie. */
+const changeHalf = (holders: Holders, content: Request): Promise<void> =>
+  holders.cutOff(
+    content,
+    { round: 'terms/number echo', from: ['charlie'] },
+    () => holders.key('alice')!.terms.number > 0,
+  );
+
+for (const self of HONEST)
+  test(`after a change of terms that is half done, ${self} removes bob, and each party keeps its terms`, async () => {
+    const holders = await key.start();
+    await changeHalf(holders, holders.request('bob', 'terms', { state: 'disabled', name: 'renamed' }));
+    await removeBob(holders, self);
+    assert.deepEqual(
+      HONEST.map((party) => stateAt(holders, party)),
+      ['disabled', 'enabled'],
+    );
+    const { message } = await failure(holders.order('charlie', 'terms', { state: 'enabled' }));
+    assert.match(message, /alice has newer terms for the key \w+: ask at alice/);
+    await holders.order('alice', 'terms', { state: 'enabled' });
+    await holders.assertSigns();
+    await assertAgreement(holders.daemons);
+  });
+
+test('a party that is gone cannot keep the others from cancelling a deletion', async () => {
+  const holders = await key.start({}, [...HOLDERS, 'dave']);
+  await holders.order('bob', 'delete', {});
+  const toDave = { lost: ['bob'], policy: { and: [...HONEST, 'dave'] } };
+  assert.throws(() => holders.request('alice', 'reshare', toDave), /is to be deleted/);
+  await removeBob(holders);
+  assert.equal(stateAt(holders, 'charlie'), 'pending-deletion');
+  await holders.order('alice', 'terms', { state: 'enabled' });
+  await holders.assertSigns();
+});
+
+test('the number of the terms, pushed to its limit at one party, holds nothing up for more than a second', async () => {
+  const clock = new TestClock();
+  const holders = await key.start({ clock });
+  const withNumber = (number: number) => ({
+    ...holders.request('bob', 'terms', { state: 'disabled' }),
+    number,
+  });
+  const { message } = await failure(holders.run('bob', withNumber(highestNumber(clock.now()) + 1)));
+  assert.match(message, /of the terms is too early by the clock of /);
+  // After a failure the next request of bob has to wait.
+  clock.pass(1000);
+  await changeHalf(holders, withNumber(highestNumber(clock.now())));
+  await removeBob(holders);
+  clock.pass(1000);
+  await holders.order('alice', 'terms', { state: 'enabled' });
+  await holders.assertSigns();
+});
+
+test('a resharing gives a new holder no number of the terms that nothing can follow', async () => {
+  const clock = new TestClock();
+  const holders = await key.start({ clock }, [...HOLDERS, 'dave']);
+  const honest = holders.request('bob', 'reshare', { policy: { and: ['alice', 'dave'] } });
+  assert.ok(honest.operation === 'reshare');
+  const number = highestNumber(clock.now()) + 3_600;
+  await holders.run('bob', { ...honest, terms: { ...honest.terms, number } });
+  clock.pass(1000);
+  await holders.order('dave', 'terms', { state: 'disabled' });
+  assert.equal(stateAt(holders, 'alice'), 'disabled');
+});
+
+test('a sharing whose epoch bob has driven to the limit is erased with the others', async () => {
+  const holders = await key.start();
+  const { context, keystore } = holders.at('bob');
+  const ahead = makeSharing({ ...holders.sharing, epoch: 1000 }, holders.sharing.history!);
+  keystore.addSuccessor(ahead);
+  holders.keepCertificates();
+  context.keys.confirm = () => {};
+  await holders.cutOff(holders.request('bob', 'refresh', {}), { round: 'refresh/confirm' }, () =>
+    HONEST.every((self) => holders.epochs(self) === '1000? 0'),
+  );
+  assert.equal(await removeBob(holders), 1000);
+  assert.deepEqual(
+    holders.erasures('alice').map(({ epoch }) => epoch),
+    [1000, 0],
+  );
+  await holders.assertSigns();
+});
+
+test('a party that leaves erases a sharing of the same epoch as the new one, too', async () => {
+  const holders = await key.start();
+  holders.attempt(1000);
+  await holders.order('alice', 'reshare', { policy: { and: ['alice', 'bob'] } });
+  assert.deepEqual(
+    HOLDERS.map((self) => holders.epochs(self)),
+    ['1000', '1000', ''],
+  );
+});
+
+test('a refresh follows the resharings that were only noted, so that none of them can come back', async () => {
+  const holders = await key.start();
+  const policy = parsePolicy({ and: ['alice', 'bob'] }, ['alice', 'bob']);
+  const history = { ...holders.sharing.history!, sid: randomBytes(32) };
+  holders
+    .at('charlie')
+    .keystore.addSuccessor(makeSharing({ ...holders.sharing, policy, epoch: 500 }, history));
+  await holders.order('alice', 'refresh', {});
+  assert.deepEqual([holders.epochs('charlie'), holders.key('charlie')!.successors], ['501', []]);
+});
+
+test('nobody forgets a newcomer that may have a share of a resharing which bob has cut off', async () => {
+  const holders = await key.start({}, [...HOLDERS, 'dave']);
+  holders.keepCertificates();
+  const content = holders.request('bob', 'reshare', { policy: { threshold: 2, of: [...HOLDERS, 'dave'] } });
+  const all = [...HONEST, 'dave'];
+  await holders.cutOff(content, { round: 'reshare/confirm', from: all }, () =>
+    all.every((self) => holders.epochs(self).startsWith('1?')),
+  );
+  const { context } = holders.at('alice');
+  const refresh = refreshContent(holders.sharing);
+  assert.throws(
+    () => operationOf('refresh').participants(refresh, context),
+    /dave may have a share from a resharing/,
+  );
+  const honest = holders.request('alice', 'reshare', WITHOUT_BOB);
+  const [read] = await operationOf('reshare').read!({ ...honest, parties: HONEST } as Request, context);
+  assert.match(read!.fields.find(({ value }) => value === 'dave')!.name, /may have a share of an attempt/);
+  await removeBob(holders);
+  assert.equal(holders.epochs('dave'), '');
+});
+
+test('a party that was away and gets a share again takes the terms that the holders have', async () => {
+  const holders = await key.start({}, ['alice', 'bob']);
+  await holders.order('alice', 'reshare', { policy: { and: ['alice', 'bob'] } });
+  await holders.order('alice', 'terms', { name: 'treasury', kinds: ['text'], state: 'disabled' });
+  await holders.daemons.start('charlie');
+  await holders.order('alice', 'reshare', { policy: { threshold: 2, of: HOLDERS } });
+  assert.deepEqual(holders.key('charlie')!.terms, holders.key('alice')!.terms);
+});
+
+test('a name that another key has at one holder does not keep the holders from removing bob', async (context) => {
+  const holders = await key.start();
+  const { keyId, terms, ...stored } = holders.key('alice')!;
+  holders.at('alice').keystore.changeTerms(keyId, { ...terms, name: 'taken' });
+  const namesake = { ...stored, keyId: randomBytes(16), terms: { ...terms, name: 'taken' } };
+  context.mock.method(holders.at('charlie').keystore, 'find', () => [namesake]);
+  await removeBob(holders);
+});
+
+test('a number of the terms that a wrong clock has let in binds nothing', async () => {
+  const holders = await key.start();
+  const { keyId, terms } = holders.key('alice')!;
+  holders.at('alice').keystore.changeTerms(keyId, { ...terms, state: 'disabled', number: 0xffffffff });
+  await holders.order('alice', 'terms', { state: 'enabled' });
+  await holders.assertSigns();
+});
+
+test('no attempt builds on an attempt beyond the limit of the sharing in force', async () => {
+  const holders = await key.start();
+  const attempt = holders.attempt(1000);
+  holders.keepCertificates();
+  holders.at('bob').keystore.confirmSharing(attempt.keyId, attempt.shid);
+  const { message } = await failure(holders.order('bob', 'reshare', {}));
+  assert.match(message, /has not seen epoch 1000 confirmed/);
+  await removeBob(holders);
+});
+
+test('any number of refreshes that were cut off hides no confirmed sharing', async () => {
+  const holders = await key.start({}, [...HOLDERS, 'dave']);
+  for (let epoch = 1; epoch <= 20; epoch += 1) holders.attempt(epoch, HONEST);
+  await holders.loseBob();
+  await holders.order('alice', 'reshare', { lost: ['bob'], policy: { and: [...HONEST, 'dave'] } });
+  assert.deepEqual(
+    [...HONEST, 'dave'].map((self) => holders.epochs(self)),
+    ['21', '21', '21'],
+  );
+});
+
+test('a quorum that signs with a sharing does not confirm it; all parties do, by their proofs', async () => {
+  const holders = await key.start();
+  const { keyId } = holders.attempt(1);
+  await holders.assertSigns();
+  assert.equal(holders.epochs('alice'), '1? 0');
+  await holders.run('alice', refreshContent(holders.sharing));
+  assert.equal(holders.epochs('alice'), '1');
+  assert.equal(holders.at('alice').keystore.certified(keyId)?.certificate.proofs.length, 3);
+});
+
+test('a party checks the attempts of which it has no room to tell', async () => {
+  const holders = await key.start();
+  const { keystore } = holders.at('charlie');
+  const { publicShares, history } = holders.sharing;
+  const ofOthers = new Map([
+    ['dave', publicShares.get('alice')!],
+    ['erin', publicShares.get('bob')!],
+  ]);
+  const policy = parsePolicy({ and: ['dave', 'erin'] }, ['dave', 'erin']);
+  keystore.addSuccessor(
+    makeSharing({ ...holders.sharing, policy, publicShares: ofOthers, epoch: 1 }, history!),
+  );
+  for (let epoch = 2; epoch <= 20; epoch += 1) holders.attempt(epoch, ['charlie']);
+  const { message } = await failure(holders.order('alice', 'reshare', {}));
+  assert.match(message, /dave, erin are not here, and could use their shares of epoch 1/);
+});
+
+test('refreshes that were cut off cannot fill the disk, and a resharing clears them away', async () => {
+  const holders = await key.start();
+  for (let epoch = 1; epoch <= MAX_CUT_OFF; epoch += 1) holders.attempt(epoch, ['alice']);
+  const { message } = await failure(holders.order('bob', 'refresh', {}));
+  assert.match(message, /alice keeps the shares of 200 refreshes that were cut off: run reshare/);
+  await removeBob(holders);
+  await holders.order('alice', 'refresh', {});
+});

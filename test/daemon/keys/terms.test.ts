@@ -1,0 +1,113 @@
+// The terms of a key change by a request of their own, and hold for every signature that begins later.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { fromHex, randomBytes } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-messages.js';
+import { newNonce } from '#src/party/operations/fields.js';
+import { keygen } from '#src/party/operations/keygen.js';
+import type { Request } from '#src/party/operations/table.js';
+import type { Sharing } from '#src/protocol/key-share.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
+import {
+  ask,
+  assertAgreement,
+  assertSigned,
+  DaemonsWithKey,
+  failure,
+  nobody,
+  recordsOf,
+  settled,
+  signContent,
+  type TestDaemon,
+} from '../../support/daemons.js';
+import { keygenContent } from '../../support/stores.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const termsContent = ({ keyId }: Sharing, number: number, ...kinds: ('bytes' | 'text')[]): Request => ({
+  operation: 'terms',
+  nonce: newNonce({ clock: systemClock, random: randomBytes }),
+  client: null,
+  key: keyId,
+  number,
+  name: 'treasury',
+  kinds,
+  state: 'enabled',
+});
+
+/** `daemon` has approved a request of alice. The result begins it. */
+async function approvedAt({ daemon }: TestDaemon, content: Request): Promise<() => void> {
+  daemon.receive('alice', 'request', encodeControl('request', { content }));
+  await until(() => daemon.participant.list()[0]?.isApproved === true, 'the approval');
+  const id = fromHex(requestId('alice', encodeRequest(content)))!;
+  const exclusive = content.operation === 'terms';
+  return () => {
+    if (exclusive) daemon.receive('alice', 'reserve', encodeControl('reserve', { id, turn: 1, on: true }));
+    const body = { requests: [{ id, attempt: 1 }], exclusive, presignatures: [] };
+    setImmediate(() => daemon.receive('alice', 'begin', encodeControl('begin', body)));
+  };
+}
+
+test('all parties of a key change its terms together, and obey the new ones', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll();
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+  await daemons.at('bob').daemon.ask(termsContent(sharing, 1, 'text'), nobody());
+  await settled();
+  for (const self of daemons.homes.parties) {
+    const { name, kinds, number } = daemons.at(self).keystore.key(sharing.keyId)!.terms;
+    assert.deepEqual({ name, kinds, number }, { name: 'treasury', kinds: ['text'], number: 1 });
+  }
+  const { message } = await failure(ask(daemons, 'alice', sharing));
+  assert.equal(message, 'the key signs text at alice, not bytes');
+  await assertAgreement(daemons);
+});
+
+test('what was approved under former terms does not begin under others', async (context) => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll();
+  const bob = daemons.at('bob');
+  const begin = await approvedAt(bob, signContent(sharing));
+  await daemons.at('charlie').daemon.ask(termsContent(sharing, 1, 'text'), nobody());
+  await settled();
+  const { length } = recordsOf(daemons, 'bob', 'signing');
+  const { mock: posted } = context.mock.method(bob.context, 'post');
+  begin();
+  await until(() => posted.callCount() > 0, 'an answer of bob');
+  assert.match(JSON.stringify(posted.calls[0]!.arguments), /the key signs text at bob, not bytes/);
+  assert.equal(recordsOf(daemons, 'bob', 'signing').length, length);
+  assert.deepEqual(bob.faults, []);
+});
+
+test('a change that was approved earlier does not undo a later one', async (context) => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll();
+  const bob = daemons.at('bob');
+  const begin = await approvedAt(bob, termsContent(sharing, 1, 'bytes'));
+  await daemons.at('charlie').daemon.ask(termsContent(sharing, 1, 'text'), nobody());
+  await settled();
+  const { mock: posted } = context.mock.method(bob.context, 'post');
+  begin();
+  await until(() => posted.callCount() > 1, 'two answers of bob');
+  assert.match(JSON.stringify(posted.calls[1]!.arguments), /bob has newer terms for the key/);
+  assert.deepEqual(bob.keystore.key(sharing.keyId)!.terms.kinds, ['text']);
+});
+
+test('a name is taken by a key that is complete; a pending one of that name is completed', async () => {
+  const { daemons, sharing } = await shared.make();
+  const { keystore, context } = await daemons.start('alice');
+  using store = Keystore.inMemory('alice');
+  using share = keystore.loadShare(sharing.keyId, sharing.shid);
+  store.addSharing(share, 'keygen', undefined, { ...DEFAULT_TERMS, name: 'treasury' });
+  const party = { cluster: context.cluster, store };
+  const request = { ...keygenContent(context.cluster), name: 'treasury' };
+  assert.deepEqual(keygen.participants(request, party).parties, ['alice', 'bob', 'charlie']);
+  store.confirmSharing(sharing.keyId, sharing.shid);
+  assert.throws(() => keygen.participants(request, party), {
+    message: /^alice has a key named treasury already$/,
+  });
+});

@@ -1,0 +1,118 @@
+// Each failed check of oblivious transfers tells the peer something of the set-up. So no set-up sees a second one.
+import assert from 'node:assert/strict';
+import { after, type TestContext, test } from 'node:test';
+import { randomBytes, Secret } from '#src/core/bytes.js';
+import { MpcError } from '#src/core/errors.js';
+import { CommandLog } from '#src/party/key-log.js';
+import { printId } from '#src/protocol/key-share.js';
+import { AuditLog } from '#src/storage/audit/log.js';
+import { assertAgreement, failure, recordsOf, settled } from '../../support/daemons.js';
+import { type Holders, HoldersOfKey } from '../../support/holders.js';
+import { garbled } from '../../support/memory-network.js';
+
+const key = new HoldersOfKey();
+after(() => key[Symbol.dispose]());
+
+const QUORUM = ['alice', 'bob'];
+const setupsOf = (holders: Holders): string[] =>
+  holders.key('alice')!.sharings[0]!.setups.map(({ id }) => printId(id));
+
+/** Bob cheats in a signing with alice. Returns the set-up. */
+async function cheat(holders: Holders): Promise<string> {
+  const [setup] = setupsOf(holders);
+  holders.rule = (from, _to, frame) =>
+    from === 'bob' && frame.kind === 'round' && frame.step === 'presign' && frame.round === 'commit'
+      ? [garbled(frame)]
+      : undefined;
+  const { code, culprits } = await failure(holders.assertSigns(QUORUM));
+  assert.deepEqual([code, culprits], ['PROTOCOL', ['bob']]);
+  holders.rule = () => undefined;
+  await settled();
+  return setup!;
+}
+
+const refuseToErase = (context: TestContext, holders: Holders): void =>
+  void context.mock.method(holders.at('alice').keystore, 'eraseSetup', () => {
+    throw new MpcError('FILE', 'read-only file system');
+  });
+
+/** Alice and bob sign, and alice does not read that set-up for it. */
+async function assertSignsWithout(context: TestContext, holders: Holders, setup: string): Promise<void> {
+  const { mock } = context.mock.method(holders.at('alice').keystore, 'loadSetup');
+  await holders.assertSigns(QUORUM);
+  const read = mock.calls.map(({ arguments: [, , id] }) => printId(id));
+  assert.ok(read.length > 0 && !read.includes(setup));
+}
+
+test('a failed check erases the set-up, and is a record and an event', async () => {
+  const holders = await key.start();
+  const setup = await cheat(holders);
+  assert.deepEqual(setupsOf(holders), []);
+  const keyId = printId(holders.sharing.keyId);
+  const [record] = recordsOf(holders.daemons, 'alice', 'setup-void');
+  assert.ok(record?.includes(`"key":"${keyId}","setup":"${setup}","peer":"bob","erased":true`));
+  assert.deepEqual(
+    holders.at('alice').events.filter(({ event }) => event === 'setup-void'),
+    [{ event: 'setup-void', party: 'alice', keyId, peer: 'bob', erased: true }],
+  );
+  await holders.assertSigns(QUORUM);
+  await assertAgreement(holders.daemons);
+});
+
+test('a void set-up that cannot be erased is not used again, even if the log does not know of it', async (context) => {
+  const holders = await key.start();
+  refuseToErase(context, holders);
+  context.mock.method(holders.at('alice').audit, 'isVoid', () => false);
+  const setup = await cheat(holders);
+  assert.deepEqual(setupsOf(holders), [setup]);
+  await assertSignsWithout(context, holders, setup);
+});
+
+test('an operation that had chosen the set-up before it became void does not read it', async (context) => {
+  const holders = await key.start();
+  const { keys } = holders.at('alice').context;
+  const { id } = holders.key('alice')!.sharings[0]!.setups[0]!;
+  refuseToErase(context, holders);
+  const setup = await cheat(holders);
+  const agree = keys.agree.bind(keys);
+  const chosen: typeof agree = async (...use) =>
+    ({ ...(await agree(...use).catch(() => null)), sharing: holders.sharing, setup: id }) as never;
+  context.mock.method(keys, 'agree', chosen, { times: 1 });
+  await assertSignsWithout(context, holders, setup);
+});
+
+test('a void set-up that cannot be erased stays void after a restart, for commands, and in the next file of the log', async (context) => {
+  const holders = await key.start();
+  refuseToErase(context, holders);
+  const setup = await cheat(holders);
+  holders.daemons.kill('alice');
+  const store = { folder: holders.daemons.homes.folderOf('alice'), party: 'alice' };
+  {
+    using log = AuditLog.open(store.folder, 'alice', 1);
+    log.append({ event: 'opened', party: 'alice', version: '0.0.0' });
+    log.sync();
+  }
+  assert.match(holders.daemons.linesOf('alice')[0]!, /"event":"continued"/);
+  {
+    using log = new CommandLog(store, '0.0.0', () => {});
+    assert.ok(log.audit.isVoid(setup));
+  }
+  await holders.daemons.start('alice');
+  await settled();
+  await assertSignsWithout(context, holders, setup);
+  assert.ok(!setupsOf(holders).includes(setup));
+});
+
+test('set-ups that a peer cuts off cannot fill the disk', async () => {
+  const holders = await key.start({}, ['alice']);
+  const { keyId, shid } = holders.sharing;
+  using secret = Secret.random(32);
+  const ids = Array.from({ length: 65 }, () => randomBytes(32));
+  for (const id of ids) {
+    const info = { id, parties: QUORUM, multiplication: 'ot 2', security: 112 };
+    holders
+      .at('alice')
+      .keystore.addSetup(keyId, shid, { info, seeds: new Map([['bob', secret]]), state: secret });
+  }
+  assert.deepEqual(setupsOf(holders), ids.slice(1).toReversed().map(printId));
+});

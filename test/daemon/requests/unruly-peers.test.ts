@@ -1,0 +1,514 @@
+// Control messages that no honest daemon would send, or not at that time. They must not end a daemon, repeat an operation,
+// block a key for good, or fill the log.
+import assert from 'node:assert/strict';
+import { after, describe, test } from 'node:test';
+import { handleCommand } from '#src/api/commands.js';
+import type { Status } from '#src/api/schemas.js';
+import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
+import { type Clock, systemClock } from '#src/core/clock.js';
+import { ERROR_CODES, type PartyName } from '#src/core/errors.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import {
+  type ControlBody,
+  encodeControl,
+  encodeRequest,
+  requestId,
+  type Subject,
+} from '#src/daemon/control-messages.js';
+import type { PeerRequestState } from '#src/daemon/requests/participant.js';
+import type { PresignatureKind, RunContext } from '#src/party/operations/operation.js';
+import { makePresignatures } from '#src/party/operations/presign.js';
+import { type SignRequest, sign } from '#src/party/operations/sign.js';
+import type { Request } from '#src/party/operations/table.js';
+import { printId, type Sharing } from '#src/protocol/key-share.js';
+import { Presignature } from '#src/protocol/presign.js';
+import { decodeFrame } from '#src/protocol/session/frames.js';
+import { TestClock } from '../../support/clock.js';
+import {
+  always,
+  ask,
+  assertAgreement,
+  assertSigned,
+  DaemonsWithKey,
+  hasRequests,
+  nobody,
+  recordsOf,
+  refreshContent,
+  settled,
+  shareFacts,
+  signContent,
+  type TestDaemon,
+  undecided,
+} from '../../support/daemons.js';
+import { garbled, type Intercept } from '../../support/memory-network.js';
+import { itemOf } from '../../support/stores.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const never = new AbortController().signal;
+
+/** Lets everything happen that waits for no timer. */
+async function ticks(): Promise<void> {
+  for (let i = 0; i < 20; i += 1) await new Promise(setImmediate);
+}
+
+const idOf = (from: PartyName, content: Request): Uint8Array =>
+  fromHex(requestId(from, encodeRequest(content)))!;
+
+/** A control message of `from` arrives. */
+function receive<S extends Subject>(
+  { daemon }: TestDaemon,
+  from: PartyName,
+  subject: S,
+  body: ControlBody<S>,
+) {
+  daemon.receive(from, subject, encodeControl(subject, body));
+}
+
+/** All daemons. bob's has approved a request of alice. */
+async function approved(
+  contentOf: (sharing: Sharing) => Request = signContent,
+  clock?: Clock,
+  requestTimeoutMillis = 60_000,
+) {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ clock, requestTimeoutMillis });
+  const bob = daemons.at('bob');
+  const content = contentOf(sharing);
+  const id = idOf('alice', content);
+  receive(bob, 'alice', 'request', { content });
+  await ticks();
+  assert.equal(bob.daemon.participant.list()[0]?.isApproved, true);
+  const begin = (attempt: number, exclusive = false) =>
+    receive(bob, 'alice', 'begin', { requests: [{ id, attempt }], exclusive, presignatures: [] });
+  return { daemons, sharing, bob, content, id, begin };
+}
+
+/** Nothing is left of any request, and the daemon works. */
+async function assertOver({ daemon, context, faults, audit }: TestDaemon): Promise<void> {
+  await ticks();
+  assert.deepEqual(context.running.list(), []);
+  assert.deepEqual(daemon.participant.list(), []);
+  assert.equal(audit.unfinished().size, 0);
+  assert.deepEqual(faults, []);
+}
+
+describe('requests', () => {
+  test('whose quorum names a party twice are dropped', async () => {
+    const { daemons, sharing } = await shared.make();
+    const bob = await daemons.start('bob');
+    const { n } = bob.context.audit.head;
+    // encodeControl does not encode it, so the bytes are changed.
+    const encoded = encodeControl('request', { content: signContent(sharing) });
+    const quorum = Buffer.from('\x82ealicecbob', 'latin1');
+    const at = Buffer.from(encoded).indexOf(quorum);
+    assert.ok(at > 0);
+    const twice = Buffer.from('\x82ealiceealice', 'latin1');
+    const parts = [encoded.subarray(0, at), twice, encoded.subarray(at + quorum.length)];
+    bob.daemon.receive('alice', 'request', Buffer.concat(parts));
+    await assertOver(bob);
+    assert.equal(bob.context.audit.head.n, n);
+  });
+
+  test('for content that this party cannot read, or that the key does not sign, are refused', async () => {
+    const { daemons, sharing } = await shared.make();
+    const bob = await daemons.start('bob');
+    const { store } = bob.context;
+    store.changeTerms(sharing.keyId, { ...store.key(sharing.keyId)!.terms, kinds: ['text'] });
+    const message = Buffer.of(0xff);
+    for (const kind of ['text', 'bytes'] as const)
+      receive(bob, 'alice', 'request', {
+        content: signContent(sharing, { items: [{ kind, message, path: [] }] }),
+      });
+    await until(() => recordsOf(daemons, 'bob', 'decided').length === 2, 'bob has decided');
+    const reasons = recordsOf(daemons, 'bob', 'decided').map((line) => {
+      const { decision, reason } = JSON.parse(line);
+      assert.equal(decision, 'rejected');
+      return reason;
+    });
+    const { meaning } = ERROR_CODES.CONTENT;
+    assert.deepEqual(reasons.sort(), [meaning, 'the key signs text at bob, not bytes']);
+    await assertOver(bob);
+  });
+
+  test('that have been signed are refused, and leave no trace', async () => {
+    const { daemons, sharing } = await shared.make();
+    await daemons.startAll();
+    const content = signContent(sharing);
+    await daemons.at('alice').daemon.ask(content, nobody());
+    const bob = daemons.at('bob');
+    await hasRequests(bob, 0);
+    const { n } = bob.context.audit.head;
+    for (let again = 0; again < 3; again += 1) receive(bob, 'alice', 'request', { content });
+    await assertOver(bob);
+    assert.equal(bob.context.audit.head.n, n);
+    await assertAgreement(daemons);
+  });
+
+  test('are refused in a flood, before they fill the log', async () => {
+    const { daemons, sharing } = await shared.make();
+    await daemons.startAll();
+    const bob = daemons.at('bob');
+    const { n } = bob.context.audit.head;
+    for (let i = 0; i < 2000; i += 1)
+      receive(bob, 'alice', 'request', { content: signContent(sharing, { key: randomBytes(16) }) });
+    await ticks();
+    const records = bob.context.audit.head.n - n;
+    assert.ok(records < 2 * 300, `${records} records`);
+    // Other parties are still served.
+    assertSigned(sharing, await ask(daemons, 'charlie', sharing, { quorum: ['bob', 'charlie'] }));
+    assert.deepEqual(bob.faults, []);
+  });
+
+  test('of one peer are read one after the other, and do not hold up those of others', async () => {
+    const { daemons, sharing } = await shared.make();
+    const approved: string[] = [];
+    const bob = await daemons.start('bob', {
+      approval: (request, signal) => {
+        approved.push(`${request.from} ${request.messages.length}`);
+        return always(request, signal);
+      },
+    });
+    const ask = (from: PartyName, count: number) => {
+      const items = Array.from({ length: count }, () => itemOf(randomBytes(20)));
+      const quorum = from === 'alice' ? ['alice', 'bob'] : ['bob', from];
+      receive(bob, from, 'request', { content: signContent(sharing, { quorum, receivers: [from], items }) });
+    };
+    ask('alice', 9);
+    ask('alice', 1);
+    ask('charlie', 2);
+    await until(() => approved.length === 3, 'all approvals');
+    assert.deepEqual(approved, ['charlie 2', 'alice 9', 'alice 1']);
+  });
+
+  test('that come back while this daemon stops are ignored', async () => {
+    const { bob, content, id, begin, daemons } = await approved();
+    begin(1);
+    await ticks();
+    assert.equal(bob.context.running.list().length, 1);
+    const { n } = bob.context.audit.head;
+    receive(bob, 'alice', 'end', { id, done: false, code: 'INTERRUPTED', reason: '' });
+    receive(bob, 'alice', 'request', { content });
+    bob.daemon.stop();
+    await bob.daemon.settled(AbortSignal.timeout(60_000));
+    await assertOver(bob);
+    assert.equal(bob.context.audit.head.n, n + 1);
+    assert.equal(recordsOf(daemons, 'bob', 'failed').length, 1);
+  });
+});
+
+describe('a request that was approved', () => {
+  test('does not begin again after its initiator has ended it as done', async () => {
+    const { bob, id, begin, daemons } = await approved();
+    begin(1);
+    await ticks();
+    receive(bob, 'alice', 'end', { id, done: true, code: '', reason: '' });
+    assert.equal(bob.context.running.list().length, 1);
+    begin(2);
+    await assertOver(bob);
+    begin(3);
+    await assertOver(bob);
+    assert.equal(recordsOf(daemons, 'bob', 'failed').length, 1);
+    await assertAgreement(daemons);
+  });
+
+  test('does not begin again when its time is over', async () => {
+    const clock = new TestClock();
+    const { bob, id, begin, sharing } = await approved(signContent, clock);
+    receive(bob, 'alice', 'reserve', { id, turn: 1, on: true });
+    begin(1, true);
+    await ticks();
+    clock.pass(60_000);
+    await ticks();
+    assert.equal(bob.context.running.list().length, 1);
+    begin(2);
+    await assertOver(bob);
+    (await bob.context.locks.of(printId(sharing.keyId)).share(never))[Symbol.dispose]();
+  });
+
+  for (const how of ['reserves it again and again', 'begins alone on it and never joins'] as const)
+    test(`keeps others from its key for three minutes at most when its initiator ${how}`, async (context) => {
+      const clock = new TestClock();
+      const { bob, id, sharing, begin } = await approved(signContent, clock, 3_600_000);
+      const reserve = (turn: number, on = true) => receive(bob, 'alice', 'reserve', { id, turn, on });
+      reserve(1);
+      await ticks();
+      if (how === 'begins alone on it and never joins') {
+        begin(1, true);
+        await ticks();
+        reserve(1, false);
+      }
+      let isFree = false;
+      const own = bob.context.locks
+        .of(printId(sharing.keyId))
+        .share(never)
+        .then((lock) => {
+          isFree = true;
+          lock[Symbol.dispose]();
+        });
+      for (const turn of [2, 3, 4]) {
+        clock.pass(59_999);
+        await ticks();
+        if (how === 'reserves it again and again') reserve(turn);
+        await ticks();
+        assert.equal(isFree, false);
+      }
+      clock.pass(3);
+      await own;
+      const { mock: posted } = context.mock.method(bob.context, 'post');
+      reserve(5);
+      await until(() => posted.callCount() > 0, 'an answer of bob');
+      assert.equal((posted.calls[0]!.arguments[2] as ControlBody<'reserved'>).answer, 'busy');
+    });
+
+  /** The user of bob rejects a request. */
+  const reject = (bob: TestDaemon, id: Uint8Array) => {
+    const approvals = new ManualApprovals(systemClock, 1_000);
+    const command = { ...bob, approvals, status: async () => ({}) as Status };
+    const order = { do: 'reject', id: toHex(id), reason: 'a mistake' };
+    return handleCommand(command, order, nobody());
+  };
+
+  for (const state of ['before it begins', 'while it runs'])
+    test(`can be rejected ${state}`, async (context) => {
+      const { daemons, bob, id, begin } = await approved();
+      const { mock: posted } = context.mock.method(bob.context, 'post');
+      if (state === 'while it runs') begin(1);
+      await ticks();
+      await reject(bob, id);
+      await until(() => bob.daemon.participant.list().length === 0, 'the end of the request');
+      assert.deepEqual(posted.calls[0]!.arguments.slice(0, 2), ['alice', 'answer']);
+      assert.match(recordsOf(daemons, 'bob', 'failed')[0]!, /its approval was taken back here: a mistake/);
+      begin(2);
+      await assertOver(bob);
+    });
+
+  test('cannot be rejected any more when the share of the signature has left', async (context) => {
+    const { bob, id, sharing, begin } = await approved();
+    const ending = new AbortController();
+    context.mock.method(sign, 'run', async (run: RunContext, request: SignRequest) => {
+      await run.beforeShares?.(shareFacts(sharing, request));
+      await new Promise((resolve) => ending.signal.addEventListener('abort', resolve));
+      return { sharing };
+    });
+    begin(1);
+    await until(() => bob.context.audit.begun('alice').has(toHex(id)), 'the signing');
+    await assert.rejects(reject(bob, id), { code: 'USAGE', message: /^it is too late/ });
+    ending.abort();
+    await until(() => bob.daemon.participant.list().length === 0, 'the end of the request');
+    await assertOver(bob);
+  });
+
+  test('does not begin after its time, also when the machine was suspended and timers stood still', async (context) => {
+    const clock = new TestClock();
+    const { bob, begin } = await approved(signContent, clock);
+    const [{ until: end }] = bob.daemon.participant.list() as [PeerRequestState];
+    assert.deepEqual(end, new Date(clock.now().getTime() + 60_000));
+    context.mock.method(clock, 'now', () => end);
+    begin(1);
+    await ticks();
+    assert.deepEqual(bob.context.running.list(), []);
+  });
+
+  test('does not begin beside other operations if it is for a refresh', async () => {
+    const { bob, begin } = await approved(refreshContent);
+    begin(1);
+    await ticks();
+    assert.deepEqual(bob.context.running.list(), []);
+    assert.deepEqual(bob.faults, []);
+  });
+});
+
+test('presignatures made under the id of a request do not prevent it', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.start('alice');
+  let approve = () => {};
+  const bob = await daemons.start('bob', {
+    approval: async (...request) => {
+      await new Promise<void>((resolve) => {
+        approve = resolve;
+      });
+      return always(...request);
+    },
+  });
+  const content = signContent(sharing);
+  const id = idOf('alice', content);
+  const asked = daemons.at('alice').daemon.ask(content, nobody());
+  await hasRequests(bob, 1);
+  const quorum = ['alice', 'bob'];
+  bob.context.post('alice', 'presign', { id, key: sharing.keyId, quorum, count: 1 });
+  const { keyId } = sharing;
+  const { presignatures } = await bob.context.during(sharing, never, (session) => {
+    const context = {
+      keys: bob.context.keys,
+      session: { ...session, progress: () => {} },
+      name: `presign ${requestId('alice', encodeRequest(content))}`,
+      emit: () => {},
+      clock: systemClock,
+      shared: true,
+    };
+    return makePresignatures(context, { keyId, quorum }, 1);
+  });
+  for (const each of presignatures) each[Symbol.dispose]();
+  approve();
+  assertSigned(sharing, { ...(await asked), message: content.items[0]!.message });
+  assert.deepEqual([...daemons.at('alice').faults, ...bob.faults], []);
+});
+
+/** bob's part of a presignature that alice has had made. */
+function partOf({ curve, keyId, shid }: Sharing, of: Partial<PresignatureKind> = {}): Presignature {
+  const binding = { keyId, quorum: ['alice', 'bob'], shid, sid: randomBytes(32), ...of };
+  return new Presignature(curve, binding, curve.G, { phi: 1n, u: 2n, v: 3n });
+}
+
+// A signature that was approved for one key and quorum must not be made with another.
+test('a presignature of another key or quorum than the approved one is refused, and used up', async (context) => {
+  const others = [
+    { keyId: randomBytes(16) },
+    { quorum: ['bob', 'charlie'] },
+    { quorum: ['alice', 'bob', 'charlie'] },
+  ];
+  for (const other of others) {
+    const { daemons, sharing, bob, id } = await approved();
+    const held = partOf(sharing, other);
+    const { sid } = held.binding;
+    bob.context.pool.hold('alice', [held]);
+    const { mock: posted } = context.mock.method(bob.context, 'post');
+    receive(bob, 'alice', 'begin', {
+      requests: [{ id, attempt: 1 }],
+      exclusive: false,
+      presignatures: [sid],
+    });
+    await until(() => posted.callCount() > 0, 'an answer of bob');
+    const [to, subject, body] = posted.calls[0]!.arguments;
+    assert.deepEqual([to, subject], ['alice', 'failed']);
+    assert.match((body as ControlBody<'failed'>).reason, /^a presignature is of another key or quorum$/);
+    assert.throws(() => held.reserve(), { code: 'BUG' });
+    assert.equal(bob.context.pool.heldFor('alice'), 0);
+    assert.deepEqual(recordsOf(daemons, 'bob', 'signing'), []);
+    assert.deepEqual(bob.faults, []);
+  }
+});
+
+test('presignatures for more or fewer signatures than were approved are refused, and used up', async (context) => {
+  const { sharing, bob, id } = await approved();
+  const held = [partOf(sharing), partOf(sharing)];
+  bob.context.pool.hold('alice', held);
+  const { mock: posted } = context.mock.method(bob.context, 'post');
+  const presignatures = held.map(({ binding }) => binding.sid);
+  receive(bob, 'alice', 'begin', { requests: [{ id, attempt: 1 }], exclusive: false, presignatures });
+  await until(() => posted.callCount() > 0, 'an answer of bob');
+  const { reason } = posted.calls[0]!.arguments[2] as ControlBody<'failed'>;
+  assert.equal(reason, 'every signature needs one presignature');
+  for (const each of held) assert.throws(() => each.reserve(), { code: 'BUG' });
+});
+
+test('a peer can have a batch of presignatures made and the next one waiting, and no more', async (context) => {
+  const { daemons, sharing } = await shared.make();
+  const bob = await daemons.start('bob');
+  const { mock: posted } = context.mock.method(bob.context, 'post');
+  const ids = [1, 2, 3].map(() => randomBytes(32));
+  for (const id of ids)
+    receive(bob, 'alice', 'presign', { id, key: sharing.keyId, quorum: ['alice', 'bob'], count: 1 });
+  await ticks();
+  const failed = () => posted.calls.map(({ arguments: [, , body] }) => (body as ControlBody<'failed'>).id);
+  assert.deepEqual(failed(), [ids[2]]);
+  // The next one begins when the first has ended.
+  const running = () => bob.context.running.list().map(({ id }) => fromHex(id));
+  assert.deepEqual(running(), [ids[0]]);
+  receive(bob, 'alice', 'failed', { id: ids[0]!, attempt: 0, code: 'X', reason: '' });
+  await until(() => failed().length === 2, 'the end of the first');
+  await ticks();
+  assert.deepEqual(running(), [ids[1]]);
+});
+
+test('a presignature that is named for a request that cannot begin is used up', async () => {
+  const { daemons, sharing } = await shared.make();
+  const bob = await daemons.start('bob');
+  const held = partOf(sharing);
+  bob.context.pool.hold('alice', [held]);
+  const { sid } = held.binding;
+  receive(bob, 'alice', 'begin', {
+    requests: [{ id: randomBytes(32), attempt: 1 }],
+    exclusive: false,
+    presignatures: [sid],
+  });
+  await ticks();
+  assert.equal(bob.context.pool.heldFor('alice'), 0);
+  assert.throws(() => held.reserve(), { code: 'BUG' });
+});
+
+test('a peer whose requests are all rejected cannot fill the log', async () => {
+  const { daemons, sharing } = await shared.make();
+  const clock = new TestClock();
+  const bob = await daemons.start('bob', {
+    clock,
+    approval: async () => ({ decision: 'rejected', by: 'rule' }),
+  });
+  for (let second = 0; second < 1800; second += 1) {
+    while (bob.daemon.participant.list().length < 3)
+      receive(bob, 'alice', 'request', { content: signContent(sharing) });
+    clock.pass(1000);
+    await ticks();
+  }
+  const count = recordsOf(daemons, 'bob', 'requested').length;
+  assert.ok(count > 100 && count < 500, `${count} requests in half an hour`);
+});
+
+test('a peer can have so many requests open, and no more', async () => {
+  const { daemons, sharing } = await shared.make();
+  const bob = await daemons.start('bob', { approval: undecided });
+  for (let i = 0; i < 50; i += 1)
+    receive(bob, 'alice', 'request', {
+      content: signContent(sharing, { items: [itemOf(randomBytes(512 * 1024))] }),
+    });
+  await settled();
+  assert.equal(bob.daemon.participant.list().length, 31);
+  receive(bob, 'charlie', 'request', {
+    content: signContent(sharing, { quorum: ['bob', 'charlie'], receivers: ['charlie'] }),
+  });
+  await settled();
+  assert.equal(bob.daemon.participant.list().length, 32);
+  assert.deepEqual(bob.faults, []);
+  // The number is limited, too.
+  await daemons.restart('bob', { approval: undecided });
+  const again = daemons.at('bob');
+  const { n } = again.context.audit.head;
+  for (let i = 0; i < 140; i += 1) receive(again, 'alice', 'request', { content: signContent(sharing) });
+  await settled();
+  assert.equal(again.daemon.participant.list().length, 128);
+  // Those that are refused leave no trace.
+  assert.equal(again.context.audit.head.n, n + 128);
+});
+
+for (const what of ['a request', 'presignatures'] as const)
+  test(`a peer that cheats in ${what} of its own is named to this party's user, with a hint`, async () => {
+    const intercept: Intercept = (from, _to, bytes) => {
+      const frame = decodeFrame(bytes);
+      if (from !== 'alice' || frame.kind !== 'round' || frame.step !== 'presign') return undefined;
+      if (frame.operation.startsWith('presign') !== (what === 'presignatures')) return undefined;
+      // The last byte is one of the sums of the columns.
+      return [garbled(frame)];
+    };
+    const { daemons, sharing } = await shared.make(intercept);
+    const warnings: string[] = [];
+    await daemons.start('bob', { warned: (reason) => warnings.push(reason) });
+    await daemons.start('alice', { presignatures: what === 'presignatures' ? 1 : 0 });
+    void ask(daemons, 'alice', sharing).catch(() => {});
+    await until(() => warnings.length > 0, 'a warning at bob');
+    assert.match(warnings[0]!, /^alice broke the protocol: .* makes the set-up void: find out what happened/);
+    assert.deepEqual(daemons.at('bob').faults, []);
+  });
+
+test('undecodable control messages are dropped, and logged', async () => {
+  const { daemons } = await shared.make();
+  const told: string[] = [];
+  const { daemon, faults } = await daemons.start('bob', { warned: (reason) => told.push(reason) });
+  await daemon.receive('alice', 'request', randomBytes(20));
+  await daemon.receive('alice', 'love', new Uint8Array());
+  assert.equal(told.length, 2);
+  assert.equal(told[1], 'a control message of an unknown subject');
+  assert.deepEqual(faults, []);
+});
