@@ -5,7 +5,6 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Help } from 'commander';
 import { z } from 'zod';
-import { COMMANDS, operationResult } from '../dist/api/schemas.js';
 import { approvalPolicySchema, personSchema, ruleSchema, testSchema } from '../dist/approvals/policy.js';
 import { buildProgram } from '../dist/cli/program.js';
 import { clusterSchema } from '../dist/config/cluster.js';
@@ -13,6 +12,7 @@ import { settingsSchema } from '../dist/config/settings.js';
 import { ERROR_CODES } from '../dist/core/errors.js';
 import { STEPS } from '../dist/party/events.js';
 import { operationOf } from '../dist/party/operations/table.js';
+import { COMMANDS, operationResult } from '../dist/service/schemas.js';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 

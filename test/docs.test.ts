@@ -87,7 +87,7 @@ test('the rules and tests in docs/approvals.md are sound', () => {
 });
 
 test('docs/monitoring.md lists every metric, and the alert rules use no others', () => {
-  const source = read('src/api/metrics.ts');
+  const source = read('src/doors/metrics.ts');
   const named = matches(source, /(?:name: `\$\{PREFIX\}|gauge\(\s*')([a-z_]+)/g).map(
     (name) => `ecdsa_mpc_${name}`,
   );

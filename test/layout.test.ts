@@ -56,10 +56,10 @@ const RESERVED: readonly (readonly [module: RegExp, ...owners: string[]])[] = [
   [/^(micro-eth-signer|@scure\/btc-signer|@peculiar\/asn1-.*)$/, 'content'],
   [/^(micro-eth-signer\/keystore\.js|@scure\/bip32)$/, 'content', 'cli/private-key-file.ts'],
   [/^(commander|listr2|read)$/, 'cli'],
-  [/^prom-client$/, 'api/metrics.ts'],
-  [/^(viem|ethers|bitcoinjs-lib)/, 'api/library'],
-  [/^(hono|@hono)(\/.*)?$/, 'api/http', 'api/console'],
-  [/^@smithy\//, 'api/http'],
+  [/^prom-client$/, 'doors/metrics.ts'],
+  [/^(viem|ethers|bitcoinjs-lib)/, 'library'],
+  [/^(hono|@hono)(\/.*)?$/, 'doors/http', 'doors/console'],
+  [/^@smithy\//, 'doors/http'],
 ];
 
 /** Words that only some folders or files may hold; no owner: nobody. */
@@ -117,9 +117,9 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'certificates/bundle.ts',
     'storage/audit/record.ts',
     // These read what this program has just written.
-    'api/clients/requests.ts',
-    'api/console/page/client.ts',
-    'api/control/client.ts',
+    'service/clients/requests.ts',
+    'doors/console/page/client.ts',
+    'doors/control/client.ts',
     'cli/commands/demo.ts',
     'cli/version.ts',
   ],
@@ -130,10 +130,10 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'protocol/session/frames.ts',
     'network/hello.ts',
     // Programs made for another service send fields that mean nothing here.
-    'api/http/kms/input.ts',
-    'api/clients/clients.ts',
+    'doors/http/kms/input.ts',
+    'service/clients/clients.ts',
     // The package may meet a later daemon.
-    'api/library/https.ts',
+    'library/https.ts',
   ],
   // It throws on a byte string where it expects a list: what a peer sent would look like a bug of this program.
   ['a schema that freezes its value', /\.readonly\(\)/],

@@ -2,8 +2,8 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describeKeys, stateOfKey } from '#src/api/describe.js';
 import { toHex } from '#src/core/bytes.js';
+import { describeKeys, stateOfKey } from '#src/service/describe.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { newHeader } from '#src/storage/keystore/header.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';

@@ -1,7 +1,7 @@
 /** The options of commands that make a new share, and back it up before it is in force. */
 import type { Command } from 'commander';
-import type { OperationResult } from '../api/schemas.js';
 import { MpcError } from '../core/errors.js';
+import type { OperationResult } from '../service/schemas.js';
 import { backupPlace } from './daemon.js';
 
 export interface NewShareOptions {

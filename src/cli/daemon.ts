@@ -1,10 +1,10 @@
 /** How commands reach the daemon of `--self`, and what they do where none is up. */
 import { resolve } from 'node:path';
-import type { OperationResult } from '../api/schemas.js';
-import type { ServeFiles } from '../api/serve.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import type { ServeFiles } from '../doors/serve.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName, OrderOf } from '../party/operations/table.js';
+import type { OperationResult } from '../service/schemas.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { partyOptions } from './party-command.js';
@@ -29,7 +29,7 @@ export async function filesOf(options: SharedOptions, self: PartyName): Promise<
 export async function findDaemon(options: SharedOptions, self: PartyName): Promise<string | undefined> {
   const [read, { isDaemonUp }] = await Promise.all([
     filesOf(options, self),
-    import('../api/control/client.js'),
+    import('../doors/control/client.js'),
   ]);
   const { settings } = read();
   return (await isDaemonUp(settings.control)) ? settings.control : undefined;
@@ -61,7 +61,7 @@ export type FindKey = (key: string | undefined, path: string | undefined) => Pro
 const keysAt =
   (socket: string, signal: AbortSignal): FindKey =>
   async (key, path) => {
-    const { runCommand } = await import('../api/control/client.js');
+    const { runCommand } = await import('../doors/control/client.js');
     const { keyId, publicKey } = await runCommand({ socket, signal }, 'public-key', { key, path });
     const { keys } = await runCommand({ socket, signal }, 'keys', { after: keyId.slice(0, -1) });
     return { keyId, publicKey, kinds: keys.find((each) => each.keyId === keyId)?.kinds ?? [] };
@@ -72,7 +72,7 @@ const keysIn =
   async (key, path) => {
     const [{ chooseKey }, { describePublicKey }] = await Promise.all([
       import('../party/choose-key.js'),
-      import('../api/describe.js'),
+      import('../service/describe.js'),
     ]);
     const stored = chooseKey(store, key);
     const { keyId, publicKey } = await describePublicKey(store.party, stored, path);
@@ -99,7 +99,7 @@ export async function runOperation<N extends OperationName>(
   await checkOrder(name, order);
   const socket = await findDaemon(options, self);
   if (socket !== undefined) {
-    const { requestOperation } = await import('../api/control/client.js');
+    const { requestOperation } = await import('../doors/control/client.js');
     const { timeout, connectTimeout } = options;
     const client = { socket, emit, signal: context.signal };
     const completed = (await complete?.(keysAt(socket, context.signal))) ?? order;
@@ -108,7 +108,7 @@ export async function runOperation<N extends OperationName>(
   return await withStore(options, { self, create, ...context }, async (store, cluster) => {
     const [{ runOneShot }, { describeOutcome }] = await Promise.all([
       import('../party/one-shot.js'),
-      import('../api/describe.js'),
+      import('../service/describe.js'),
     ]);
     const completed = (await complete?.(keysIn(store))) ?? order;
     const party = partyOptions({ self, cluster, emit }, options, context);

@@ -2,8 +2,9 @@
  * Entry point of `ecdsa-mpc`: runs a command, prints its error, and ends the process. No other code ends the process. After
  * an interruption a command has less than a second, unless it asks for more.
  */
-import type { ServiceControl } from '../api/serve.js';
+
 import { asMpcError, MpcError } from '../core/errors.js';
+import type { ServiceControl } from '../doors/serve.js';
 import { isForDevelopers, type SharedOptions } from './options.js';
 import { buildProgram, runProgram } from './program.js';
 import { printError } from './ui.js';

@@ -1,11 +1,11 @@
 /** Options that several commands share. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { ServiceControl } from '../api/serve.js';
 import type { KindName } from '../content/content.js';
 import { parseDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
+import type { ServiceControl } from '../doors/serve.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
 
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug', 'trace'] as const;

@@ -1,5 +1,5 @@
 /** What the options of `sign` ask for, and the signatures in the format that the options name. */
-import type { DescribedSignature } from '../api/schemas.js';
+
 import { type KindName, plainMessage } from '../content/content.js';
 import { finisherOf } from '../content/signed.js';
 import { fromHex } from '../core/bytes.js';
@@ -7,6 +7,7 @@ import { invariant } from '../core/errors.js';
 import { Signature } from '../crypto/curve/ecdsa.js';
 import { kindOf } from '../party/operations/sign.js';
 import type { OrderOf } from '../party/operations/table.js';
+import type { DescribedSignature } from '../service/schemas.js';
 import type { FindKey } from './daemon.js';
 import { type MessageOptions, messagesOf } from './messages.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PERMISSIONS } from '#src/api/clients/clients.js';
+import { PERMISSIONS } from '#src/service/clients/clients.js';
 import { command, REPOSITORY } from '../support/command.js';
 
 test('clients add names the rights that there are, before it looks for a daemon', async () => {

@@ -30,9 +30,9 @@ import {
   type TransactionSerializable,
 } from 'viem';
 import { publicKeyToAddress } from 'viem/accounts';
-import { connect } from '#src/api/library/connect.js';
-import type { CommandResult } from '#src/api/schemas.js';
 import { exitStatus, type PartyName } from '#src/core/errors.js';
+import { connect } from '#src/library/connect.js';
+import type { CommandResult } from '#src/service/schemas.js';
 import { startAnvil } from '../support/anvil.js';
 import { clusterFolders, eventsIn, type PrintedSignature } from '../support/cluster-folder.js';
 import { LAUNCHER } from '../support/command.js';

@@ -1,7 +1,6 @@
 // What a request for signatures says to those who approve it, and which derived keys exist.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { describePublicKey } from '#src/api/describe.js';
 import { bigintToBytes, randomBytes, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { deriveKey } from '#src/crypto/curve/derivation.js';
@@ -9,6 +8,7 @@ import type { KeyHolder, ReadMessage } from '#src/party/operations/operation.js'
 import { type Item, sign } from '#src/party/operations/sign.js';
 import { rootKeyOf } from '#src/party/root-key.js';
 import type { KeyShare } from '#src/protocol/key-share.js';
+import { describePublicKey } from '#src/service/describe.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { testKey } from '../support/stored-keys.js';
 

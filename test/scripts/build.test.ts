@@ -54,7 +54,7 @@ class Clone {
       include: ['src/cli'],
     });
     const dist = '../../../../dist';
-    write(this.at('src/api/console/page/tsconfig.json'), {
+    write(this.at('src/doors/console/page/tsconfig.json'), {
       compilerOptions: {
         ...compilerOptions,
         outDir: `${dist}/page`,

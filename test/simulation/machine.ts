@@ -1,8 +1,8 @@
 /**
  * The machine of one party: a disk that stays, and daemons that live and die on it. Everything of a daemon is real, but
- * for what src/api/serve.ts gives it: time, network, disk and chance come from the world.
+ * for what src/doors/serve.ts gives it: time, network, disk and chance come from the world.
  */
-import { cutOff } from '#src/api/serve.js';
+
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { Secret, toHex } from '#src/core/bytes.js';
@@ -20,6 +20,7 @@ import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { KeyLocks } from '#src/daemon/requests/key-lock.js';
 import { RunningOperations } from '#src/daemon/requests/running-operations.js';
+import { cutOff } from '#src/doors/serve.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { KeyRing } from '#src/party/key-ring.js';
 import type { SessionContext } from '#src/party/session.js';

@@ -213,7 +213,7 @@ export class Run {
       try {
         return await daemon.ask(without(new Set()), { emit, signal: user.signal, without });
       } finally {
-        // As src/api/commands.ts does.
+        // As src/service/commands.ts does.
         await context.synced();
       }
     };

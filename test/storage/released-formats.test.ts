@@ -1,6 +1,5 @@
 /** Stored structures may change only together with their versions. */
 import { test } from 'node:test';
-import { clientsSchema } from '#src/api/clients/clients.js';
 import { peopleSchema } from '#src/approvals/people.js';
 import { approvalPolicySchema } from '#src/approvals/policy.js';
 import { spendingSchema } from '#src/approvals/spending.js';
@@ -8,6 +7,7 @@ import { bundleSchema } from '#src/certificates/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { storedChange } from '#src/daemon/approvals/policy-file.js';
 import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/protocol/backup/backup-file.js';
+import { clientsSchema } from '#src/service/clients/clients.js';
 import { FORMAT_VERSION as AUDIT_VERSION, recordSchema } from '#src/storage/audit/record.js';
 import { HEADER_VERSION, headerSchema } from '#src/storage/keystore/header.js';
 import { manifestSchema } from '#src/storage/keystore/manifest.js';

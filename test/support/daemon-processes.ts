@@ -3,7 +3,11 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import { requestOperation, runCommand } from '#src/api/control/client.js';
+import { CONTROL_SOCKET, SETTINGS_FILE } from '#src/config/settings.js';
+import type { PartyName } from '#src/core/errors.js';
+import { requestOperation, runCommand } from '#src/doors/control/client.js';
+import type { ErrorEvent, EventSink } from '#src/party/events.js';
+import type { OperationName, OrderOf } from '#src/party/operations/table.js';
 import type {
   CommandName,
   CommandOrder,
@@ -11,11 +15,7 @@ import type {
   OperationResult,
   RequestDescription,
   Status,
-} from '#src/api/schemas.js';
-import { CONTROL_SOCKET, SETTINGS_FILE } from '#src/config/settings.js';
-import type { PartyName } from '#src/core/errors.js';
-import type { ErrorEvent, EventSink } from '#src/party/events.js';
-import type { OperationName, OrderOf } from '#src/party/operations/table.js';
+} from '#src/service/schemas.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { type Verdict, verifyLogs } from '#src/storage/audit/verify.js';

@@ -1,10 +1,10 @@
 /** `ecdsa-mpc approvals`: the approval policy, which says who must approve what, and what it says of a request. */
 import { Command } from 'commander';
-import type { CommandName, CommandOrder, CommandResult } from '../../api/schemas.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { MpcError } from '../../core/errors.js';
 import { folded, terminalSafe } from '../../core/untrusted.js';
 import type { Policy } from '../../crypto/access/policy.js';
+import type { CommandName, CommandOrder, CommandResult } from '../../service/schemas.js';
 import { findDaemon, requireDaemon, runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, namesOption, type SharedOptions } from '../options.js';
@@ -36,7 +36,7 @@ type Run = <N extends CommandName>(
 export function approvalsCommand(context: CommandContext): Command {
   const run: Run = async (options, name, order) => {
     const socket = await requireDaemon(options, requireSelf(options));
-    const { runCommand } = await import('../../api/control/client.js');
+    const { runCommand } = await import('../../doors/control/client.js');
     return await runCommand({ socket, signal: context.signal }, name, order);
   };
 

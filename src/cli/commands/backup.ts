@@ -1,8 +1,8 @@
 /** `ecdsa-mpc backup`: makes recovery keys and backups. The other files `backup-*` use backups offline. */
 import { Command, Option } from 'commander';
-import type { CommandOrder, OperationResult } from '../../api/schemas.js';
 import { MpcError } from '../../core/errors.js';
 import type { BackupDescription } from '../../protocol/backup/backup-file.js';
+import type { CommandOrder, OperationResult } from '../../service/schemas.js';
 import { backupPlace, findDaemon, type OperationOptions } from '../daemon.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, type SharedOptions } from '../options.js';
@@ -131,12 +131,12 @@ async function createBackup(
   const { signal } = context;
   const socket = await findDaemon(options, self);
   if (socket !== undefined) {
-    const { runCommand } = await import('../../api/control/client.js');
+    const { runCommand } = await import('../../doors/control/client.js');
     return await runCommand({ socket, emit, signal }, 'backup', order);
   }
   return await withStore(options, { self, ...context }, async (store) => {
     const [{ createBackup: create }, { systemClock }, { WorkerPool }] = await Promise.all([
-      import('../../api/create-backup.js'),
+      import('../../service/create-backup.js'),
       import('../../core/clock.js'),
       import('../../protocol/compute/pool.js'),
     ]);

@@ -1,8 +1,8 @@
 /** `ecdsa-mpc clients`: which programs may use the daemon over the network, and for what. */
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { Permission } from '../../api/clients/clients.js';
-import type { CommandName, CommandOrder, CommandResult } from '../../api/schemas.js';
 import type { KindName } from '../../content/content.js';
+import type { Permission } from '../../service/clients/clients.js';
+import type { CommandName, CommandOrder, CommandResult } from '../../service/schemas.js';
 import { requireDaemon } from '../daemon.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, namesOption, type SharedOptions } from '../options.js';
@@ -46,7 +46,7 @@ export function clientsCommand(context: CommandContext): Command {
   const run = async <N extends CommandName>(self: Command, name: N, order: CommandOrder<N>) => {
     const options = self.optsWithGlobals<SharedOptions>();
     const socket = await requireDaemon(options, requireSelf(options));
-    const { runCommand } = await import('../../api/control/client.js');
+    const { runCommand } = await import('../../doors/control/client.js');
     return await runCommand({ socket, signal: context.signal }, name, order);
   };
   const tell = (self: Command, result: object, lines: readonly string[]): void => {

@@ -24,7 +24,7 @@ export function consoleCommand(context: CommandContext): Command {
 
 async function link(options: SharedOptions, { signal }: CommandContext): Promise<void> {
   const socket = await requireDaemon(options, requireSelf(options));
-  const { runCommand } = await import('../../api/control/client.js');
+  const { runCommand } = await import('../../doors/control/client.js');
   const opened = await runCommand({ socket, signal }, 'console', {});
   if (options.json) printJson(opened);
   else printLine(opened.link);

@@ -1,7 +1,7 @@
 /** `ecdsa-mpc keys forget` and `keys erase`: the commands by which an operator has this party erase its last share of a key. */
 import { Command } from 'commander';
-import type { CommandResult } from '../../api/schemas.js';
 import type { PartyName } from '../../core/errors.js';
+import type { CommandResult } from '../../service/schemas.js';
 import { findDaemon, requireDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
@@ -24,7 +24,7 @@ export function forgetCommand(context: CommandContext): Command {
 
 async function forget(key: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const socket = await requireDaemon(options, requireSelf(options));
-  const { runCommand } = await import('../../api/control/client.js');
+  const { runCommand } = await import('../../doors/control/client.js');
   const forgotten = await runCommand({ socket, signal: context.signal }, 'forget', { key });
   if (options.json) printJson(forgotten);
   else
@@ -47,7 +47,7 @@ export function eraseCommand(context: CommandContext): Command {
 async function erase(key: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   const socket = await findDaemon(options, self);
-  const { runCommand } = await import('../../api/control/client.js');
+  const { runCommand } = await import('../../doors/control/client.js');
   const erased =
     socket === undefined
       ? await eraseStored(key, self, options, context)

@@ -1,9 +1,9 @@
 /** `ecdsa-mpc keys`: what the state folder holds. */
 import { Command } from 'commander';
-import type { CommandOrder, CommandResult, KeyDescription } from '../../api/schemas.js';
 import type { KindName } from '../../content/content.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import type { OrderOf } from '../../party/operations/table.js';
+import type { CommandOrder, CommandResult, KeyDescription } from '../../service/schemas.js';
 import { findDaemon, runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, daysOption, keyOption, kindsOption, type SharedOptions } from '../options.js';
@@ -176,13 +176,13 @@ async function list(options: ListOptions, context: CommandContext): Promise<void
   const self = requireSelf(options);
   const socket = await findDaemon(options, self);
   if (socket !== undefined) {
-    const { runCommand } = await import('../../api/control/client.js');
+    const { runCommand } = await import('../../doors/control/client.js');
     return await printAll(self, options, (after) =>
       runCommand({ socket, signal: context.signal }, 'keys', { after }),
     );
   }
   await withStore(options, { self, ...context }, async (store) => {
-    const { describeKeys } = await import('../../api/describe.js');
+    const { describeKeys } = await import('../../service/describe.js');
     await printAll(self, options, async (after) => describeKeys(store, store.list(), after));
   });
 }
@@ -299,13 +299,13 @@ async function publicKeyOf(
   const self = requireSelf(options);
   const socket = await findDaemon(options, self);
   if (socket !== undefined) {
-    const { runCommand } = await import('../../api/control/client.js');
+    const { runCommand } = await import('../../doors/control/client.js');
     return await runCommand({ socket, signal: context.signal }, 'public-key', order);
   }
   return await withStore(options, { self, ...context }, async (store) => {
     const [{ chooseKey }, { describePublicKey }] = await Promise.all([
       import('../../party/choose-key.js'),
-      import('../../api/describe.js'),
+      import('../../service/describe.js'),
     ]);
     return await describePublicKey(self, chooseKey(store, order.key), order.path);
   });

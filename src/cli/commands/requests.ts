@@ -1,8 +1,8 @@
 /** `ecdsa-mpc requests`, `approve`, `reject`: what waits at this party's daemon, and its user's decisions. */
 import { Command, InvalidArgumentError } from 'commander';
-import type { CommandResult, RequestDescription } from '../../api/schemas.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { asciiJson, folded } from '../../core/untrusted.js';
+import type { CommandResult, RequestDescription } from '../../service/schemas.js';
 import { requireDaemon } from '../daemon.js';
 import { addExamples } from '../help.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -99,7 +99,7 @@ export function requestOption(text: string): string {
 
 async function clientOf(options: SharedOptions, { signal }: CommandContext) {
   const socket = await requireDaemon(options, requireSelf(options));
-  const { runCommand } = await import('../../api/control/client.js');
+  const { runCommand } = await import('../../doors/control/client.js');
   return { runCommand, client: { socket, signal } };
 }
 

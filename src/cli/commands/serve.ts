@@ -52,7 +52,7 @@ async function serve(options: SharedOptions, context: CommandContext): Promise<v
       if (isRead(process.stdout)) emit(event);
     };
     await withStore(options, { self, tellsDue: false, ...context }, async (store, cluster) => {
-      const { serve: run } = await import('../../api/serve.js');
+      const { serve: run } = await import('../../doors/serve.js');
       setFlagsFromString(HEAP_GROWTH);
       await run({
         ...partyOptions({ self, cluster, emit: whileRead }, options, context),

@@ -1,7 +1,7 @@
 /** `ecdsa-mpc sign`: signatures by a quorum with a stored key. */
 import { Command, Option } from 'commander';
-import type { OperationResult } from '../../api/schemas.js';
 import type { OrderOf } from '../../party/operations/table.js';
+import type { OperationResult } from '../../service/schemas.js';
 import { type OperationOptions, runOperation } from '../daemon.js';
 import { addExamples } from '../help.js';
 import {

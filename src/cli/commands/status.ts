@@ -1,7 +1,7 @@
 /** `ecdsa-mpc status`: how this party's daemon is, and what it does. */
 import { Command } from 'commander';
-import type { Status } from '../../api/schemas.js';
 import type { PartyName } from '../../core/errors.js';
+import type { Status } from '../../service/schemas.js';
 import { findDaemon, noDaemon } from '../daemon.js';
 import { addExamples } from '../help.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -32,7 +32,7 @@ async function status(options: SharedOptions, { signal }: CommandContext): Promi
     await offline(options, self);
     throw noDaemon(self);
   }
-  const { runCommand } = await import('../../api/control/client.js');
+  const { runCommand } = await import('../../doors/control/client.js');
   const found = await runCommand({ socket, signal }, 'status', {});
   if (options.json) printJson(found);
   else statusLines(found).forEach(printLine);

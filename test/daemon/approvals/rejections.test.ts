@@ -1,7 +1,6 @@
 // A person's rejection is final: no other quorum is asked, and nothing is signed, wherever and whenever it was given.
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
-import { explain, giveApproval } from '#src/api/approvals.js';
 import type { PersonalApproval } from '#src/approvals/assertion.js';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
@@ -16,6 +15,7 @@ import {
 import { approvalRequest } from '#src/daemon/requests/validate-request.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { Sharing } from '#src/protocol/key-share.js';
+import { explain, giveApproval } from '#src/service/approvals.js';
 import { Authenticator, PEOPLE, policyFile } from '../../support/approvals.js';
 import { TestClock } from '../../support/clock.js';
 import {

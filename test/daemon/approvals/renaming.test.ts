@@ -1,12 +1,12 @@
 /** Daemons judge by the names of their keys, and let no operation slip a key past a rule by its name. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { explain } from '#src/api/approvals.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { nameAfter } from '#src/daemon/requests/validate-request.js';
 import { type OperationName, type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
+import { explain } from '#src/service/approvals.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { isKeyName } from '#src/storage/keystore/terms.js';
 import { type Daemons, DaemonsWithKey, failure, nobody, recordsOf } from '../../support/daemons.js';

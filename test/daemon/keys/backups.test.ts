@@ -5,11 +5,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { createBackup } from '#src/api/create-backup.js';
-import { describeKey } from '#src/api/describe.js';
 import { recoverShare } from '#src/protocol/backup/backup.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import type { Sharing } from '#src/protocol/key-share.js';
+import { createBackup } from '#src/service/create-backup.js';
+import { describeKey } from '#src/service/describe.js';
 import { newRecoveryKey } from '../../support/backups.js';
 import {
   ask,

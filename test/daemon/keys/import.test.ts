@@ -3,9 +3,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, describe, test } from 'node:test';
 import { getBytes, verifyMessage, Wallet } from 'ethers';
-import { handleCommand } from '#src/api/commands.js';
-import { describeKey } from '#src/api/describe.js';
-import type { Status } from '#src/api/schemas.js';
 import { bigintToBytes, randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import type { MpcError, PartyName } from '#src/core/errors.js';
@@ -13,6 +10,9 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { operationOf, type Request } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
+import { handleCommand } from '#src/service/commands.js';
+import { describeKey } from '#src/service/describe.js';
+import type { Status } from '#src/service/schemas.js';
 import { policyFile } from '../../support/approvals.js';
 import {
   assertAgreement,

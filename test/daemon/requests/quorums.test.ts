@@ -1,14 +1,14 @@
 // Any two of three can sign: a party that rejects, is absent or fails does not keep the others from it.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { handleCommand } from '#src/api/commands.js';
-import type { Status } from '#src/api/schemas.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import type { RunContext } from '#src/party/operations/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
+import { handleCommand } from '#src/service/commands.js';
+import type { Status } from '#src/service/schemas.js';
 import { TestClock } from '../../support/clock.js';
 import {
   assertAgreement,

@@ -2,8 +2,6 @@
 // block a key for good, or fill the log.
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { handleCommand } from '#src/api/commands.js';
-import type { Status } from '#src/api/schemas.js';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import { ERROR_CODES, type PartyName } from '#src/core/errors.js';
@@ -23,6 +21,8 @@ import type { Request } from '#src/party/operations/table.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
+import { handleCommand } from '#src/service/commands.js';
+import type { Status } from '#src/service/schemas.js';
 import { TestClock } from '../../support/clock.js';
 import {
   always,

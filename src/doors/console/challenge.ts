@@ -1,0 +1,37 @@
+/** What a passkey signs in a browser: the decision on a request, or that it is the new passkey of a person. */
+import { z } from 'zod';
+import { approvalChallenge, type PersonalApproval } from '../../approvals/assertion.js';
+import { enrolmentId, passkeyField, personField } from '../../approvals/people.js';
+import { MpcError } from '../../core/errors.js';
+import type { DaemonContext } from '../../daemon/context.js';
+import { parse } from '../../service/commands.js';
+
+const schema = z.union([
+  z.strictObject({ id: z.string().regex(/^[0-9a-f]{64}$/), decision: z.enum(['approved', 'rejected']) }),
+  z.strictObject({ person: personField, passkey: passkeyField }),
+]);
+
+export interface Challenge extends Pick<PersonalApproval, 'decision' | 'until' | 'policy'> {
+  /** Base64url. */
+  readonly challenge: string;
+  /** The domain of the passkeys. */
+  readonly rpId: string;
+}
+
+/** A decision counts as long as a request waits. Throws `USAGE` for a faulty order, and when there is no approval policy. */
+export function challengeFor({ policyApprovals, settings, clock }: DaemonContext, asked: unknown): Challenge {
+  const order = parse(schema, asked);
+  const { policy } = policyApprovals.file;
+  if (policy === undefined)
+    throw new MpcError('USAGE', 'there is no approval policy yet', {
+      hint: 'install one: ecdsa-mpc approvals install FILE',
+    });
+  const signed = {
+    decision: 'decision' in order ? order.decision : 'approved',
+    until: clock.now().getTime() + settings.requestTimeoutMillis,
+    policy: policy.hash,
+  } as const;
+  const id = 'id' in order ? order.id : enrolmentId(order.person, order.passkey);
+  const challenge = Buffer.from(approvalChallenge(id, signed)).toString('base64url');
+  return { ...signed, challenge, rpId: policy.rpId };
+}

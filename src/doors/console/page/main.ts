@@ -1,0 +1,244 @@
+/** The console: shows the state of the daemon as it changes, and lets people decide with their passkeys. */
+import type { CommandResult } from '../../../service/schemas.js';
+import type { ConsoleState } from '../state.js';
+import { ask, isSignedIn, Refusal, signIn } from './client.js';
+import { confirm } from './dialogue.js';
+import { element, type Part, update } from './elements.js';
+import { overview } from './overview.js';
+import { decide, enrol, useFirst } from './passkeys.js';
+import { people } from './people.js';
+import { content, explanation, type Messages, type Request, stateText, title } from './requests.js';
+import { count } from './words.js';
+
+/** Between two tries to reach the daemon. */
+const RETRY_MILLIS = 2_000;
+/** How long news cover the lower end of the window. */
+const NEWS_MILLIS = 30_000;
+
+const main = element('main', {});
+/** Read out by screen readers when it changes. */
+const news = element('p', { role: 'status', class: 'news' });
+document.body.append(main, news);
+
+let fading: ReturnType<typeof setTimeout> | undefined;
+
+/** Says something for a while, or until something else is said. */
+function tell(text: string): void {
+  clearTimeout(fading);
+  news.textContent = text;
+  fading = setTimeout(() => {
+    news.textContent = '';
+  }, NEWS_MILLIS);
+}
+
+let latest: ConsoleState | undefined;
+/** The messages of open requests by the id of their request, which is a hash of them. */
+const read = new Map<string, Messages>();
+
+function draw(state: ConsoleState): void {
+  const { status, requests, moreRequests } = state;
+  const focused = document.activeElement;
+  const waiting = requests.filter((request) => request.state === 'waiting').length;
+  document.title = `${waiting === 0 ? '' : `(${waiting}) `}${status.party} – ecdsa-mpc`;
+  show(
+    element('h1', {}, status.party, element('span', { class: 'quiet' }, ' console')),
+    element(
+      'section',
+      { 'aria-labelledby': 'requests' },
+      element('h2', { id: 'requests', tabindex: '-1' }, 'Requests'),
+      requests.length === 0
+        ? element('p', { class: 'quiet' }, 'Nobody asks for anything.')
+        : element(
+            'ul',
+            {},
+            requests.map((request) => item(request, state)),
+          ),
+      moreRequests === 0
+        ? undefined
+        : element('p', {}, `${count(moreRequests, 'other request')} of the same parties: ecdsa-mpc requests`),
+      status.approval === 'policy'
+        ? undefined
+        : element(
+            'p',
+            { class: 'quiet' },
+            `Passkeys decide nothing here: the settings of this daemon say “${status.approval}”.`,
+          ),
+    ),
+    people(state),
+    overview(state),
+  );
+  if (focused !== null && !focused.isConnected) document.getElementById('requests')?.focus();
+}
+
+const show = (...parts: readonly Part[]): void => update(main, element('main', {}, parts));
+
+const item = (request: Request, state: ConsoleState): HTMLElement =>
+  element(
+    'li',
+    { id: `request-${request.id}`, class: 'request' },
+    element('h3', {}, title(request)),
+    element('div', { class: 'content' }, contentOf(request, state)),
+    element('p', {}, stateText(request)),
+    explanation(request),
+    // Nobody can approve what he cannot read.
+    request.state !== 'waiting' || request.explanation === undefined || !read.has(request.id)
+      ? undefined
+      : element(
+          'div',
+          { class: 'buttons' },
+          element('button', { class: 'first', 'data-do': 'approved', value: request.id }, 'Approve…'),
+          element('button', { 'data-do': 'rejected', value: request.id }, 'Reject…'),
+        ),
+  );
+
+const contentOf = (request: Request, { status: { keys } }: ConsoleState): Part =>
+  content(request, read.get(request.id), keys.find(({ keyId }) => keyId === request.key)?.name);
+
+/** What the buttons do, by `data-do`. `value` is that of the button. */
+const ACTIONS: Readonly<Record<string, (value: string, state: ConsoleState) => Promise<void> | undefined>> = {
+  approved: (id, state) => askToDecide(id, 'approved', state),
+  rejected: (id, state) => askToDecide(id, 'rejected', state),
+  confirm(fingerprint, { approvals, status }) {
+    const enrolment = approvals.enrolments.find((each) => each.fingerprint === fingerprint);
+    if (enrolment === undefined) return undefined;
+    const { person, offeredAt } = enrolment;
+    return confirm({
+      title: `Is this your passkey, ${person}?`,
+      content: element(
+        'p',
+        {},
+        `Confirm it if you are ${person} and have made it at the console of ${offeredAt}. Then ${status.party} tells all ` +
+          'parties that it is yours.',
+      ),
+      verb: 'Confirm with passkey',
+      act: () => useFirst(enrolment),
+    });
+  },
+};
+
+function askToDecide(
+  id: string,
+  decision: 'approved' | 'rejected',
+  state: ConsoleState,
+): Promise<void> | undefined {
+  const request = state.requests.find((each) => each.id === id);
+  if (request === undefined) return undefined;
+  const verb = decision === 'approved' ? 'Approve' : 'Reject';
+  return confirm({
+    title: `${verb} this?`,
+    content: [
+      element('h3', {}, title(request)),
+      contentOf(request, state),
+      element('p', { class: 'quiet' }, 'Your device does not show this again when it asks for the passkey.'),
+    ],
+    verb: `${verb} with passkey`,
+    async act() {
+      const { decision: stand } = await decide(id, decision, state.approvals.people);
+      tell(
+        `${verb === 'Approve' ? 'Approved' : 'Rejected'}: ${title(request)}.${stand === 'waiting' ? ' It needs more approvals.' : ''}`,
+      );
+    },
+  });
+}
+
+main.addEventListener('click', ({ target }) => {
+  if (target instanceof HTMLButtonElement && latest !== undefined)
+    void ACTIONS[target.dataset.do ?? '']?.(target.value, latest);
+});
+
+main.addEventListener('submit', (event) => {
+  event.preventDefault();
+  const { approvals } = latest!;
+  const field = document.getElementById('person') as HTMLInputElement;
+  const person = field.value;
+  void confirm({
+    title: `Make a passkey for ${person}`,
+    content: element(
+      'p',
+      {},
+      'Use a device that only you have. It asks twice: to make the passkey, and to use it for the first time.',
+    ),
+    verb: 'Make the passkey',
+    async act() {
+      await enrol(person, approvals);
+      field.value = '';
+    },
+  });
+});
+
+let known: ReadonlyMap<string, Request> | undefined;
+
+/** Tells those who do not look what is new. */
+function announce({ requests, records }: ConsoleState): void {
+  const open = new Map(requests.map((request) => [request.id, request]));
+  const added = known === undefined ? [] : requests.filter(({ id }) => !known?.has(id));
+  const done = records.flatMap((record) => (record.event === 'done' ? (known?.get(record.id) ?? []) : []));
+  const told = [
+    ...added.map((request) => `New request: ${title(request)}.`),
+    ...done.filter(({ id }) => !open.has(id)).map((request) => `Done: ${title(request)}.`),
+  ];
+  if (told.length > 0) tell(told.join(' '));
+  known = open;
+}
+
+/** Reads the messages of new requests, and forgets those of old ones. */
+async function readMessages({ requests }: ConsoleState): Promise<void> {
+  for (const id of read.keys()) if (!requests.some((request) => request.id === id)) read.delete(id);
+  for (const { id } of requests) {
+    if (read.has(id)) continue;
+    try {
+      const { messages } = await ask<CommandResult<'request'>>(`/requests/${id}`);
+      read.set(id, messages);
+    } catch {
+      // It has ended in the meantime, or the next state tells what is wrong.
+    }
+  }
+}
+
+async function follow(): Promise<never> {
+  for (let seen = 0; ; ) {
+    try {
+      const { change, state } = await ask<{ change: number; state: ConsoleState }>(`/state?seen=${seen}`);
+      seen = change;
+      latest = state;
+      if (main.classList.contains('stale')) {
+        main.classList.remove('stale');
+        tell('');
+      }
+      draw(state);
+      announce(state);
+      await readMessages(state);
+      draw(state);
+    } catch (error) {
+      if (error instanceof Refusal && error.code === 'FORBIDDEN') throw error;
+      main.classList.add('stale');
+      tell(error instanceof Refusal ? error.message : 'No connection to the daemon. Trying again…');
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MILLIS));
+    }
+  }
+}
+
+/** What there is without a session. */
+const signedOut = (...lines: readonly string[]): void =>
+  show(
+    element('h1', {}, 'Signed out'),
+    lines.map((line) => element('p', {}, line)),
+  );
+
+async function start(): Promise<void> {
+  const link = location.hash.slice(1);
+  // It is of no use any more, and no business of the browser's history.
+  history.replaceState(null, '', '/');
+  try {
+    if (link !== '') await signIn(link);
+    if (isSignedIn()) await follow();
+    signedOut('Where the daemon runs, type this, and open the link that it prints:', 'ecdsa-mpc console');
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    signedOut(error.message, error.hint ?? '');
+  }
+}
+
+// A link that is opened where the page is already changes nothing but the fragment.
+addEventListener('hashchange', () => location.reload());
+await start();

@@ -1,0 +1,84 @@
+/** Uses passkeys (WebAuthn): each decision of a person is signed by one, and new ones are made here. */
+import type { CommandResult } from '../../../service/schemas.js';
+import type { Challenge } from '../challenge.js';
+import type { ConsoleState } from '../state.js';
+import { ask } from './client.js';
+
+type People = ConsoleState['approvals']['people'];
+export type Enrolment = ConsoleState['approvals']['enrolments'][number];
+type Passkey = Enrolment['passkey'];
+
+/** ES256, RS256 and EdDSA. */
+const ALGORITHMS = [-7, -257, -8];
+
+const bytesOf = (text: string): Uint8Array<ArrayBuffer> =>
+  Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (each) => each.charCodeAt(0));
+
+const textOf = (bytes: ArrayBuffer): string =>
+  btoa(String.fromCharCode(...new Uint8Array(bytes)))
+    .replaceAll('+', '-')
+    .replaceAll('/', '_')
+    .replaceAll('=', '');
+
+/** Has a person sign with one of `passkeys`, whose names are given. */
+async function sign({ challenge, rpId, ...signed }: Challenge, passkeys: ReadonlyMap<string, string>) {
+  const credential = (await navigator.credentials.get({
+    publicKey: {
+      challenge: bytesOf(challenge),
+      rpId,
+      allowCredentials: [...passkeys.keys()].map((id) => ({ type: 'public-key', id: bytesOf(id) })),
+      userVerification: 'required',
+    },
+  })) as PublicKeyCredential;
+  const response = credential.response as AuthenticatorAssertionResponse;
+  return {
+    person: passkeys.get(credential.id),
+    ...signed,
+    credential: credential.id,
+    authenticatorData: textOf(response.authenticatorData),
+    clientData: textOf(response.clientDataJSON),
+    signature: textOf(response.signature),
+  };
+}
+
+/** Has a person decide on the request `id`, and hands that in. */
+export async function decide(
+  id: string,
+  decision: Challenge['decision'],
+  people: People,
+): Promise<CommandResult<'give-approval'>> {
+  const passkeys = new Map(people.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
+  if (passkeys.size === 0) throw new Error('nobody has a passkey yet: make one below');
+  const approval = await sign(await ask<Challenge>('/challenge', { id, decision }), passkeys);
+  return await ask('/give-approval', { id, approval });
+}
+
+/** Makes a passkey for a person, and offers it to all parties. */
+export async function enrol(person: string, { rpId, people }: ConsoleState['approvals']): Promise<void> {
+  const own = people.find(({ name }) => name === person)?.passkeys ?? [];
+  const credential = (await navigator.credentials.create({
+    publicKey: {
+      rp: { id: rpId!, name: 'ecdsa-mpc' },
+      user: { id: crypto.getRandomValues(new Uint8Array(16)), name: person, displayName: person },
+      // Who made it is of no interest: the first use is what counts.
+      challenge: crypto.getRandomValues(new Uint8Array(32)),
+      pubKeyCredParams: ALGORITHMS.map((alg) => ({ type: 'public-key', alg })),
+      excludeCredentials: own.map(({ id }) => ({ type: 'public-key', id: bytesOf(id) })),
+      authenticatorSelection: { residentKey: 'preferred', userVerification: 'required' },
+    },
+  })) as PublicKeyCredential;
+  const response = credential.response as AuthenticatorAttestationResponse;
+  const passkey = {
+    id: credential.id,
+    algorithm: response.getPublicKeyAlgorithm() as Passkey['algorithm'],
+    key: textOf(response.getPublicKey()!),
+  };
+  await useFirst({ person, passkey });
+}
+
+/** Has a person use a new passkey at this console for the first time. It may have been made at that of another party. */
+export async function useFirst({ person, passkey }: Pick<Enrolment, 'person' | 'passkey'>): Promise<void> {
+  const challenge = await ask<Challenge>('/challenge', { person, passkey });
+  const proof = await sign(challenge, new Map([[passkey.id, person]]));
+  await ask('/enrol', { person, passkey, proof });
+}

@@ -1,0 +1,95 @@
+/** Requests as people need to see them. */
+import type { CommandResult } from '../../../service/schemas.js';
+import type { ConsoleState } from '../state.js';
+import { element, type Part } from './elements.js';
+import { capital, count, fact, list, time } from './words.js';
+
+export type Request = ConsoleState['requests'][number];
+export type Messages = CommandResult<'request'>['messages'];
+
+/** What a request says: each message as this daemon has read it, and who asks for it. `keyName` is that of its key. */
+export function content(request: Request, messages: Messages | undefined, keyName?: string): Part {
+  const { from, client, key, quorum, receivers, since } = request;
+  const [only] = messages ?? [];
+  return [
+    messages === undefined
+      ? element('p', { class: 'quiet' }, 'Reading…')
+      : messages.length === 1
+        ? element('dl', {}, messageFacts(only!))
+        : messages.map((each) =>
+            element(
+              'section',
+              {},
+              element('h4', {}, capital(each.summary)),
+              element('dl', {}, messageFacts(each)),
+            ),
+          ),
+    element(
+      'dl',
+      {},
+      fact('asked by', [`${from}${client === undefined ? '' : ` (client ${client})`}, `, time(since)]),
+      key === undefined ? undefined : fact('key', keyName ?? element('code', {}, key)),
+      quorum === undefined ? undefined : fact('signed by', `${list(quorum)}, for ${list(receivers ?? [])}`),
+    ),
+  ];
+}
+
+const messageFacts = ({ kind, path, fields }: Messages[number]): Part => [
+  fact('kind', path === undefined ? kind : `${kind}, signed by the derived key ${path}`),
+  fields.map(({ name, value }) => fact(name, value)),
+];
+
+/** One line that says what is asked for. */
+export const title = ({ contents: [first], more = 0, contents, summary }: Request): string =>
+  capital(first === undefined || contents.length + more > 1 ? summary : first);
+
+export function stateText({ state, waitingFor, until, explanation }: Request): Part {
+  if (state === 'running') return 'Runs now.';
+  if (state === 'waiting')
+    return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
+  return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
+}
+
+/** What the rules say of a request, and who has decided. */
+export function explanation({ explanation, waitingFor }: Request): Part {
+  if (explanation === undefined) return undefined;
+  const { verdicts, given } = explanation;
+  const refusing = verdicts.filter(({ state }) => state === 'refuses');
+  const all = refusing.length === verdicts.length;
+  return [
+    verdicts
+      .filter(({ state }) => state !== 'refuses')
+      .map(({ rule, state, reasons }) =>
+        element(
+          'p',
+          {},
+          `${state === 'allows' ? 'Allowed' : 'Possible'} by the rule `,
+          element('strong', {}, rule),
+          reasons.length === 0 ? '.' : `: ${reasons.join(', ')}.`,
+        ),
+      ),
+    given.map(({ person, console, decision, until }) =>
+      element(
+        'p',
+        {},
+        element('strong', {}, person),
+        ` has ${decision} it at the console of ${console}, until `,
+        time(until),
+        '.',
+      ),
+    ),
+    all && waitingFor.length > 0 ? element('p', { class: 'warning' }, 'No rule allows it.') : undefined,
+    refusing.length === 0
+      ? undefined
+      : element(
+          'details',
+          {},
+          element('summary', {}, `Why ${count(refusing.length, 'rule')} cannot allow it`),
+          element(
+            'ul',
+            {},
+            refusing.map(({ rule, reasons }) => element('li', {}, `${rule}: ${reasons.join(', ')}`)),
+          ),
+        ),
+  ];
+}

@@ -1,0 +1,212 @@
+/**
+ * The console: a web page on which people see what their daemon does and is asked for, and decide with their passkeys.
+ *
+ * The page and its scripts hold nothing of the daemon. What it shows needs a session (sessions.ts), whose secret the page
+ * sends in a header: there is no cookie, which servers at other ports of the same host would get, too. Another web page can
+ * neither send that header nor read an answer. Host and Origin are checked nevertheless, as a page can give its own name
+ * the address of this daemon (DNS rebinding).
+ */
+
+import { fileURLToPath } from 'node:url';
+import type { HttpBindings } from '@hono/node-server';
+import { type Context, Hono } from 'hono';
+import { bodyLimit } from 'hono/body-limit';
+import { secureHeaders } from 'hono/secure-headers';
+import type { ConsoleAddress } from '../../config/settings.js';
+import { pause } from '../../core/clock.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
+import { asciiJson } from '../../core/untrusted.js';
+import { connectionName, Strangers } from '../../network/strangers.js';
+import { type CommandContext, handleCommand } from '../../service/commands.js';
+import { listFolder, readText } from '../../storage/files/files.js';
+import { HttpServer, type TlsIdentity } from '../http/http-server.js';
+import { challengeFor } from './challenge.js';
+import { DOCUMENT, ICON } from './document.js';
+import type { Sessions } from './sessions.js';
+import { stateOf } from './state.js';
+import { STYLE } from './style.js';
+
+const MAX_BODY_BYTES = 16 * 1024;
+/** Connections that answer nothing to a session. Further ones push out older ones: see network/strangers.ts. */
+const MAX_STRANGERS = 256;
+const STRANGER_MILLIS = 30_000;
+/** The page asks for news, and gets an answer after so long at the latest. */
+const WAIT_MILLIS = 25_000;
+/** News are looked for so often while somebody waits for them. */
+const LOOK_MILLIS = 1_000;
+
+/** What the page can have done. A person proves each of them with a passkey. */
+const DECISIONS: readonly string[] = ['give-approval', 'enrol'];
+
+export interface ConsoleOptions {
+  readonly address: ConsoleAddress;
+  readonly identity?: TlsIdentity | undefined;
+  readonly sessions: Sessions;
+  readonly commands: CommandContext;
+  /** Told of an error of this program. */
+  readonly failed: (error: Error) => void;
+}
+
+/** Throws `PORT` when the address cannot be listened on. */
+export function serveConsole(options: ConsoleOptions): Promise<HttpServer> {
+  const strangers = new Strangers({ most: MAX_STRANGERS, millis: STRANGER_MILLIS });
+  return HttpServer.listen({ ...options, app: appOf(options, strangers), setting: 'console', strangers });
+}
+
+type Call = Context<{ Bindings: HttpBindings }>;
+
+function appOf({ address: { origin }, sessions, commands, failed }: ConsoleOptions, strangers: Strangers) {
+  const app = new Hono<{ Bindings: HttpBindings }>();
+  const news = new News(commands);
+
+  app.use(
+    secureHeaders({
+      contentSecurityPolicy: {
+        defaultSrc: ["'none'"],
+        scriptSrc: ["'self'"],
+        styleSrc: ["'self'"],
+        imgSrc: ["'self'"],
+        connectSrc: ["'self'"],
+        baseUri: ["'none'"],
+        formAction: ["'none'"],
+        frameAncestors: ["'none'"],
+        requireTrustedTypesFor: ["'script'"],
+        trustedTypes: ["'none'"],
+      },
+      xFrameOptions: 'DENY',
+      // It would hold for all ports of the host.
+      strictTransportSecurity: false,
+    }),
+  );
+  app.use(async (call, next) => {
+    call.header('Cache-Control', 'no-store');
+    const { host, origin: asker = origin } = call.env.incoming.headers;
+    if (host !== new URL(origin).host)
+      throw new MpcError('FORBIDDEN', `the console is at ${origin}`, { hint: 'open it there' });
+    if (asker !== origin)
+      throw new MpcError('FORBIDDEN', 'another web page may not use the console', {
+        hint: 'close that page',
+      });
+    await next();
+  });
+  for (const [path, { type, text }] of pages())
+    app.get(path, (call) => call.body(text, 200, { 'Content-Type': `${type}; charset=utf-8` }));
+
+  app.use(bodyLimit({ maxSize: MAX_BODY_BYTES, onError: () => refuse('the body is too long') }));
+  app.post('/session', async (call) => {
+    const { link } = await orderIn(call);
+    return answer(call, { session: sessions.open(String(link)) });
+  });
+  const checkSession = (call: Call): void => {
+    const [, secret = ''] = /^Bearer ([\w-]+)$/.exec(call.req.header('Authorization') ?? '') ?? [];
+    if (!sessions.has(secret))
+      throw new MpcError('FORBIDDEN', 'you are signed out', { hint: 'get a new link: ecdsa-mpc console' });
+  };
+  app.use(async (call, next) => {
+    checkSession(call);
+    const { socket } = call.env.incoming;
+    strangers.identified(connectionName(socket));
+    try {
+      await next();
+    } finally {
+      strangers.add(socket);
+    }
+  });
+  app.get('/state', async (call) => {
+    const state = await news.after(Number(call.req.query('seen')), call.req.raw.signal, () =>
+      checkSession(call),
+    );
+    return call.body(state, 200, JSON_TYPE);
+  });
+  app.get('/requests/:id', async (call) =>
+    answer(call, await run(call, 'request', { id: call.req.param('id') })),
+  );
+  app.post('/challenge', async (call) => answer(call, challengeFor(commands.context, await orderIn(call))));
+  app.post('/:command', async (call) => {
+    const command = call.req.param('command');
+    if (!DECISIONS.includes(command)) return refuse('the console cannot do this');
+    return answer(call, await run(call, command, await orderIn(call)));
+  });
+  app.notFound(() => refuse('there is nothing at this path'));
+  app.onError((error, call) => {
+    const { code, message, hint } = asMpcError(error);
+    // A page that is closed takes back what it has asked for.
+    if (code === 'BUG' && !call.req.raw.signal.aborted) failed(error);
+    const told = code === 'BUG' ? 'the console has failed; the log of the daemon says more' : message;
+    return answer(
+      call,
+      { code, message: told, hint },
+      code === 'FORBIDDEN' ? 403 : code === 'BUG' ? 500 : 400,
+    );
+  });
+
+  const run = (call: Call, command: string, order: object): Promise<object> =>
+    handleCommand(commands, { ...order, do: command }, { emit: () => {}, signal: call.req.raw.signal });
+  return app;
+}
+
+const JSON_TYPE = { 'Content-Type': 'application/json' };
+
+const answer = (call: Call, value: object, status: 200 | 400 | 403 | 500 = 200): Response =>
+  call.body(asciiJson(value), status, JSON_TYPE);
+
+const refuse = (message: string): never => {
+  throw new MpcError('USAGE', message);
+};
+
+async function orderIn(call: Call): Promise<Readonly<Record<string, unknown>>> {
+  const order = jsonOf(await call.req.text().catch(() => ''), 'the body', 'USAGE');
+  return typeof order === 'object' && order !== null ? { ...order } : refuse('the body is no JSON object');
+}
+
+/** What needs no session, by path. */
+function* pages(): Iterable<readonly [path: string, page: { readonly type: string; readonly text: string }]> {
+  yield ['/', { type: 'text/html', text: DOCUMENT }];
+  yield ['/style.css', { type: 'text/css', text: STYLE }];
+  yield ['/icon.svg', { type: 'image/svg+xml', text: ICON }];
+  const scripts = fileURLToPath(new URL('./page/', import.meta.url));
+  for (const name of listFolder(scripts).filter((name) => name.endsWith('.js')))
+    yield [`/page/${name}`, { type: 'text/javascript', text: readText(scripts + name) }];
+}
+
+/** The state of the daemon, for all who look at it. */
+class News {
+  readonly #commands: CommandContext;
+  #looked = Number.NEGATIVE_INFINITY;
+  #look = Promise.resolve();
+  /** Counts the changes, so that a page can say what it has seen. */
+  #change = 0;
+  #state = '';
+
+  constructor(commands: CommandContext) {
+    this.#commands = commands;
+  }
+
+  /**
+   * The state once it is another than `seen`, or after {@link WAIT_MILLIS}. Rejects with the reason of `signal`, and when
+   * `check` throws.
+   */
+  async after(seen: number, signal: AbortSignal, check: () => void): Promise<string> {
+    const { clock } = this.#commands.context;
+    const end = clock.millis() + WAIT_MILLIS;
+    for (;;) {
+      if (clock.millis() - this.#looked >= LOOK_MILLIS) {
+        this.#looked = clock.millis();
+        this.#look = this.#renew();
+      }
+      await this.#look;
+      check();
+      if (this.#change !== seen || clock.millis() >= end)
+        return `{"change":${this.#change},"state":${this.#state}}`;
+      await pause(clock, LOOK_MILLIS, signal);
+    }
+  }
+
+  async #renew(): Promise<void> {
+    const state = asciiJson(await stateOf(this.#commands));
+    if (state === this.#state) return;
+    this.#state = state;
+    this.#change += 1;
+  }
+}

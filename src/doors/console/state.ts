@@ -1,0 +1,60 @@
+/** What the console shows, but for the messages of requests. The page in ./page draws it. */
+import { asMpcError } from '../../core/errors.js';
+import { describeApprovalPolicy, explain } from '../../service/approvals.js';
+import type { CommandContext } from '../../service/commands.js';
+import { describeRequests } from '../../service/describe.js';
+import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
+import type { AuditRecord } from '../../storage/audit/record.js';
+
+/** So many requests of one asker are shown, so that none can hide what others ask for. */
+const SHOWN = 5;
+
+export interface ShownRequest extends RequestDescription {
+  /** What the approval policy says of it, if that decides here. */
+  readonly explanation?: CommandResult<'explain'> | undefined;
+}
+
+export interface ConsoleState {
+  readonly status: Status;
+  /** The oldest first, at most {@link SHOWN} of one asker. */
+  readonly requests: readonly ShownRequest[];
+  /** How many are not shown. */
+  readonly moreRequests: number;
+  /** The approval policy, but for its text. */
+  readonly approvals: Omit<CommandResult<'approval-policy'>, 'text'>;
+  /** The newest of the audit log, the oldest first. */
+  readonly records: readonly AuditRecord[];
+}
+
+export async function stateOf(commands: CommandContext): Promise<ConsoleState> {
+  const { context, daemon } = commands;
+  const { links, ...status } = await commands.status();
+  const requests = describeRequests(daemon, context.self);
+  const shown = requests.filter(
+    (request, index) => requests.slice(0, index).filter(({ from }) => from === request.from).length < SHOWN,
+  );
+  const { text: _, ...approvals } = describeApprovalPolicy(commands);
+  return {
+    // Round trips change all the time.
+    status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
+    requests: shown.map((request) => ({ ...request, explanation: explanationOf(commands, request) })),
+    moreRequests: requests.length - shown.length,
+    approvals,
+    records: context.audit.newest.map(withoutText),
+  };
+}
+
+/** The text of an approval policy is long. What is in force is shown elsewhere. */
+const withoutText = (record: AuditRecord): AuditRecord =>
+  record.event === 'approval-policy' ? { ...record, text: '', approvals: undefined } : record;
+
+function explanationOf(commands: CommandContext, { id }: RequestDescription): ShownRequest['explanation'] {
+  if (!commands.context.policyApprovals.isInForce) return undefined;
+  try {
+    return explain(commands, { id });
+  } catch (error) {
+    // This party has not read the request yet, or has no approval policy.
+    if (asMpcError(error).code === 'BUG') throw error;
+    return undefined;
+  }
+}

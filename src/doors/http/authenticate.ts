@@ -1,0 +1,188 @@
+/**
+ * Who sends a request over HTTP. A client proves itself by its secret in a bearer token, or by a signature with it: AWS
+ * Signature Version 4, as all clients of AWS make it. The signature covers the body and the time, and tells nobody the secret,
+ * so it is the only way where there is no TLS.
+ */
+import { createHash } from 'node:crypto';
+import type { IncomingHttpHeaders } from 'node:http';
+import { Sha256 } from '@smithy/core/checksum';
+import { ALGORITHM_IDENTIFIER, createScope, getCanonicalHeaders, SignatureV4 } from '@smithy/signature-v4';
+import { equalBytes } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { type Client, type Clients, secretText } from '../../service/clients/clients.js';
+import { bearerToken } from './token.js';
+
+/** How far the clock of a client may differ. Older signatures are not accepted. */
+export const MAX_SKEW_MILLIS = 5 * 60_000;
+
+/** Why a client was not recognised. `type` is what clients of AWS know it as. */
+export class AuthenticationError extends MpcError {
+  constructor(
+    readonly type:
+      | 'MissingAuthenticationTokenException'
+      | 'IncompleteSignatureException'
+      | 'UnrecognizedClientException'
+      | 'InvalidSignatureException',
+    message: string,
+    hint: string,
+  ) {
+    super('FORBIDDEN', message, { hint });
+  }
+}
+
+export interface HttpRequest {
+  readonly method: string;
+  /** Path and query, as they came. */
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Uint8Array;
+}
+
+/** A signature that was checked, and when the client made it. */
+export interface Signed {
+  readonly signature: string;
+  readonly time: Date;
+}
+
+/** Whether a request with these headers proves who sends it by a secret, and not by a signature. */
+export const isBearer = (headers: IncomingHttpHeaders): boolean => bearerToken(headers) !== undefined;
+
+/**
+ * The client that sends a request with these headers, of which a bearer token is proof. A signature has yet to be checked,
+ * since it covers the body. `isSecure` says whether the request came over TLS. Throws {@link AuthenticationError}.
+ */
+export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecure: boolean): Client {
+  const { authorization = '' } = headers;
+  const [, id] = /^(?:Bearer +|AWS4-HMAC-SHA256 +Credential=)([^./, ]+)/i.exec(authorization) ?? [];
+  if (id === undefined)
+    throw new AuthenticationError(
+      'MissingAuthenticationTokenException',
+      'the request does not say which client sends it',
+      'send `Authorization: Bearer ID.SECRET`, or sign the request as clients of AWS do',
+    );
+  if (isBearer(headers) && !isSecure)
+    throw new AuthenticationError(
+      'MissingAuthenticationTokenException',
+      'a secret must not be sent without TLS',
+      'use https, or sign the request as clients of AWS do',
+    );
+  const client = clients.withId(id);
+  if (client === undefined || (isBearer(headers) && !isSecretOf(client, authorization))) throw unrecognised();
+  return client;
+}
+
+/** Whether a bearer token ends with the client's secret. */
+function isSecretOf(client: Client, token: string): boolean {
+  // Hashes of the same length are compared, so that the time tells nothing of the secret.
+  const sha256 = (text: string) => createHash('sha256').update(text).digest();
+  return equalBytes(sha256(token.slice(token.indexOf('.') + 1)), sha256(secretText(client)));
+}
+
+const unrecognised = (): AuthenticationError =>
+  new AuthenticationError(
+    'UnrecognizedClientException',
+    'there is no client with this access key id and secret',
+    'look at `ecdsa-mpc clients list`, or make a new client',
+  );
+
+const invalid = (message: string, hint: string): AuthenticationError =>
+  new AuthenticationError('InvalidSignatureException', message, hint);
+
+/** Credential=ID/DATE/REGION/SERVICE/aws4_request, SignedHeaders=A;B, Signature=HEX; with or without spaces. */
+const SIGNED =
+  /^AWS4-HMAC-SHA256 +Credential=([^/, ]+)\/(\d{8})\/([^/, ]+)\/([^/, ]+)\/aws4_request *, *SignedHeaders=([^, ]+) *, *Signature=([0-9a-f]{64})$/;
+
+/** Throws {@link AuthenticationError} unless `client` has signed the request. */
+export async function checkSignature(
+  client: Client,
+  { method, url, headers, body }: HttpRequest,
+  now: Date,
+): Promise<Signed> {
+  const [, id = '', date = '', region = '', service = '', names = '', signature = ''] =
+    SIGNED.exec(headers.authorization ?? '') ?? [];
+  const signed = new Set(names.split(';'));
+  const dated = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
+  const told = once(String(headers[dated]));
+  const signingDate = timeOf(told);
+  // Without TLS, somebody on the way could make another command of a signed one.
+  const needed = ['host', dated, ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
+  if (signature === '' || signingDate === undefined || !needed.every((name) => signed.has(name)))
+    throw new AuthenticationError(
+      'IncompleteSignatureException',
+      'the signature does not have the form of AWS Signature Version 4 with host, x-amz-date or date, and x-amz-target',
+      'use a client of AWS',
+    );
+  const difference = signingDate.getTime() - now.getTime();
+  // Clients of AWS know these words: they correct their clock by the answer's, and ask again.
+  if (Math.abs(difference) > MAX_SKEW_MILLIS)
+    throw invalid(
+      difference < 0
+        ? `Signature expired: ${told} is too long ago`
+        : `Signature not yet current: ${told} is in the future`,
+      'set the clocks of both machines',
+    );
+  const hash = createHash('sha256').update(body).digest('hex');
+  const claimed = headers['x-amz-content-sha256'] ?? hash;
+  if (claimed !== hash) throw invalid('the body is not the one that was signed', 'sign the whole body');
+  const values = Object.entries(headers).filter(([name]) => signed.has(name));
+  const request = {
+    method,
+    protocol: 'https:',
+    hostname: 'localhost',
+    ...splitUrl(url),
+    headers: Object.fromEntries(values.map(([name, value]) => [name, name === dated ? told : String(value)])),
+  };
+  const credentials = { accessKeyId: id, secretAccessKey: secretText(client) };
+  const signer = new Resigner({ credentials, region, service, sha256: Sha256 });
+  const expected = await signer.again(request, hash, signingDate);
+  const isSame = equalBytes(Buffer.from(expected.signature, 'hex'), Buffer.from(signature, 'hex'));
+  if (isSame && expected.date === date && expected.names === names) return { signature, time: signingDate };
+  throw invalid(
+    'The request signature we calculated does not match the signature you provided',
+    'check the secret, and that nothing on the way changes the request',
+  );
+}
+
+/** Signs exactly the headers of a request. The library's own `sign` drops `date`, and adds `x-amz-date`. */
+class Resigner extends SignatureV4 {
+  async again(
+    request: Parameters<typeof getCanonicalHeaders>[0],
+    bodyHash: string,
+    signingDate: Date,
+  ): Promise<{ readonly signature: string; readonly date: string; readonly names: string }> {
+    const headers = getCanonicalHeaders(request, undefined, new Set(Object.keys(request.headers)));
+    const { longDate, shortDate } = this.formatDate(signingDate);
+    const scope = createScope(shortDate, await this.regionProvider(), this.service);
+    const canonical = this.createCanonicalRequest(request, headers, bodyHash);
+    const text = await this.createStringToSign(longDate, scope, canonical, ALGORITHM_IDENTIFIER);
+    const signature = await this.sign(text, { signingDate });
+    return { signature, date: shortDate, names: this.getCanonicalHeaderList(headers) };
+  }
+}
+
+/** The value of a header that may have come twice. curl 7 repeats a date that its user gives, and signs it once. */
+function once(value: string): string {
+  const half = value.slice(0, value.length / 2 - 1);
+  return value === `${half}, ${half}` ? half : value;
+}
+
+/** `Thu, 17 Dec 2026 21:36:59 GMT`. boto3 writes the zone as `-0000`. */
+const HTTP_DATE = /^[A-Z][a-z]{2}, \d\d? [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d (GMT|UTC|[+-]\d{4})$/;
+
+/** `20261217T213659Z`, or a date of HTTP, as a time. */
+function timeOf(text: string): Date | undefined {
+  const iso = text.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z');
+  if (iso === text && !HTTP_DATE.test(text)) return undefined;
+  const time = new Date(iso);
+  return Number.isNaN(time.getTime()) ? undefined : time;
+}
+
+function splitUrl(url: string): { readonly path: string; readonly query: Record<string, string[]> } {
+  // Also what begins with `//` is a path.
+  const { pathname, searchParams } = new URL(url.startsWith('/') ? `http://localhost${url}` : url);
+  const names = [...new Set(searchParams.keys())];
+  return {
+    path: pathname,
+    query: Object.fromEntries(names.map((name) => [name, searchParams.getAll(name)])),
+  };
+}

@@ -1,0 +1,123 @@
+/** The commands `CreateKey` and `CreateAlias`: the operations `keygen` and `terms`, which the parties approve as always. */
+import { z } from 'zod';
+import { checkKinds, type KindName } from '../../../content/content.js';
+import { MpcError } from '../../../core/errors.js';
+import type { CurveName } from '../../../crypto/curve/curve.js';
+import { CURVE_NAMES } from '../../../crypto/curve/parameters.js';
+import type { Client } from '../../../service/clients/clients.js';
+import { checkRight } from '../../../service/clients/rights.js';
+import type { ClientSession } from '../../../service/clients/session.js';
+import { isKeyName } from '../../../storage/keystore/terms.js';
+import { KmsError, waitsForApproval } from './errors.js';
+import { membersOf } from './input.js';
+import { checkKept, KEY_SPECS, KEY_USAGE, keyIdMember, keyNamed, metadataOf, uuidOf } from './keys.js';
+import { type Attempt, answerOnce } from './retries.js';
+
+const text = z.string().optional();
+
+const CREATE_KEY = {
+  KeySpec: text,
+  CustomerMasterKeySpec: text,
+  KeyUsage: text,
+  // Descriptions and tags are not kept. They tell the calls of a client apart.
+  Description: z.string().max(8192).optional(),
+  Tags: z
+    .array(z.strictObject({ TagKey: z.string().min(1).max(128), TagValue: z.string().max(256) }))
+    .optional(),
+  Origin: text,
+  MultiRegion: z.boolean().optional(),
+  Policy: text,
+  CustomKeyStoreId: text,
+  XksKeyId: text,
+  DryRun: z.boolean().optional(),
+};
+type KeyMembers = z.output<z.ZodObject<typeof CREATE_KEY>>;
+
+export async function CreateKey(session: ClientSession, input: unknown, attempt: Attempt): Promise<object> {
+  checkRight(session.client, 'keygen');
+  const members = membersOf(CREATE_KEY, input);
+  const curve = curveOf(members);
+  checkSupported(members);
+  const order = { curve, kinds: kindsFor(session.client, curve) };
+  const result = await answerOnce(session, attempt, members, () => session.make(order));
+  if (result === undefined) throw waitsForApproval('the new key');
+  const key = session.key(result.keyId!);
+  if (key !== undefined) return { KeyMetadata: await metadataOf(session, key) };
+  throw new KmsError(
+    'KMSInvalidStateException',
+    `the request has completed the key ${result.keyId}, which is not the client's: ask again for a new key`,
+  );
+}
+
+const unsupported = (message: string): KmsError => new KmsError('UnsupportedOperationException', message);
+
+function curveOf({ CustomerMasterKeySpec, KeySpec = CustomerMasterKeySpec }: KeyMembers): CurveName {
+  if (CustomerMasterKeySpec !== undefined && CustomerMasterKeySpec !== KeySpec)
+    throw new KmsError('ValidationException', 'KeySpec and CustomerMasterKeySpec differ: give KeySpec only');
+  const curve = CURVE_NAMES.find((name) => KEY_SPECS[name] === KeySpec);
+  if (curve !== undefined) return curve;
+  throw unsupported(`the keys here are for ECDSA: give the KeySpec ${Object.values(KEY_SPECS).join(' or ')}`);
+}
+
+/** Refuses what a caller could rely on, and would not get. */
+function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: KeyMembers): void {
+  if (KeyUsage !== KEY_USAGE) throw unsupported(`the keys here only sign: give the KeyUsage ${KEY_USAGE}`);
+  if (Origin !== 'AWS_KMS') throw unsupported('the parties make each key themselves: leave Origin out');
+  if (Policy)
+    throw unsupported('the rights of clients and the approval rules decide who uses a key: leave Policy out');
+  for (const name of ['MultiRegion', 'CustomKeyStoreId', 'XksKeyId', 'DryRun'] as const)
+    if (members[name]) throw unsupported(`CreateKey takes no ${name} here: leave it out`);
+}
+
+/**
+ * What a new key signs. `CreateKey` cannot say that, so the client's kinds do. A key signs bare digests only for a client that
+ * was given that kind.
+ */
+function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): KindName[] {
+  if (kinds.includes('digest')) return ['digest'];
+  if (!limitsMade) return ['bytes'];
+  const chosen: KindName[] = kinds.includes('bytes') ? ['bytes'] : [];
+  for (const kind of kinds) if (canSignAll([...chosen, kind], curve)) chosen.push(kind);
+  if (chosen.length > 0) return chosen;
+  throw unsupported(
+    `a key on ${curve} signs none of the kinds of the client ${name} (${kinds.join(', ')}): give another KeySpec`,
+  );
+}
+
+function canSignAll(kinds: readonly KindName[], curve: CurveName): boolean {
+  try {
+    checkKinds(kinds, curve);
+    return true;
+  } catch (error) {
+    if (error instanceof MpcError && error.code === 'USAGE') return false;
+    throw error;
+  }
+}
+
+const CREATE_ALIAS = {
+  AliasName: z.string().min(1).max(256),
+  TargetKeyId: keyIdMember,
+  DryRun: z.literal(false, 'CreateAlias has no dry run').optional(),
+};
+
+export async function CreateAlias(session: ClientSession, input: unknown, attempt: Attempt): Promise<object> {
+  checkRight(session.client, 'keygen');
+  const { AliasName, TargetKeyId } = membersOf(CREATE_ALIAS, input);
+  const [, name = ''] = /^alias\/(.*)$/.exec(AliasName) ?? [];
+  if (!isKeyName(name))
+    throw new KmsError(
+      'InvalidAliasNameException',
+      `${JSON.stringify(AliasName)} cannot be used: after alias/, take up to 40 lower-case letters, digits and hyphens, a letter first, and not only a to f`,
+    );
+  const key = keyNamed(session, TargetKeyId);
+  // A repeated request finds the name taken, so its signature needs no guard.
+  const unguarded: Attempt = { ...attempt, checkFresh: async () => {} };
+  const result = await answerOnce(session, unguarded, [name, uuidOf(key)], async () => {
+    if (session.isNameTaken(name))
+      throw new KmsError('AlreadyExistsException', `a key has the alias ${AliasName} already: take another`);
+    checkKept(key);
+    return await session.name(key, name);
+  });
+  if (result === undefined) throw waitsForApproval('the alias');
+  return {};
+}

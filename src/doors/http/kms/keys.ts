@@ -1,0 +1,87 @@
+/** Keys as clients of AWS name and see them. */
+import { z } from 'zod';
+import type { CurveName } from '../../../crypto/curve/curve.js';
+import { checkComplete } from '../../../party/choose-key.js';
+import { inForce } from '../../../party/key-ring.js';
+import { printId } from '../../../protocol/key-share.js';
+import type { ClientSession } from '../../../service/clients/session.js';
+import type { ListedKey, StoredKey } from '../../../storage/keystore/keystore.js';
+import { KmsError } from './errors.js';
+
+export const ALGORITHM = 'ECDSA_SHA_256';
+export const KEY_USAGE = 'SIGN_VERIFY';
+export const KEY_SPECS: Readonly<Record<CurveName, string>> = {
+  'P-256': 'ECC_NIST_P256',
+  secp256k1: 'ECC_SECG_P256K1',
+};
+export const ACCOUNT = '000000000000';
+export const ARN = `arn:aws:kms:local:${ACCOUNT}:`;
+
+const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+const KEY_STATES = {
+  enabled: 'Enabled',
+  disabled: 'Disabled',
+  archived: 'Disabled',
+  'pending-deletion': 'PendingDeletion',
+} as const;
+
+export const keyIdMember = z.string().min(1).max(2048);
+
+/** `KeyId` is the key's id as a UUID, `alias/NAME`, or the ARN of one of these. */
+export function keyNamed(session: ClientSession, KeyId: string): StoredKey {
+  const name = KeyId.replace(/^arn:[^:]*:kms:[^:]*:[^:]*:(key\/)?/, '');
+  const [, alias] = /^alias\/(.+)$/.exec(name) ?? [];
+  const wanted = alias ?? (UUID.test(name) ? name.replaceAll('-', '') : undefined);
+  const key = wanted === undefined ? undefined : session.key(wanted);
+  if (key !== undefined) {
+    checkComplete(key);
+    return key;
+  }
+  throw new KmsError('NotFoundException', `the client has no key ${JSON.stringify(KeyId.slice(0, 200))}`);
+}
+
+/** Throws what AWS's service answers when a key is to be deleted. */
+export function checkKept({ terms }: StoredKey): void {
+  if (terms.state === 'pending-deletion')
+    throw new KmsError('KMSInvalidStateException', 'the key is to be deleted');
+}
+
+/** Throws what AWS's service answers when a key neither signs nor verifies. */
+export function checkEnabled(key: StoredKey): void {
+  checkKept(key);
+  if (key.terms.state !== 'enabled') throw new KmsError('DisabledException', 'the key is disabled');
+}
+
+/** The 16 bytes of the key's id as a UUID. */
+export const uuidOf = ({ keyId }: ListedKey): string =>
+  printId(keyId).replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
+
+export const arnOf = (key: ListedKey): string => `${ARN}key/${uuidOf(key)}`;
+
+/** AWS's protocol tells a time in seconds since 1970. */
+export const secondsOf = (time: Date): number => time.getTime() / 1000;
+
+/** The members that tell the curve and the use of a key. */
+export function specOf(key: StoredKey): object {
+  const spec = KEY_SPECS[inForce(key).sharing.curve.name];
+  return { KeySpec: spec, CustomerMasterKeySpec: spec, KeyUsage: KEY_USAGE, SigningAlgorithms: [ALGORITHM] };
+}
+
+export async function metadataOf(session: ClientSession, key: StoredKey): Promise<object> {
+  const { name, state, deletedAt } = key.terms;
+  const [made] = await session.datesOf([key]);
+  return {
+    ...specOf(key),
+    AWSAccountId: ACCOUNT,
+    KeyId: uuidOf(key),
+    Arn: arnOf(key),
+    CreationDate: secondsOf(made!),
+    Description: name ?? '',
+    Enabled: state === 'enabled',
+    KeyState: KEY_STATES[state],
+    DeletionDate: deletedAt === null ? undefined : secondsOf(new Date(deletedAt)),
+    KeyManager: 'CUSTOMER',
+    Origin: 'EXTERNAL_KEY_STORE',
+    MultiRegion: false,
+  };
+}

@@ -1,0 +1,103 @@
+/** The commands that list and describe keys. Every export is a command, and every client may give it. */
+import { z } from 'zod';
+import { publicKeyPem } from '../../../crypto/curve/ecdsa.js';
+import { inForce } from '../../../party/key-ring.js';
+import { kindsOf } from '../../../service/clients/clients.js';
+import type { ClientSession } from '../../../service/clients/session.js';
+import type { StoredKey } from '../../../storage/keystore/keystore.js';
+import { KmsError } from './errors.js';
+import { membersOf, pageOf } from './input.js';
+import { ACCOUNT, ARN, arnOf, keyIdMember, keyNamed, metadataOf, secondsOf, specOf, uuidOf } from './keys.js';
+
+/** The one name that a key policy can have. */
+const POLICY_NAME = 'default';
+
+const keyIn = (session: ClientSession, input: unknown): StoredKey =>
+  keyNamed(session, membersOf({ KeyId: keyIdMember }, input).KeyId);
+
+export function ListKeys({ keys }: ClientSession, input: unknown): object {
+  const { entries, more } = pageOf('keys', keys, uuidOf, input);
+  return { Keys: entries.map((key) => ({ KeyId: uuidOf(key), KeyArn: arnOf(key) })), ...more };
+}
+
+export async function ListAliases(session: ClientSession, input: unknown): Promise<object> {
+  const { KeyId } = membersOf({ KeyId: keyIdMember.optional() }, input);
+  const keys = KeyId === undefined ? session.keys : [keyNamed(session, KeyId)];
+  const named = keys.filter(({ terms }) => terms.name !== null);
+  const { entries, more } = pageOf('aliases', named, ({ terms }) => terms.name!, input);
+  const dates = (await session.datesOf(entries)).map(secondsOf);
+  const Aliases = entries.map((key, index) => {
+    const AliasName = `alias/${key.terms.name}`;
+    const [AliasArn, date] = [ARN + AliasName, dates[index]];
+    return { AliasName, AliasArn, TargetKeyId: uuidOf(key), CreationDate: date, LastUpdatedDate: date };
+  });
+  return { Aliases, ...more };
+}
+
+export async function DescribeKey(session: ClientSession, input: unknown): Promise<object> {
+  return { KeyMetadata: await metadataOf(session, keyIn(session, input)) };
+}
+
+export function GetPublicKey(session: ClientSession, input: unknown): object {
+  const key = keyIn(session, input);
+  const { curve, publicKey } = inForce(key).sharing;
+  const PublicKey = publicKeyPem(curve, publicKey).replace(/-----.*-----|\n/g, '');
+  return { ...specOf(key), KeyId: arnOf(key), PublicKey };
+}
+
+/** A refresh changes the shares of a key, and never the key. */
+export function GetKeyRotationStatus(session: ClientSession, input: unknown): object {
+  return { KeyId: arnOf(keyIn(session, input)), KeyRotationEnabled: false };
+}
+
+/** The policy tells a client its own rights only: other clients and the approval rules are not its business. */
+export function GetKeyPolicy(session: ClientSession, input: unknown): object {
+  const { PolicyName } = membersOf(
+    {
+      PolicyName: z
+        .string()
+        .regex(/^\w{1,128}$/)
+        .default(POLICY_NAME),
+    },
+    input,
+  );
+  const key = keyIn(session, input);
+  if (PolicyName !== POLICY_NAME)
+    throw new KmsError('NotFoundException', `the key has no policy ${PolicyName}: ask for ${POLICY_NAME}`);
+  const { client } = session;
+  const maySign = client.may.includes('sign') && kindsOf(client, key).length > 0;
+  const actions = [...READING, ...(maySign ? ['Sign'] : [])];
+  const statement = {
+    Sid: 'RightsOfTheClient',
+    Effect: 'Allow',
+    Principal: { AWS: `arn:aws:iam::${ACCOUNT}:user/${client.name}` },
+    Action: actions.map((action) => `kms:${action}`),
+    Resource: '*',
+  };
+  return { PolicyName, Policy: JSON.stringify({ Version: '2012-10-17', Statement: [statement] }) };
+}
+
+/** What every client may do with each of its keys. */
+const READING = [
+  'DescribeKey',
+  'GetKeyPolicy',
+  'GetKeyRotationStatus',
+  'GetPublicKey',
+  'ListGrants',
+  'ListKeyPolicies',
+  'ListResourceTags',
+  'Verify',
+];
+
+/** A command that lists the same `values` of every key, in the member of that name. */
+const listing =
+  (member: string, values: readonly string[]) =>
+  (session: ClientSession, input: unknown): object => {
+    keyIn(session, input);
+    const { entries, more } = pageOf(member, values, String, input);
+    return { [member]: entries, ...more };
+  };
+
+export const ListKeyPolicies = listing('PolicyNames', [POLICY_NAME]);
+export const ListGrants = listing('Grants', []);
+export const ListResourceTags = listing('Tags', []);

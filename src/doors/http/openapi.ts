@@ -1,0 +1,138 @@
+/** The description of the HTTPS door for programs (OpenAPI 3.1), made from the schemas of its commands. */
+import { z } from 'zod';
+import { keyField } from '../../party/operations/fields.js';
+import { itemOrder } from '../../party/operations/sign.js';
+import { operationOf } from '../../party/operations/table.js';
+import { clientBackupField, clientBackupOrder } from '../../service/clients/backups.js';
+import { COMMANDS, type CommandName, operationResult } from '../../service/schemas.js';
+
+/** `POST /v1/NAME`. Operations wait for approval and may be answered with 202. */
+const OPERATIONS = {
+  sign: 'Sign up to 64 messages with one key',
+  keygen: 'Make a key',
+  refresh: 'Give all parties new shares of a key',
+} as const;
+
+const POSTED = {
+  backup: 'Back up the share of this party into the folder of its settings',
+  status: 'The state of the daemon, and of the keys of this client',
+  requests: 'The open requests for the keys of this client',
+  approve: 'Have this party take part in a request',
+  reject: 'Have this party take no part in a request',
+} as const satisfies Partial<Record<CommandName, string>>;
+
+/** Orders in which a client chooses less than the user of the daemon does. */
+const ORDERS: Readonly<Record<string, z.ZodType>> = {
+  backup: clientBackupOrder,
+  refresh: z.strictObject({ key: keyField, backup: clientBackupField }),
+};
+
+/** What `POST /v1/messages` takes. */
+export const announcement = itemOrder.extend({ key: z.string().max(80).optional() });
+
+const schemaOf = (schema: z.ZodType, io: 'input' | 'output' = 'output'): object => {
+  const { $schema: _, ...rest } = z.toJSONSchema(schema, { io, unrepresentable: 'any' });
+  return rest;
+};
+
+const json = (schema: object) => ({ content: { 'application/json': { schema } } });
+/** Also an order without fields has a body: `{}`. */
+const body = (schema: object) => ({ required: true, ...json(schema) });
+const answer = (schema: object) => ({ description: 'the result', ...json(schema) });
+const parameter = (name: string, at: 'path' | 'query', description: string) => ({
+  name,
+  in: at,
+  description,
+  required: at === 'path',
+  schema: { type: 'string' },
+});
+
+const waiting = {
+  description: 'it waits for approval: ask for it at /v1/requests/ID',
+  ...json({ type: 'object', properties: { request: { type: 'string' } }, required: ['request'] }),
+};
+const failed = {
+  description: 'an error',
+  ...json({
+    type: 'object',
+    properties: {
+      code: { type: 'string' },
+      message: { type: 'string' },
+      hint: { type: 'string' },
+      culprits: { type: 'array', items: { type: 'string' } },
+    },
+    required: ['code', 'message'],
+  }),
+};
+
+export function openApi(version: string): object {
+  const result = { $ref: '#/components/schemas/Result' };
+  const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
+    const order = schemaOf(ORDERS[name] ?? operationOf(name as keyof typeof OPERATIONS).order, 'input');
+    const responses = { 200: answer(result), 202: waiting, default: failed };
+    return [`/v1/${name}`, { post: { summary, requestBody: body(order), responses } }];
+  });
+  const posted = Object.entries(POSTED).map(([name, summary]) => {
+    const command = COMMANDS[name as keyof typeof POSTED];
+    const responses = { 200: answer(schemaOf(command.result)), default: failed };
+    return [
+      `/v1/${name}`,
+      { post: { summary, requestBody: body(schemaOf(ORDERS[name] ?? command.order, 'input')), responses } },
+    ];
+  });
+  return {
+    openapi: '3.1.0',
+    info: { title: 'ecdsa-mpc', version },
+    security: [{ bearer: [] }],
+    paths: {
+      ...Object.fromEntries(operations),
+      '/v1/requests/{id}': {
+        get: {
+          summary: 'The result of a request that had to wait',
+          parameters: [
+            parameter('id', 'path', 'as the first answer told it'),
+            parameter('wait', 'query', 'how many seconds to wait for the result, up to 60'),
+          ],
+          responses: { 200: answer(result), 202: waiting, default: failed },
+        },
+      },
+      '/v1/keys': {
+        get: {
+          summary: 'The keys of this client, at most 100 in one answer',
+          parameters: [parameter('after', 'query', 'id of the last key of the answer before')],
+          responses: { 200: answer(schemaOf(COMMANDS.keys.result)), default: failed },
+        },
+      },
+      '/v1/keys/{key}': {
+        get: {
+          summary: 'A public key, in the forms that others read',
+          parameters: [
+            parameter('key', 'path', 'name or id of the key'),
+            parameter('path', 'query', 'of a derived key, such as 0/5'),
+          ],
+          responses: { 200: answer(schemaOf(COMMANDS['public-key'].result)), default: failed },
+        },
+      },
+      '/v1/messages': {
+        post: {
+          summary: 'Tell the message of a digest that a client of AWS will ask to have signed',
+          requestBody: body(schemaOf(announcement, 'input')),
+          responses: {
+            200: answer({
+              type: 'object',
+              properties: { digests: { type: 'array', items: { type: 'string' } } },
+            }),
+            default: failed,
+          },
+        },
+      },
+      ...Object.fromEntries(posted),
+    },
+    components: {
+      schemas: { Result: schemaOf(operationResult) },
+      securitySchemes: {
+        bearer: { type: 'http', scheme: 'bearer', description: 'ACCESS_KEY_ID.SECRET_ACCESS_KEY' },
+      },
+    },
+  };
+}

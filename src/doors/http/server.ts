@@ -1,0 +1,311 @@
+/**
+ * The door for applications: HTTPS with commands in JSON, and the protocol of AWS's Key Management Service at `/` (kms.ts).
+ * Every client proves who it is (authenticate.ts), and does what it was given the right to do (api/clients).
+ */
+
+import { isUtf8 } from 'node:buffer';
+import { randomUUID } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import type { HttpBindings } from '@hono/node-server';
+import { type Context, Hono } from 'hono';
+import { HTTPException } from 'hono/http-exception';
+import type { ApiAddress } from '../../config/settings.js';
+import { CollectedBytes } from '../../core/collected-bytes.js';
+import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
+import { asciiJson } from '../../core/untrusted.js';
+import { connectionName, Strangers } from '../../network/strangers.js';
+import { isOperation } from '../../party/operations/table.js';
+import { type Order, orderSchema } from '../../service/clients/clients.js';
+import { isForClients } from '../../service/clients/rights.js';
+import { type Place, Room } from '../../service/clients/room.js';
+import { ClientSession, type ClientsContext } from '../../service/clients/session.js';
+import { parse } from '../../service/commands.js';
+import { AuthenticationError, checkSignature, clientOf, isBearer, type Signed } from './authenticate.js';
+import { HttpServer, type TlsIdentity } from './http-server.js';
+import { answerKms, attemptOf, describeKmsError, INTERNAL, TARGET_HEADER } from './kms.js';
+import { openApi } from './openapi.js';
+import { ReplayGuard } from './replay.js';
+
+/** A message of 1 MiB in base64, and what stands around it. */
+const MAX_BODY_BYTES = 1_500_000;
+/** The same where a signature is to prove who sends it, for which the whole body must be there. AWS's service takes 4 KiB. */
+const MAX_SIGNED_BYTES = 128 * 1024;
+/** Most fields and list entries of an order, and most levels. With more, it would keep the daemon busy for seconds. */
+const MAX_MARKS = 2_000;
+/** Longest time that `GET /v1/requests/ID?wait=…` waits. */
+const MAX_WAIT_SECONDS = 60;
+
+/**
+ * How long a connection stays open for a further request. A load balancer must be the one that closes it, or it may send a
+ * request at that very moment. Those of AWS keep a connection for 60 seconds, of Azure for 240, and of Google for 600.
+ */
+const KEEP_ALIVE_MILLIS = 620_000;
+/** Clients are told {@link KEEP_ALIVE_MILLIS}; a request that they send at the last moment still has time to arrive. */
+const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
+
+/** Commands that change nothing, and `sign`, which gets the first answer again. A repeated request does no harm. */
+const REPEATABLE: readonly string[] = ['sign', 'status', 'requests', 'public-key'];
+
+export interface ApiLimits {
+  /**
+   * Connections that are new, or whose last request was of no client. Further ones push out older ones: see
+   * network/strangers.ts. As many idle connections of clients are kept apart, where strangers cannot push them out.
+   */
+  readonly strangers: number;
+  /** How long a new connection may take until its first request is answered, or known to be a client's. */
+  readonly strangerMillis: number;
+  /** Requests of one client that are answered at a time, so that it keeps nobody else waiting. */
+  readonly ofClient: number;
+  /** Requests of all clients that are read or answered at a time, and the bytes of their bodies: see clients/room.ts. */
+  readonly count: number;
+  readonly bytes: number;
+}
+
+const DEFAULT_LIMITS: ApiLimits = {
+  strangers: 512,
+  strangerMillis: 30_000,
+  ofClient: 256,
+  count: 8_192,
+  bytes: 64 * 1024 * 1024,
+};
+
+/** One answered request, for the log: nothing of its content. */
+export interface Access {
+  readonly client: string | undefined;
+  readonly method: string;
+  readonly path: string;
+  readonly status: number;
+  readonly millis: number;
+}
+
+export interface ApiOptions {
+  readonly address: ApiAddress;
+  /** Unless the settings turn TLS off. */
+  readonly identity?: TlsIdentity | undefined;
+  readonly context: ClientsContext;
+  /** Of this program. */
+  readonly version: string;
+  readonly log: (access: Access) => void;
+  /** Told of an error of this program. */
+  readonly failed: (error: Error) => void;
+  readonly limits?: Partial<ApiLimits>;
+}
+
+/** Throws `PORT` when the address cannot be listened on. */
+export function serveApplications(options: ApiOptions): Promise<HttpServer> {
+  const limits = { ...DEFAULT_LIMITS, ...options.limits };
+  const strangers = new Strangers({ most: limits.strangers, millis: limits.strangerMillis });
+  return HttpServer.listen({
+    ...options,
+    app: appOf(options, limits, strangers),
+    setting: 'api',
+    strangers,
+    keepAliveMillis: KEEP_ALIVE_MILLIS,
+  });
+}
+
+/** What hono keeps of a request: the server's own view of it, and its client. */
+interface Env {
+  Bindings: HttpBindings;
+  /** What the client of a request can have done, what it has sent, and its signature, if it has signed that. */
+  Variables: { session: ClientSession; body: Uint8Array; signed: Signed | undefined };
+}
+type Call = Context<Env>;
+
+function appOf(
+  { context, identity, version, log, failed }: ApiOptions,
+  limits: ApiLimits,
+  strangers: Strangers,
+): Hono<Env> {
+  const { clients } = context.commands;
+  const { clock } = context.commands.context;
+  const replays = new ReplayGuard(clock);
+  const answered = new Room(limits);
+  const idle = new Strangers({ most: limits.strangers, millis: IDLE_MILLIS });
+  const app = new Hono<Env>();
+
+  app.use(async (call, next) => {
+    const start = clock.millis();
+    const { socket } = call.env.incoming;
+    call.env.outgoing.once('close', () => {
+      const [from, to] = call.get('session') === undefined ? [idle, strangers] : [strangers, idle];
+      from.identified(connectionName(socket));
+      to.add(socket, IDLE_MILLIS);
+    });
+    await next();
+    if (call.res.status === 401) call.header('WWW-Authenticate', challenge(call, identity !== undefined));
+    if (isKms(call)) call.header('x-amzn-RequestId', randomUUID());
+    call.header('Cache-Control', 'no-store');
+    call.header('X-Content-Type-Options', 'nosniff');
+    log({
+      client: call.get('session')?.client.name,
+      method: call.req.method,
+      path: call.req.path,
+      status: call.res.status,
+      millis: Math.round(clock.millis() - start),
+    });
+  });
+  app.get('/v1/openapi.json', (call) => call.json(openApi(version)));
+  app.all('/v1/openapi.json', only(READS));
+  app.use(async (call, next) => {
+    const { incoming } = call.env;
+    const { url = '', headers } = incoming;
+    // Before the body is read: strangers cannot fill the memory.
+    const client = clientOf(headers, clients, identity !== undefined);
+    // Anybody could name a client: a signed request takes none of the client's room before it is checked.
+    const isProved = isBearer(headers);
+    using proved = isProved ? answered.take(client.accessKeyId, 0) : undefined;
+    const body = await bodyOf(incoming, isProved ? MAX_BODY_BYTES : MAX_SIGNED_BYTES, proved);
+    const sent = { method: call.req.method, url, headers, body };
+    const signed = isProved ? undefined : await checkSignature(client, sent, clock.now());
+    using _checked = isProved ? undefined : answered.take(client.accessKeyId, body.length);
+    for (const each of [strangers, idle]) each.identified(connectionName(incoming.socket));
+    call.set('session', new ClientSession(context, client));
+    call.set('body', body);
+    call.set('signed', signed);
+    await next();
+  });
+
+  app.post('/', async (call) => {
+    const target = call.req.header(TARGET_HEADER) ?? '';
+    const [session, signed] = [call.get('session'), call.get('signed')];
+    const attempt = attemptOf(call.env.incoming, clock, () => {
+      if (signed !== undefined) replays.use(session.client.accessKeyId, signed);
+    });
+    const input = call.get('body').length === 0 ? {} : orderIn(call);
+    return call.body(asciiJson(await answerKms(session, target, input, attempt)), 200, KMS_TYPE);
+  });
+  app.get('/v1/keys', async (call) =>
+    call.json(await call.get('session').run('keys', { after: call.req.query('after') })),
+  );
+  app.get('/v1/keys/:key', async (call) => {
+    const order = { key: call.req.param('key'), path: call.req.query('path') };
+    return call.json(await call.get('session').run('public-key', order));
+  });
+  app.get('/v1/requests/:id', async (call) => {
+    const session = call.get('session');
+    const request = session.request(call.req.param('id'));
+    if (request === undefined) return fail(404, 'no open or recent request of this client has that id');
+    const seconds = Number.parseInt(call.req.query('wait') ?? '0', 10);
+    const result = await session.answerTo(
+      request,
+      1000 * Math.min(Math.max(0, seconds || 0), MAX_WAIT_SECONDS),
+    );
+    return answer(call, request.id, result);
+  });
+  app.post('/v1/messages', async (call) =>
+    call.json({ digests: await call.get('session').announce(orderIn(call)) }),
+  );
+  app.post('/v1/:command', async (call) => {
+    const session = call.get('session');
+    const command = call.req.param('command');
+    const order = orderIn(call);
+    const signed = call.get('signed');
+    if (signed !== undefined && !REPEATABLE.includes(command))
+      replays.use(session.client.accessKeyId, signed);
+    if (!isOperation(command)) return call.json(await session.run(command, order));
+    const request = await session.ask(command, order);
+    return answer(call, request.id, await session.answerTo(request));
+  });
+
+  for (const path of ['/', '/v1/messages']) app.all(path, only('POST'));
+  for (const path of ['/v1/keys/:key', '/v1/requests/:id']) app.all(path, only(READS));
+  app.all('/v1/keys', only(`${READS}, POST`));
+  app.all('/v1/:command', (call) =>
+    isForClients(call.req.param('command')) ? only('POST')(call) : call.notFound(),
+  );
+
+  app.notFound(() => fail(404, 'there is nothing at this path'));
+  app.onError((error, call) => {
+    const isRefusal = error instanceof HTTPException;
+    if (!isRefusal && asMpcError(error).code === 'BUG' && !('type' in error)) failed(error);
+    if (isRefusal && !isKms(call)) return call.json({ code: 'USAGE', message: error.message }, error.status);
+    const { status, body } = isKms(call) ? describeKmsError(error) : describeHttpError(error);
+    return call.body(asciiJson(body), status as 400, isKms(call) ? KMS_TYPE : JSON_TYPE);
+  });
+  return app;
+}
+
+/** Whether a request is one for AWS's service, also a faulty one. */
+const isKms = ({ req }: Call): boolean =>
+  req.header(TARGET_HEADER) !== undefined || (req.method === 'POST' && req.path === '/');
+
+const JSON_TYPE = { 'Content-Type': 'application/json' };
+const KMS_TYPE = { 'Content-Type': 'application/x-amz-json-1.1' };
+
+const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
+  throw new HTTPException(status, { message });
+};
+
+const READS = 'GET, HEAD';
+
+/** Refuses a request to a path that takes these methods only (RFC 9110 §15.5.6). */
+const only =
+  (methods: string) =>
+  (call: Call): never => {
+    call.header('Allow', methods);
+    return fail(405, `this path takes ${methods}, not ${call.req.method}`);
+  };
+
+/** How a client can prove who it is (RFC 9110 §11.6.1, RFC 6750 §3). Without TLS, no client is asked for its secret. */
+function challenge(call: Call, isSecure: boolean): string {
+  if (!isSecure) return 'AWS4-HMAC-SHA256 realm="ecdsa-mpc"';
+  return `Bearer realm="ecdsa-mpc"${isBearer(call.env.incoming.headers) ? ', error="invalid_token"' : ''}`;
+}
+
+/** `[`, `{`, `:` and `,` stand before each entry, level and field of JSON. Messages are base64, which has none of them. */
+const MARKS = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
+
+/** Throws an `HTTPException` for a body that is too long or does not come, and `UNREACHABLE` when `place` cannot hold it. */
+async function bodyOf(incoming: IncomingMessage, max: number, place?: Place): Promise<Uint8Array> {
+  const body = new CollectedBytes();
+  try {
+    // The connection stays open, for the answer.
+    for await (const chunk of incoming.iterator({ destroyOnReturn: false })) {
+      if (body.length + chunk.length > max) fail(413, `the body has more than ${max} bytes`);
+      place?.grow(chunk.length);
+      body.add(chunk);
+    }
+  } catch (error) {
+    if (error instanceof HTTPException || error instanceof MpcError) throw error;
+    return fail(400, 'the body has no end');
+  }
+  return body.take();
+}
+
+const decoder = new TextDecoder();
+
+function orderIn(call: Call): Order {
+  const body = call.get('body');
+  let marks = 0;
+  for (let i = 0; i < body.length; i += 1) if (MARKS.has(body[i]!)) marks += 1;
+  if (marks > MAX_MARKS) fail(400, 'the order has too many parts');
+  const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
+  if (value === undefined) throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/api.md' });
+  return parse(orderSchema, value);
+}
+
+/** 200 with the result, or 202 with the id by which the client can ask again. */
+const answer = (call: Call, request: string, result: object | undefined): Response =>
+  result === undefined ? call.json({ request }, 202) : call.json(result);
+
+const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
+  USAGE: 400,
+  CONTENT: 400,
+  FORBIDDEN: 403,
+  REJECTED: 403,
+  DISAGREEMENT: 409,
+  UNREACHABLE: 503,
+  TIMEOUT: 503,
+  PEER_LEFT: 503,
+  INTERRUPTED: 503,
+};
+
+function describeHttpError(cause: unknown): { readonly status: number; readonly body: object } {
+  const error = asMpcError(cause);
+  const { code, message, hint, culprits } = error;
+  if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL } };
+  const status = error instanceof AuthenticationError ? 401 : (STATUSES[code] ?? 500);
+  return { status, body: { code, message, hint, culprits } };
+}

@@ -1,0 +1,181 @@
+/** Metrics of a daemon in the format of Prometheus. They hold no message and no signature. */
+import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import type { PartyEvent } from '../party/events.js';
+import type { KeyState } from '../service/describe.js';
+import type { Status } from '../service/schemas.js';
+
+const PREFIX = 'ecdsa_mpc_';
+const BUCKETS_SECONDS = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
+
+const seconds = (iso: string): number => Date.parse(iso) / 1000;
+
+export class Metrics {
+  readonly #registry = new Registry();
+  readonly #requests: Counter<'operation' | 'asker'>;
+  readonly #decisions: Counter<'decision'>;
+  readonly #ended: Counter<'operation' | 'result'>;
+  readonly #void: Counter<'peer'>;
+  readonly #took: Histogram<'operation'>;
+
+  readonly #measure: () => Measured;
+  /** What the gauges are read from. */
+  #measured: Measured | undefined;
+
+  /** Gauges are read from what `measure` returns when they are asked for. Events are counted as they happen. */
+  constructor(measure: () => Measured) {
+    this.#measure = measure;
+    const registers = [this.#registry];
+    this.#requests = new Counter({
+      registers,
+      name: `${PREFIX}requests_total`,
+      help: 'Requests, by operation and asker',
+      labelNames: ['operation', 'asker'],
+    });
+    this.#decisions = new Counter({
+      registers,
+      name: `${PREFIX}decisions_total`,
+      help: 'Decisions of this party on requests of its peers',
+      labelNames: ['decision'],
+    });
+    this.#ended = new Counter({
+      registers,
+      name: `${PREFIX}requests_ended_total`,
+      help: 'Requests that have ended, by operation and result',
+      labelNames: ['operation', 'result'],
+    });
+    this.#void = new Counter({
+      registers,
+      name: `${PREFIX}void_setups_total`,
+      help: 'Set-ups that a failed check of oblivious transfers has made void, by the peer at fault',
+      labelNames: ['peer'],
+    });
+    this.#took = new Histogram({
+      registers,
+      name: `${PREFIX}operation_seconds`,
+      help: 'Time that operations ran, without waiting for approval',
+      labelNames: ['operation'],
+      buckets: BUCKETS_SECONDS,
+    });
+    const measured = (): Measured => this.#measured!;
+    const gauge = <L extends string>(
+      name: string,
+      help: string,
+      labelNames: readonly L[],
+      read: Reader<L>,
+    ): void => {
+      new Gauge({
+        registers,
+        name: `${PREFIX}${name}`,
+        help,
+        labelNames,
+        collect() {
+          this.reset();
+          read(measured(), (value, labels) => this.set(labels, value));
+        },
+      });
+    };
+    gauge('info', 'The version of the program', ['version'], ({ version }, set) => set(1, { version }));
+    gauge('started_timestamp_seconds', 'When this daemon started', [], ({ since }, set) =>
+      set(seconds(since), {}),
+    );
+    gauge('link_up', 'Whether the link to a peer is up', ['peer'], ({ links }, set) => {
+      for (const { peer, up } of links) set(up ? 1 : 0, { peer });
+    });
+    gauge('link_round_trip_seconds', 'Time to a peer and back', ['peer'], ({ links }, set) => {
+      for (const { peer, roundTripMillis } of links)
+        if (roundTripMillis !== undefined) set(roundTripMillis / 1000, { peer });
+    });
+    const expiry = 'When the TLS certificate of a party expires';
+    gauge(
+      'certificate_expiry_timestamp_seconds',
+      expiry,
+      ['name'],
+      ({ party, certificateExpires, links }, set) => {
+        set(seconds(certificateExpires), { name: party });
+        for (const { peer, certificateExpires: expires } of links)
+          if (expires !== undefined) set(seconds(expires), { name: peer });
+      },
+    );
+    gauge(
+      'requests_waiting_here',
+      'Requests that wait for a decision of this party',
+      [],
+      ({ waitingHere }, set) => set(waitingHere, {}),
+    );
+    gauge('requests_open', 'Requests that have not ended', [], ({ requests }, set) => set(requests, {}));
+    gauge('operations_running', 'Operations that run', [], ({ operations }, set) =>
+      set(operations.length, {}),
+    );
+    gauge(
+      'presignatures_ready',
+      'Presignatures ready for use',
+      ['key', 'quorum'],
+      ({ presignatures }, set) => {
+        for (const { key, quorum, ready } of presignatures) set(ready, { key, quorum: quorum.join(',') });
+      },
+    );
+    gauge('keys', 'Stored keys', ['state'], ({ allKeys, damaged }, set) => {
+      for (const state of ['complete', 'pending', 'recovered'])
+        set(allKeys.filter(({ share }) => share === state).length, { state });
+      set(damaged, { state: 'damaged' });
+    });
+    gauge(
+      'keys_backed_up',
+      'Stored keys of which every share has a verified backup, as their parties tell',
+      [],
+      ({ backups }, set) => set(backups.complete, {}),
+    );
+    gauge('key_epoch', 'Epoch of a stored key', ['key'], ({ allKeys }, set) => {
+      for (const { keyId, epoch } of allKeys) set(epoch, { key: keyId });
+    });
+    gauge(
+      'key_backup_timestamp_seconds',
+      'When the newest backup was made that opens to the share in force; 0 for none',
+      ['key'],
+      ({ allKeys }, set) => {
+        for (const { keyId, backedUp } of allKeys)
+          set(backedUp === undefined ? 0 : seconds(backedUp), { key: keyId });
+      },
+    );
+    gauge('audit_records', 'Records in the audit log', [], ({ audit }, set) => set(audit.n, {}));
+  }
+
+  /** Counts what `event` tells. */
+  count(event: PartyEvent): void {
+    if (event.event === 'request') this.#requests.inc({ operation: event.operation, asker: event.from });
+    else if (event.event === 'decision' && event.peer === undefined)
+      this.#decisions.inc({ decision: event.decision });
+    else if (event.event === 'request-ended')
+      this.#ended.inc({ operation: event.operation, result: resultOf(event) });
+    else if (event.event === 'setup-void') this.#void.inc({ peer: event.peer });
+  }
+
+  took(operation: string, millis: number): void {
+    this.#took.observe({ operation }, millis / 1000);
+  }
+
+  get contentType(): string {
+    return this.#registry.contentType;
+  }
+
+  text(): Promise<string> {
+    this.#measured = this.#measure();
+    return this.#registry.metrics();
+  }
+}
+
+/** A status, and what it does not tell of thousands of keys. */
+export interface Measured extends Status {
+  readonly allKeys: readonly KeyState[];
+  /** How many keys cannot be read. */
+  readonly damaged: number;
+}
+
+/** Reads values, each with its labels. */
+type Reader<L extends string> = (
+  measured: Measured,
+  set: (value: number, labels: Partial<Record<L, string>>) => void,
+) => void;
+
+const resultOf = ({ done, code }: Extract<PartyEvent, { event: 'request-ended' }>): string =>
+  done ? 'done' : code === 'UNDECIDED' ? 'undecided' : 'failed';

@@ -1,0 +1,38 @@
+/** Checks what programs hand to the package. A program in JavaScript has no compiler that does so. */
+import { isAnyArrayBuffer, isUint8Array } from 'node:util/types';
+import { MpcError } from '../core/errors.js';
+import { quoted } from '../core/untrusted.js';
+
+/** Throws `USAGE` unless `condition` holds. */
+export function checkArgument(condition: boolean, message: string, hint: string): asserts condition {
+  if (!condition) throw new MpcError('USAGE', message, { hint });
+}
+
+export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
+
+/** Throws `USAGE` for an option that is not `known`: the caller would rely on something that has no effect. */
+export function checkOptions(options: unknown, known: readonly string[]): void {
+  const hint = `give an object with ${known.join(' or ')}`;
+  checkArgument(isObject(options), 'the options are not an object', hint);
+  for (const [name, value] of Object.entries(options))
+    checkArgument(
+      known.includes(name) || value === undefined,
+      `there is no option ${quoted(name, 40)}`,
+      hint,
+    );
+}
+
+const isByte = (value: unknown): boolean => typeof value === 'number' && value === (value & 0xff);
+
+/** The bytes of a message to sign; a text is taken as UTF-8. Throws `USAGE` for anything else. */
+export function bytesOf(message: unknown): Uint8Array {
+  if (typeof message === 'string') return new TextEncoder().encode(message);
+  if (isUint8Array(message)) return message;
+  if (isAnyArrayBuffer(message)) return new Uint8Array(message);
+  checkArgument(
+    Array.isArray(message) && message.every(isByte),
+    'the message is neither a text nor bytes',
+    'give { kind, message }, with a string or a Uint8Array as message',
+  );
+  return Uint8Array.from(message);
+}

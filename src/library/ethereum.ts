@@ -1,0 +1,39 @@
+/** What the adapters for ethers and viem share. */
+import { MpcError } from '../core/errors.js';
+import type { Key, Signature } from './connect.js';
+
+export interface EthereumOptions {
+  /**
+   * Sends only hashes, to a key that signs `digest`. Such a key can create and call any contract, and approvers cannot read
+   * what they approve. Default: the whole message is sent.
+   */
+  readonly blind?: boolean | undefined;
+}
+
+/** Something to sign: the message that approvers read, and its hash as the library computes it. */
+export interface Signable {
+  readonly kind: 'ethereum' | 'ethereum-message' | 'ethereum-typed-data';
+  readonly message: string | Uint8Array;
+  readonly hash: Uint8Array;
+}
+
+export const signWith = (
+  key: Key,
+  { blind }: EthereumOptions,
+  { kind, message, hash }: Signable,
+): Promise<Signature> => key.sign(blind === true ? { kind: 'digest', message: hash } : { kind, message });
+
+/** The account that signs with `key`. Throws `USAGE` for a key on another curve. */
+export function ethereumAddressOf({ ethereumAddress, curve }: Key): `0x${string}` {
+  if (ethereumAddress !== undefined) return ethereumAddress;
+  throw new MpcError('USAGE', `a key on ${curve} has no account on Ethereum`, {
+    hint: 'use a key on secp256k1',
+  });
+}
+
+/** Rejects with `CONTENT`. */
+export async function refuseDelegation(): Promise<never> {
+  throw new MpcError('CONTENT', 'a delegation (EIP-7702) lets a contract spend without any approval', {
+    hint: 'delegate an account of another key',
+  });
+}

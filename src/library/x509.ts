@@ -1,0 +1,73 @@
+/**
+ * A key pair and a Web Crypto for `@peculiar/x509`, which makes certificates and requests. Approvers read the whole
+ * certificate.
+ */
+import { createPublicKey, webcrypto } from 'node:crypto';
+import { MpcError } from '../core/errors.js';
+import { checkArgument } from './arguments.js';
+import type { Key } from './connect.js';
+
+export interface CertificateKeys {
+  /** For the field `keys`, or as `signingKey` (`privateKey`). Only `crypto` can use the private one. */
+  readonly keys: webcrypto.CryptoKeyPair;
+  /** The last argument of the generators: signs with `key`, and does all else as Node.js does. Its type is also that of the DOM. */
+  readonly crypto: webcrypto.Crypto & typeof globalThis.crypto;
+}
+
+const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256' } as const;
+
+/** The keys of daemons, by the objects that stand for their private keys. */
+const signers = new WeakMap<object, Key>();
+
+/** Throws `USAGE` for a key that is not on P-256. */
+export async function certificateKeysOf(key: Key): Promise<CertificateKeys> {
+  checkArgument(key.curve === 'P-256', `Web Crypto has no keys on ${key.curve}`, 'use a key on P-256');
+  const { subtle } = webcrypto;
+  const spki = createPublicKey(key.publicKey).export({ type: 'spki', format: 'der' });
+  const publicKey = await subtle.importKey('spki', spki, ALGORITHM, true, ['verify']);
+  const privateKey = { type: 'private', extractable: false, algorithm: ALGORITHM, usages: ['sign'] } as const;
+  signers.set(privateKey, key);
+  return {
+    keys: { publicKey, privateKey: privateKey as unknown as webcrypto.CryptoKey },
+    crypto: delegate(webcrypto, { subtle: delegate(subtle, { sign }) }),
+  };
+}
+
+const sign: webcrypto.SubtleCrypto['sign'] = async (algorithm, signingKey, data) => {
+  const key = signers.get(signingKey);
+  if (key === undefined) return await webcrypto.subtle.sign(algorithm, signingKey, data);
+  // A request does not name its hash in the signed part, so no reader would notice another one.
+  const { hash = 'SHA-256' } = algorithm as Partial<webcrypto.EcdsaParams>;
+  const name = typeof hash === 'string' ? hash : hash.name;
+  if (name.toUpperCase() !== 'SHA-256')
+    throw new MpcError('CONTENT', `the key signs with SHA-256, not with ${name}`, {
+      hint: "set signingAlgorithm to { name: 'ECDSA', hash: 'SHA-256' }",
+    });
+  const message = new Uint8Array(
+    ArrayBuffer.isView(data) ? data.buffer.slice(data.byteOffset, data.byteOffset + data.byteLength) : data,
+  );
+  return Uint8Array.from((await key.sign({ kind: kindOf(message), message })).compact).buffer;
+};
+
+/**
+ * A TBSCertificate begins with its version in a tag of its own (RFC 5280 §4.1). A request begins with the integer 0
+ * (RFC 2986 §4), a revocation list with the integer 1 (RFC 5280 §5.1).
+ */
+function kindOf(der: Uint8Array): string {
+  const header = der[1]! < 0x80 ? 2 : 2 + (der[1]! & 0x7f);
+  if (der[header] === 0xa0) return 'certificate';
+  if (der[header + 2] === 0) return 'certificate-request';
+  throw new MpcError('CONTENT', 'the message is neither a certificate nor a request for one', {
+    hint: 'sign revocation lists with another key: approvers cannot read them',
+  });
+}
+
+/** `target` with some of its members replaced. */
+const delegate = <T extends object>(target: T, replaced: Partial<T>): T =>
+  new Proxy(target, {
+    get: (_, name) => {
+      if (name in replaced) return replaced[name as keyof T];
+      const value: unknown = Reflect.get(target, name, target);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });

@@ -1,0 +1,298 @@
+// Programs that know AWS's KMS, and programs that speak plain HTTPS, sign with keys of which each daemon holds one share.
+import assert from 'node:assert/strict';
+import { createPublicKey, verify } from 'node:crypto';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { Agent, request } from 'node:https';
+import { join } from 'node:path';
+import { before, test } from 'node:test';
+import {
+  DescribeKeyCommand,
+  GetPublicKeyCommand,
+  KMSClient,
+  ListAliasesCommand,
+  ListKeysCommand,
+  ListResourceTagsCommand,
+  SignCommand,
+  type SignCommandInput,
+  VerifyCommand,
+} from '@aws-sdk/client-kms';
+import { AwsKmsSigner } from '@cuonghx.gu-tech/ethers-aws-kms-signer';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { Sha256 } from '@smithy/core/checksum';
+import { SignatureV4 } from '@smithy/signature-v4';
+import { Transaction } from 'ethers';
+import {
+  hexToBytes,
+  keccak256,
+  parseTransaction,
+  recoverTransactionAddress,
+  serializeTransaction,
+} from 'viem';
+import type { CommandResult } from '#src/service/schemas.js';
+import { freePort } from '../network/node.js';
+import { clusterFolders } from '../support/cluster-folder.js';
+import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const makeFolder = clusterFolders();
+let daemons: DaemonProcesses;
+let port: number;
+let ca: Buffer;
+
+before(async () => {
+  const policy = { threshold: 2, of: PARTIES };
+  const { cwd } = await makeFolder('applications', PARTIES, { multiplication: 'ot', policy });
+  port = await freePort();
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    presignatures: 0,
+    approveAlso: ['digests', 'delete'],
+    // Charlie decides once the file `thinks` is gone.
+    approval:
+      self === 'charlie' ? { command: ['/bin/sh', '-c', 'while [ -e thinks ]; do sleep 0.1; done'] } : 'auto',
+    api: self === 'alice' ? { address: `127.0.0.1:${port}` } : undefined,
+  }));
+  await daemons.startAll();
+  ca = readFileSync(join(cwd, 'certs/rootCA.pem'));
+  resultIn(await daemons.run('alice', 'keygen', '--json', '--name=service'));
+  const ethereum = ['--name=treasury', '--curve=secp256k1', '--kinds=ethereum'];
+  resultIn(await daemons.run('alice', 'keygen', '--json', ...ethereum));
+});
+
+interface Secrets {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+}
+
+const addClient = async (name: string, ...args: readonly string[]): Promise<Secrets> =>
+  JSON.parse((await daemons.run('alice', 'clients', 'add', name, '--json', ...args)).stdout);
+
+function kmsOf({ accessKeyId, secretAccessKey }: Secrets): KMSClient {
+  return new KMSClient({
+    region: 'eu-central-1',
+    endpoint: `https://localhost:${port}`,
+    credentials: { accessKeyId, secretAccessKey },
+    maxAttempts: 1,
+    requestHandler: { httpsAgent: new Agent({ ca }) },
+  });
+}
+
+/** The answer to a request in JSON. */
+async function call(
+  method: string,
+  path: string,
+  { headers = {}, body }: { headers?: Record<string, string>; body?: string } = {},
+): Promise<{ readonly status: number; readonly body: Record<string, unknown> }> {
+  const options = { method, ca, host: 'localhost', port, path, headers, agent: false } as const;
+  return await new Promise((resolve, reject) => {
+    request(options, async (response) => {
+      const text = (await response.toArray()).join('');
+      resolve({ status: response.statusCode!, body: JSON.parse(text) });
+    })
+      .on('error', reject)
+      .end(body);
+  });
+}
+
+const bearer = ({ accessKeyId, secretAccessKey }: Secrets) => ({
+  authorization: `Bearer ${accessKeyId}.${secretAccessKey}`,
+});
+
+const ECDSA = { SigningAlgorithm: 'ECDSA_SHA_256' } as const;
+
+test('a client of AWS finds its keys, and signs', async () => {
+  const kms = kmsOf(await addClient('shop', '--keys=service'));
+  const KeyId = 'alias/service';
+  const { PublicKey, KeySpec } = await kms.send(new GetPublicKeyCommand({ KeyId }));
+  assert.equal(KeySpec, 'ECC_NIST_P256');
+  const key = createPublicKey({ key: Buffer.from(PublicKey!), format: 'der', type: 'spki' });
+  const order: SignCommandInput = { KeyId, Message: Buffer.from('pay 5 to bob'), ...ECDSA };
+  const { Signature } = await kms.send(new SignCommand(order));
+  assert.ok(verify('sha256', order.Message!, key, Signature!));
+  assert.ok((await kms.send(new VerifyCommand({ ...order, Signature }))).SignatureValid);
+  const other = { ...order, Message: Buffer.from('pay 6 to bob'), Signature };
+  await assert.rejects(kms.send(new VerifyCommand(other)), { name: 'KMSInvalidSignatureException' });
+
+  const { Keys: [{ KeyId: uuid, KeyArn } = {}, ...others] = [] } = await kms.send(new ListKeysCommand({}));
+  assert.equal(others.length, 0);
+  const { Aliases = [] } = await kms.send(new ListAliasesCommand({}));
+  assert.deepEqual(
+    Aliases.map(({ AliasName, TargetKeyId }) => [AliasName, TargetKeyId]),
+    [[KeyId, uuid]],
+  );
+  for (const name of [uuid, KeyArn, Aliases[0]!.AliasArn]) {
+    const { KeyMetadata } = await kms.send(new DescribeKeyCommand({ KeyId: name }));
+    assert.equal(KeyMetadata?.Arn, KeyArn);
+  }
+  assert.deepEqual((await kms.send(new ListResourceTagsCommand({ KeyId: uuid }))).Tags, []);
+});
+
+test('a client of AWS sees that a key is disabled, or to be deleted', async () => {
+  resultIn(await daemons.run('alice', 'keygen', '--json', '--name=spare'));
+  const kms = kmsOf(await addClient('auditor', '--keys=spare'));
+  const KeyId = 'alias/spare';
+  const look = async () => (await kms.send(new DescribeKeyCommand({ KeyId }))).KeyMetadata!;
+  assert.deepEqual([(await look()).Enabled, (await look()).KeyState], [true, 'Enabled']);
+  for (const [command, state, name] of [
+    ['disable', 'Disabled', 'DisabledException'],
+    ['delete', 'PendingDeletion', 'KMSInvalidStateException'],
+  ] as const) {
+    resultIn(await daemons.run('alice', 'keys', command, 'spare', '--json'));
+    const { Enabled, KeyState, DeletionDate } = await look();
+    assert.deepEqual([Enabled, KeyState, DeletionDate instanceof Date], [false, state, command === 'delete']);
+    const order = { KeyId, Message: Buffer.from('hello'), ...ECDSA };
+    await assert.rejects(kms.send(new SignCommand(order)), { name });
+  }
+  const { stdout } = await daemons.run('alice', 'status');
+  assert.match(stdout, /\nKey: .*, deleted on \d{4}-\d\d-\d\d, no valid backup\n/);
+});
+
+test('errors have the names that clients of AWS know', async () => {
+  const secrets = await addClient('careful', '--keys=service');
+  const KeyId = 'alias/service';
+  const sign = (fields: Partial<SignCommandInput>, { secretAccessKey } = secrets) =>
+    kmsOf({ ...secrets, secretAccessKey }).send(
+      new SignCommand({ KeyId, Message: Buffer.from('hello'), ...ECDSA, ...fields }),
+    );
+  const digest = { MessageType: 'DIGEST', Message: Buffer.alloc(32, 1) } as const;
+  for (const [name, attempt] of [
+    ['NotFoundException', () => sign({ KeyId: 'alias/treasury' })],
+    ['ValidationException', () => sign({ ...digest, Message: Buffer.alloc(31) })],
+    ['AccessDeniedException', () => sign(digest)],
+    ['InvalidKeyUsageException', () => sign({ SigningAlgorithm: 'ECDSA_SHA_384' })],
+    ['DryRunOperationException', () => sign({ DryRun: true })],
+    ['InvalidSignatureException', () => sign({}, { ...secrets, secretAccessKey: 'x'.repeat(40) })],
+  ] as const)
+    await assert.rejects(attempt(), { name }, name);
+  await daemons.run('alice', 'clients', 'remove', 'careful');
+  await assert.rejects(sign({}), { name: 'UnrecognizedClientException' });
+  const stranger = { ...secrets, accessKeyId: 'MPCKAAAAAAAAAAAAAAAA' };
+  const { status } = await call('POST', '/v1/sign', {
+    headers: bearer(stranger),
+  });
+  assert.equal(status, 401);
+});
+
+test('a signed request counts only whole, and for five minutes', async () => {
+  const credentials = await addClient('punctual', '--keys=service');
+  const signer = new SignatureV4({ credentials, region: 'x', service: 'kms', sha256: Sha256 });
+  const body = JSON.stringify({ KeyId: 'alias/service' });
+  const sent = async (minutes: number, changed = body) => {
+    const signingDate = new Date(Date.now() + 60_000 * minutes);
+    const headers = { host: `localhost:${port}`, 'x-amz-target': 'TrentService.DescribeKey' };
+    const message = { method: 'POST', protocol: 'https:', hostname: 'localhost', path: '/', headers, body };
+    const signed = await signer.sign(message, { signingDate });
+    return await call('POST', '/', { headers: signed.headers, body: changed });
+  };
+  assert.equal((await sent(0)).status, 200);
+  assert.equal((await sent(-4)).status, 200);
+  for (const answer of [() => sent(-6), () => sent(6), () => sent(0, body.replace('service', 'servicf'))]) {
+    const { status, body: error } = await answer();
+    assert.deepEqual([status, error.__type], [400, 'InvalidSignatureException']);
+  }
+});
+
+test('an announced payment is read by approvers, and its digest signed for a client that knows digests only', async () => {
+  const secrets = await addClient('wallet', '--keys=treasury');
+  const payment = {
+    chainId: 1,
+    nonce: 0,
+    gas: 21_000n,
+    maxFeePerGas: 10n ** 10n,
+    maxPriorityFeePerGas: 1n,
+    value: 1n,
+    to: `0x${'12'.repeat(20)}`,
+    type: 'eip1559',
+  } as const;
+  const serialized = serializeTransaction(payment);
+  const digest = keccak256(serialized);
+  const order = {
+    KeyId: 'alias/treasury',
+    Message: hexToBytes(digest),
+    MessageType: 'DIGEST',
+    ...ECDSA,
+  } as const;
+  await assert.rejects(kmsOf(secrets).send(new SignCommand(order)), { name: 'AccessDeniedException' });
+  const message = Buffer.from(hexToBytes(serialized)).toString('base64');
+  const announced = await call('POST', '/v1/messages', {
+    headers: bearer(secrets),
+    body: JSON.stringify({ kind: 'ethereum', message }),
+  });
+  assert.deepEqual(announced, { status: 200, body: { digests: [digest.slice(2)] } });
+  const { Signature } = await kmsOf(secrets).send(new SignCommand(order));
+  const { r, s } = secp256k1.Signature.fromBytes(Signature!, 'der');
+  const key = await call('GET', '/v1/keys/treasury', { headers: bearer(secrets) });
+  const addresses = await Promise.all(
+    [0, 1].map((yParity) => {
+      const hex = (value: bigint) => `0x${value.toString(16).padStart(64, '0')}` as const;
+      const signed = serializeTransaction(payment, { r: hex(r), s: hex(s), yParity });
+      assert.equal(parseTransaction(signed).to, payment.to);
+      return recoverTransactionAddress({ serializedTransaction: signed as never });
+    }),
+  );
+  assert.ok(addresses.includes((key.body as unknown as CommandResult<'public-key'>).ethereum as never));
+});
+
+test('a wallet that knows only digests pays with a key that signs them', async () => {
+  const digests = ['--name=digests', '--curve=secp256k1', '--kinds=digest'];
+  resultIn(await daemons.run('alice', 'keygen', '--json', ...digests));
+  const secrets = await addClient('kms-wallet', '--keys=digests');
+  const signer = new AwsKmsSigner({ credentials: secrets, region: 'local', keyId: 'alias/digests' });
+  // It makes a client for AWS itself.
+  Object.assign(signer, { client: kmsOf(secrets) });
+  const payment = {
+    to: `0x${'12'.repeat(20)}`,
+    chainId: 1,
+    nonce: 0,
+    gasLimit: 21_000n,
+    gasPrice: 1n,
+  } as const;
+  const signed = Transaction.from(await signer.signTransaction({ ...payment, from: null }));
+  assert.equal(signed.from?.toLowerCase(), await signer.getAddress());
+});
+
+test('a web service signs over HTTPS, and comes back for what people have to approve', async () => {
+  const secrets = await addClient('web', '--keys=service');
+  const headers = bearer(secrets);
+  const message = Buffer.from('hello').toString('base64');
+  const signed = await call('POST', '/v1/sign', { headers, body: JSON.stringify({ items: [{ message }] }) });
+  assert.equal(signed.status, 200);
+  const { publicKey } = (await call('GET', '/v1/keys/service', { headers })).body;
+  assert.equal(signed.body.publicKey, publicKey);
+
+  const thinks = join(daemons.stateOf('charlie'), 'thinks');
+  writeFileSync(thinks, '');
+  const order = { items: [{ message }], quorum: ['alice', 'charlie'] };
+  const waiting = await call('POST', '/v1/sign', { headers, body: JSON.stringify(order) });
+  assert.equal(waiting.status, 202);
+  const place = `/v1/requests/${waiting.body.request}`;
+  assert.deepEqual(await call('GET', place, { headers }), waiting);
+  rmSync(thinks);
+  const { status, body } = await call('GET', `${place}?wait=30s`, { headers });
+  assert.equal(status, 200);
+  assert.deepEqual(await call('POST', '/v1/sign', { headers, body: JSON.stringify(order) }), {
+    status,
+    body,
+  });
+  // What an order holds never leads to another command, or to keys, rights and kinds that the client does not have.
+  for (const [path, order, expected] of [
+    ['/v1/public-key', { do: 'add-client', name: 'own', keys: ['service'], may: ['sign'] }, 400],
+    ['/v1/clients', {}, 403],
+    ['/v1/terms', { kinds: ['text'] }, 403],
+    ['/v1/sign', { key: 'treasury', items: [{ message }] }, 400],
+    ['/v1/sign', { items: [{ message, kind: 'text' }] }, 403],
+    ['/v1/sign', { items: 'all' }, 400],
+    ['/v1/messages', { message, kind: { a: 1 } }, 400],
+  ] as const) {
+    const refused = await call('POST', path, { headers, body: JSON.stringify(order) });
+    assert.equal(refused.status, expected, JSON.stringify([path, order, refused.body]));
+  }
+  const disguised = await call('POST', '/v1/public-key', { headers, body: '{"do":"refresh"}' });
+  assert.equal(disguised.body.event, 'public-key');
+  assert.deepEqual((await call('POST', '/v1/refresh', { headers, body: '{}' })).status, 403);
+  assert.deepEqual((await call('GET', '/v1/keys')).status, 401);
+  const { keys } = (await call('GET', '/v1/keys', { headers })).body as unknown as CommandResult<'keys'>;
+  assert.deepEqual(
+    keys.map(({ name }) => name),
+    ['service'],
+  );
+});

@@ -1,0 +1,155 @@
+// The package over HTTPS, where a proxy stands before the daemon or in its place.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import type { ServerResponse } from 'node:http';
+import { createServer, type Server } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { after, before, test } from 'node:test';
+import { connect, type HttpsAddress, type Key } from '#src/library/connect.js';
+import { freePort } from '../network/node.js';
+import { TestAuthority } from '../support/certs.js';
+
+type Reply = (response: ServerResponse) => void;
+const reply =
+  (status: number, body: string, headers: Record<string, string> = {}): Reply =>
+  (response) =>
+    response.writeHead(status, headers).end(body);
+const json = (status: number, value: unknown) => reply(status, JSON.stringify(value));
+const page = (status: number) => reply(status, '<html>Sorry</html>', { 'content-type': 'text/html' });
+const hangUp: Reply = (response) => response.destroy();
+const cutOff: Reply = (response) =>
+  response.writeHead(200, { 'content-length': '99' }).write('{"sig', () => response.destroy());
+
+const facts = { keyId: '0'.repeat(32), curve: 'P-256', publicKey: `04${'11'.repeat(64)}`, pem: '', later: 1 };
+const signed = json(200, {
+  signatures: [{ r: '1'.padStart(64, '0'), s: '2'.padStart(64, '0'), recovery: 0 }],
+});
+const open = json(202, { request: 'abc' });
+
+let server: Server;
+let address: HttpsAddress;
+/** What the server answers, in this order, and the paths that it was asked for. */
+let replies: Reply[] = [];
+let paths: string[] = [];
+
+function serve(...next: Reply[]): void {
+  [replies, paths] = [next, []];
+}
+
+before(async () => {
+  const authority = await TestAuthority.create();
+  server = createServer(await authority.issue([], { ips: ['127.0.0.1'] }), (request, response) => {
+    paths.push(request.url!);
+    request.resume().once('end', () => (replies.shift() ?? hangUp)(response));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  address = { url, accessKeyId: 'ID', secretAccessKey: 'secret', ca: authority.cert };
+});
+after(() => server.close().closeAllConnections());
+
+async function keyAt(changes: Partial<HttpsAddress> = {}): Promise<Key> {
+  return await (await connect({ ...address, ...changes })).key();
+}
+
+/** Signs at a server that gives these replies. */
+async function signWith(next: readonly Reply[], signal?: AbortSignal): Promise<bigint> {
+  serve(json(200, facts), ...next);
+  return (await (await keyAt()).sign({ message: 'hello' }, { signal })).s;
+}
+
+test('the path of the url stays', async () => {
+  for (const [end, prefix] of [
+    ['', ''],
+    ['/', ''],
+    ['/v1/', ''],
+    ['/a/mpc', '/a/mpc'],
+    ['/mpc/', '/mpc'],
+  ]) {
+    serve(json(200, facts), open, signed);
+    await (await keyAt({ url: address.url + end })).sign({ message: 'hello' });
+    const expected = ['/v1/public-key', '/v1/sign', '/v1/requests/abc?wait=30'];
+    assert.deepEqual(
+      paths,
+      expected.map((path) => prefix + path),
+    );
+  }
+});
+
+test('an answer that no daemon gives is an MpcError', async () => {
+  const cases: readonly (readonly [Reply, RegExp])[] = [
+    [page(502), /status 502, text\/html/],
+    [page(200), /status 200, text\/html/],
+    [reply(200, ''), /status 200, no content type/],
+    [reply(200, '{"signatures":['), /not that of a daemon/],
+    [json(200, null), /not that of a daemon/],
+    [json(200, { ok: true }), /not that of a daemon/],
+    [json(200, { signatures: [] }), /not that of a daemon/],
+    [json(200, { signatures: [{ r: 'x', s: 'y', recovery: 0 }] }), /not that of a daemon/],
+    [json(202, { request: '../keys' }), /status 202/],
+    [json(403, { message: 'Forbidden' }), /status 403/],
+    [json(404, { code: 'NotFound', message: 'no route' }), /status 404/],
+    [json(200, { ...facts, pem: 'x'.repeat(1024 * 1024) }), /not that of a daemon/],
+    [reply(307, '', { location: '/login' }), /redirects to \/login/],
+    [cutOff, /no answer from/],
+    [hangUp, /no answer from/],
+  ];
+  for (const [strange, message] of cases) {
+    const error = { name: 'MpcError', code: 'UNREACHABLE', message, hint: /./ };
+    await assert.rejects(signWith([strange]), error);
+    serve(strange);
+    await assert.rejects(keyAt(), error);
+  }
+});
+
+test("the daemon's own error keeps its code, hint and culprits, and ends the waiting", async () => {
+  const error = { code: 'UNREACHABLE', message: 'bob is away', hint: 'start it', culprits: ['bob'] };
+  await assert.rejects(signWith([open, json(503, error), signed]), { name: 'MpcError', ...error });
+  await assert.rejects(signWith([json(200, { event: 'result' })]), { code: 'UNDECIDED' });
+});
+
+test('the waiting for approvals outlasts failures of a proxy, but not for ever', async () => {
+  assert.equal(
+    await signWith([open, page(504), cutOff, open, page(502), open, page(502), open, page(502), signed]),
+    2n,
+  );
+  assert.equal(paths.at(-1), '/v1/requests/abc?wait=5');
+  await assert.rejects(signWith([open, ...Array(5).fill(page(502)), signed]), {
+    code: 'UNREACHABLE',
+    message: /request abc may still be signed: .*status 502/,
+  });
+});
+
+test('a kept connection that the server has closed is replaced', async () => {
+  assert.equal(await signWith([hangUp, signed]), 2n);
+});
+
+test('a signal ends the waiting with its reason', async () => {
+  const controller = new AbortController();
+  const reason = new Error('enough');
+  await assert.rejects(signWith([open, () => controller.abort(reason)], controller.signal), reason);
+});
+
+test('a failed connection names its cause, and no password', async () => {
+  const url = `https://user:password@127.0.0.1:${await freePort()}`;
+  await assert.rejects(keyAt({ url }), {
+    code: 'UNREACHABLE',
+    message: /^no answer from https:\/\/127.*ECONNREFUSED/,
+  });
+  await assert.rejects(keyAt({ ca: undefined }), { code: 'UNREACHABLE', message: /certificate/ });
+});
+
+test('a faulty address is refused at once', async () => {
+  const cases: readonly (readonly [unknown, RegExp])[] = [
+    [undefined, /not an object/],
+    ['control.sock', /not an object/],
+    [{ sockett: 'control.sock' }, /url/],
+    [{ socket: 5 }, /not a path/],
+    [{ ...address, url: 'localhost:8443' }, /https:\/\//],
+    [{ ...address, url: 'http://localhost' }, /https:\/\//],
+    [{ ...address, accessKeyId: undefined }, /accessKeyId is missing/],
+    [{ ...address, secretAccessKey: 'two\nlines' }, /^secretAccessKey is missing, or has characters/],
+  ];
+  for (const [faulty, message] of cases)
+    await assert.rejects(connect(faulty as never), { name: 'MpcError', code: 'USAGE', message });
+});

@@ -1,0 +1,267 @@
+// Signers for the libraries that applications use. Each makes something that another implementation accepts.
+import 'reflect-metadata';
+import assert from 'node:assert/strict';
+import { createPublicKey, randomBytes, verify, X509Certificate } from 'node:crypto';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { before, test } from 'node:test';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import * as x509 from '@peculiar/x509';
+import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
+import { Transaction as EthersTransaction } from 'ethers';
+import { importSPKI, jwtVerify } from 'jose';
+import { signPsbt } from '#src/library/bitcoinjs.js';
+import { connect, type Key, type Service } from '#src/library/connect.js';
+import { certificateKeysOf } from '#src/library/x509.js';
+import { freePort } from '../network/node.js';
+import { clusterFolders } from '../support/cluster-folder.js';
+import { LAUNCHER, REPOSITORY, start } from '../support/command.js';
+import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
+
+const PARTIES = ['alice', 'bob'];
+const KEYS = {
+  treasury: ['--curve=secp256k1', '--kinds=ethereum,ethereum-message,ethereum-typed-data'],
+  coins: ['--curve=secp256k1', '--kinds=bitcoin'],
+  authority: ['--kinds=certificate,certificate-request'],
+  service: [],
+  tokens: ['--kinds=jwt'],
+};
+const makeFolder = clusterFolders();
+let daemons: DaemonProcesses;
+/** Over the control socket, and as a client over HTTPS. */
+let services: readonly [Service, Service];
+let socket: string;
+/** What the client for tokens has in its environment. */
+let environment: Readonly<Record<string, string>>;
+
+before(async () => {
+  const { cwd } = await makeFolder('library', PARTIES, { multiplication: 'ot' });
+  const port = await freePort();
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ presignatures: 0, approval: 'auto' }));
+  daemons.configure('alice', { presignatures: 0, api: { address: `127.0.0.1:${port}` } });
+  await daemons.startAll();
+  for (const [name, args] of Object.entries(KEYS))
+    resultIn(await daemons.run('alice', 'keygen', '--json', `--name=${name}`, ...args));
+  const added = await daemons.run('alice', 'clients', 'add', 'app', `--keys=${Object.keys(KEYS)}`, '--json');
+  const tokens = await daemons.run('alice', 'clients', 'add', 'tokens', '--keys=tokens', '--json');
+  const secrets = JSON.parse(tokens.stdout);
+  socket = join(daemons.stateOf('alice'), 'control.sock');
+  environment = {
+    URL: `https://localhost:${port}`,
+    ACCESS_KEY_ID: secrets.accessKeyId,
+    SECRET_ACCESS_KEY: secrets.secretAccessKey,
+    NODE_EXTRA_CA_CERTS: join(cwd, 'certs', 'rootCA.pem'),
+  };
+  const ca = readFileSync(join(cwd, 'certs', 'rootCA.pem'), 'utf8');
+  services = [
+    await connect({ socket }),
+    await connect({ url: `https://localhost:${port}`, ca, ...JSON.parse(added.stdout) }),
+  ];
+});
+
+const keyNamed = async (name: string): Promise<Key> => await services[1].key(name);
+
+test('both doors lead to the same key', async () => {
+  for (const service of services) {
+    const key = await service.key('service');
+    const { der, compact } = await key.sign({ message: 'hello' });
+    const spki = createPublicKey(key.publicKey);
+    assert.ok(verify('sha256', Buffer.from('hello'), spki, der));
+    assert.equal(compact.length, 64);
+  }
+  await assert.rejects(services[0].key('nobody'), { code: 'USAGE' });
+  await assert.rejects(services[1].key(), { code: 'USAGE' });
+});
+
+test('a faulty call gets an MpcError through both doors', async () => {
+  for (const service of services) {
+    const key = await service.key('service');
+    const calls: readonly (readonly [() => Promise<unknown>, RegExp])[] = [
+      [() => key.sign({ kind: 5n as never, message: 'hello' }), /kind is not a string/],
+      [() => key.sign('hello' as never), /neither a text nor bytes/],
+      [() => key.sign(undefined as never), /neither a text nor bytes/],
+      [() => key.sign({ message: { text: 'hello' } as never }), /neither a text nor bytes/],
+      [() => key.sign({ message: 'hello', path: '0/5' } as never), /cannot name a path/],
+      [() => key.sign({ message: 'hello' }, { signal: new AbortController() as never }), /AbortSignal/],
+      [() => key.signAll({ message: 'hello' } as never), /not a list/],
+      [() => key.signAll([]), /items/],
+      [() => key.signAll(Array(65).fill({ message: 'hello' })), /items/],
+      [() => key.derive(undefined as never), /path is not a string/],
+      [() => key.derive("0'/5"), /path|hardened/],
+      [() => service.key(5n as never), /not a string/],
+    ];
+    for (const [call, message] of calls)
+      await assert.rejects(call, { name: 'MpcError', code: 'USAGE', message }, String(call));
+  }
+  const mistyped = async (service: Service) =>
+    await (await service.key('service')).sign({ kind: 'etherium', message: 'hello' });
+  await assert.rejects(mistyped(services[0]), { name: 'MpcError', code: 'USAGE', hint: /ethereum,/ });
+  await assert.rejects(mistyped(services[1]), { name: 'MpcError', code: 'FORBIDDEN', message: /etherium/ });
+});
+
+test('a derived key signs by itself', async () => {
+  const key = await (await keyNamed('service')).derive('0/5');
+  const { der } = await key.sign({ message: 'hello' });
+  assert.ok(verify('sha256', Buffer.from('hello'), createPublicKey(key.publicKey), der));
+});
+
+const to = '0x3535353535353535353535353535353535353535';
+
+test('bitcoinjs-lib spends coins of the key', async () => {
+  const key = await keyNamed('coins');
+  const pubkey = secp256k1.Point.fromBytes(key.point).toBytes(true);
+  const output = payments.p2wpkh({ pubkey }).output!;
+  const previous = new Transaction();
+  previous.addInput(randomBytes(32), 0);
+  previous.addOutput(output, 50_000n);
+  const psbt = new Psbt();
+  psbt.addInput({ hash: previous.getId(), index: 0, nonWitnessUtxo: previous.toBuffer() });
+  psbt.addOutput({ address: 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4', value: 49_000n });
+  await signPsbt(psbt, key);
+  const isValid = (point: Uint8Array, hash: Uint8Array, signature: Uint8Array) =>
+    secp256k1.verify(signature, hash, point, { prehash: false });
+  assert.ok(psbt.validateSignaturesOfAllInputs(isValid));
+  psbt.finalizeAllInputs();
+  assert.equal(psbt.extractTransaction().outs.length, 1);
+});
+
+test('bitcoinjs-lib gets each signature under the key that made it, also twice', async () => {
+  const key = await keyNamed('coins');
+  const compressed = ({ point }: Key) => secp256k1.Point.fromBytes(point).toBytes(true);
+  const named = async (path: string) => ({
+    masterFingerprint: new Uint8Array(4),
+    path: `m/${path}`,
+    pubkey: compressed(await key.derive(path)),
+  });
+  const [first, second] = [await named('0/1'), await named('0/2')];
+  const redeem = payments.p2wpkh({ pubkey: second.pubkey });
+  const previous = new Transaction();
+  previous.addInput(randomBytes(32), 0);
+  for (const { output } of [
+    payments.p2wpkh({ pubkey: compressed(key) }),
+    payments.p2wpkh({ pubkey: first.pubkey }),
+    payments.p2sh({ redeem }),
+  ])
+    previous.addOutput(output!, 50_000n);
+  const coin = { hash: previous.getId(), nonWitnessUtxo: previous.toBuffer() };
+  const psbt = new Psbt()
+    .addInput({ ...coin, index: 0, bip32Derivation: [first] })
+    .addInput({ ...coin, index: 1, bip32Derivation: [second, first] })
+    .addInput({ ...coin, index: 2, bip32Derivation: [first, second], redeemScript: redeem.output! })
+    .addOutput({ address: 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4', value: 149_000n });
+  await signPsbt(psbt, key);
+  await signPsbt(psbt, key);
+  assert.ok(
+    psbt.validateSignaturesOfAllInputs((point, hash, signature) =>
+      secp256k1.verify(signature, hash, point, { prehash: false }),
+    ),
+  );
+  assert.equal(psbt.finalizeAllInputs().extractTransaction().ins.length, 3);
+});
+
+test('@peculiar/x509 gets a refusal for another hash, a revocation list, and another curve', async () => {
+  const { keys, crypto } = await certificateKeysOf(await keyNamed('authority'));
+  const name = 'CN=www.example';
+  await assert.rejects(
+    x509.Pkcs10CertificateRequestGenerator.create(
+      { name, keys, signingAlgorithm: { name: 'ECDSA', hash: 'SHA-384' } },
+      crypto,
+    ),
+    { code: 'CONTENT', message: /not with SHA-384/ },
+  );
+  const signingAlgorithm = { name: 'ECDSA', hash: 'SHA-256' };
+  await assert.rejects(
+    x509.X509CrlGenerator.create({ issuer: name, signingKey: keys.privateKey, signingAlgorithm }, crypto),
+    { code: 'CONTENT', hint: /revocation lists/ },
+  );
+  await assert.rejects(certificateKeysOf(await keyNamed('coins')), { code: 'USAGE' });
+});
+
+test('@peculiar/x509 makes a certificate with its defaults, and the Web Crypto of any key signs it', async () => {
+  const { crypto } = await certificateKeysOf(await keyNamed('service'));
+  const { keys } = await certificateKeysOf(await (await keyNamed('authority')).derive('7'));
+  const made = await x509.X509CertificateGenerator.createSelfSigned({ name: 'CN=Our root', keys }, crypto);
+  const certificate = new X509Certificate(made.toString('pem'));
+  assert.ok(certificate.verify(certificate.publicKey));
+});
+
+test('@peculiar/x509 makes a certificate authority, certificates and requests', async () => {
+  const { keys, crypto } = await certificateKeysOf(await keyNamed('authority'));
+  const signingAlgorithm = { name: 'ECDSA', hash: 'SHA-256' };
+  const root = await x509.X509CertificateGenerator.createSelfSigned(
+    {
+      serialNumber: '01',
+      name: 'CN=Our root',
+      notBefore: new Date('2026-01-01'),
+      notAfter: new Date('2027-01-01'),
+      signingAlgorithm,
+      keys,
+      extensions: [new x509.BasicConstraintsExtension(true, undefined, true)],
+    },
+    crypto,
+  );
+  assert.ok(await root.verify({ date: new Date('2026-06-01') }));
+  const request = await x509.Pkcs10CertificateRequestGenerator.create(
+    { name: 'CN=www.example', keys, signingAlgorithm },
+    crypto,
+  );
+  assert.ok(await request.verify());
+});
+
+/** What an example prints. */
+async function example(name: string, ...args: readonly string[]): Promise<string> {
+  const { status, stdout, stderr } = await start(process.execPath, [
+    join(REPOSITORY, 'examples', name),
+    ...args,
+  ]).ended;
+  assert.equal(status, 0, stderr);
+  return stdout.trim();
+}
+
+test('example: sign a text', async () => {
+  const { publicKey } = await keyNamed('service');
+  const der = Buffer.from(await example('sign.mjs', socket, 'service', 'hello'), 'hex');
+  assert.ok(verify('sha256', Buffer.from('hello'), createPublicKey(publicKey), der));
+});
+
+test('example: pay on Ethereum', async () => {
+  const signed = EthersTransaction.from(await example('pay.mjs', socket, 'treasury', to, '0.05'));
+  assert.equal(signed.from, (await keyNamed('treasury')).ethereumAddress);
+  assert.equal(signed.value, 5n * 10n ** 16n);
+});
+
+test('example: be a certificate authority', async () => {
+  const pem = await example('authority.mjs', socket, 'authority', 'www.example');
+  const [authority, certificate] = pem
+    .split(/(?<=-----END CERTIFICATE-----)/)
+    .map((text) => new X509Certificate(text));
+  assert.ok(certificate!.verify(authority!.publicKey));
+  assert.equal(certificate!.checkHost('www.example'), 'www.example');
+});
+
+test('example: give out tokens', async () => {
+  const port = await freePort();
+  const args = [join(REPOSITORY, 'examples', 'token-service.mjs'), String(port)];
+  const running = start(process.execPath, args, { env: { ...process.env, ...environment } });
+  try {
+    await running.prints(/ready/);
+    const token = await (await fetch(`http://localhost:${port}/?user=bob`)).text();
+    const key = await importSPKI((await services[0].key('tokens')).publicKey, 'ES256');
+    const { payload } = await jwtVerify(token.trim(), key);
+    assert.equal(payload.sub, 'bob');
+  } finally {
+    running.child.kill();
+  }
+});
+
+test('example: sign a release', async () => {
+  const { cwd } = daemons;
+  const bin = join(cwd, 'bin');
+  mkdirSync(bin);
+  symlinkSync(LAUNCHER, join(bin, 'ecdsa-mpc'));
+  writeFileSync(join(cwd, 'release.tar'), 'version 1');
+  const env = { ...process.env, PATH: `${bin}:${process.env.PATH}` };
+  const script = join(REPOSITORY, 'examples', 'release.sh');
+  const { stdout, stderr } = await start(script, ['alice', 'service', 'release.tar'], { cwd, env }).ended;
+  assert.match(stdout, /Verified OK/, stderr);
+});

@@ -1,0 +1,138 @@
+// What clients of a daemon may cost it, and what they learn of each other and of its errors.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Secret } from '#src/core/bytes.js';
+import { encodeAs } from '#src/core/codec.js';
+import { MpcError } from '#src/core/errors.js';
+import { answerKms, describeKmsError } from '#src/doors/http/kms.js';
+import type { EventSink } from '#src/party/events.js';
+import { printId } from '#src/protocol/key-share.js';
+import { type Client, Clients, clientsSchema, keyNamed, newClient } from '#src/service/clients/clients.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import type { ClientSession } from '#src/service/clients/session.js';
+import type { OperationResult } from '#src/service/schemas.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import { TestClock } from '../support/clock.js';
+import { testKey } from '../support/stored-keys.js';
+
+const SIGNED = { signatures: [] as object[] } as OperationResult;
+const TEN_MINUTES = 600_000;
+
+/** An operation that is understood at once, and ends as `outcome`. Counts how often it is begun. */
+function operation(id: string, outcome: Promise<OperationResult>) {
+  const begun: string[] = [];
+  const act = (emit: EventSink): Promise<OperationResult> => {
+    begun.push(id);
+    emit({ event: 'request', party: 'alice', id, from: 'alice', operation: 'sign', summary: '' });
+    return outcome;
+  };
+  return { act, begun };
+}
+
+const turn = () => new Promise(setImmediate);
+
+test('a repeated order gets the first answer for ten minutes, and no other client gets it', async () => {
+  const clock = new TestClock();
+  const requests = new ClientRequests(clock);
+  const { act, begun } = operation('1', Promise.resolve(SIGNED));
+  const first = await requests.ask('shop', { message: 'a' }, act);
+  assert.equal(await requests.ask('shop', { message: 'a' }, act), first);
+  assert.equal(requests.find('shop', '1'), first);
+  assert.equal(requests.find('bank', '1'), undefined);
+  assert.equal(begun.length, 1);
+  await requests.ask('bank', { message: 'a' }, act);
+  assert.equal(begun.length, 2);
+  await turn();
+  clock.pass(TEN_MINUTES);
+  assert.equal(requests.find('bank', '1'), undefined);
+  await requests.ask('shop', { message: 'a' }, act);
+  assert.equal(begun.length, 3);
+});
+
+test('a rejection is final, and a peer that was away is not', async () => {
+  for (const [code, times] of [
+    ['REJECTED', 1],
+    ['UNREACHABLE', 2],
+  ] as const) {
+    const clock = new TestClock();
+    const requests = new ClientRequests(clock);
+    const { act, begun } = operation('1', Promise.reject(new MpcError(code, 'no')));
+    for (let asked = 0; asked < 2; asked += 1) {
+      const { outcome } = await requests.ask('shop', {}, act);
+      await assert.rejects(outcome, { code });
+      await turn();
+      clock.pass(0);
+    }
+    assert.equal(begun.length, times, code);
+  }
+});
+
+test('open requests and announced messages of one client have a limit', async () => {
+  const clock = new TestClock();
+  const requests = new ClientRequests(clock);
+  const large = 'x'.repeat(20 * 1024 * 1024);
+  let end = (_result: OperationResult): void => {};
+  const open = operation('1', new Promise((resolve) => (end = resolve)));
+  await requests.ask('shop', { large }, open.act);
+  const next = operation('2', Promise.resolve(SIGNED));
+  await assert.rejects(requests.ask('shop', { large, n: 2 }, next.act), { code: 'UNREACHABLE' });
+  await requests.ask('bank', { large }, next.act);
+  end(SIGNED);
+  await turn();
+  await requests.ask('shop', { large, n: 2 }, next.act);
+
+  const announcements = new Announcements(clock);
+  const announced = { item: { message: large }, index: 0 };
+  announcements.add('shop', 'key', '1', announced);
+  assert.throws(() => announcements.add('shop', 'key', '2', announced), { code: 'UNREACHABLE' });
+  assert.equal(announcements.find('bank', 'key', '1'), undefined);
+  clock.pass(TEN_MINUTES);
+  assert.equal(announcements.find('shop', 'key', '1'), undefined);
+});
+
+test('no client is taken for the ssh-agent', () => {
+  const order = { keys: ['treasury'], may: ['sign'] };
+  assert.ok(newClient.safeParse({ name: 'shop', ...order }).success);
+  assert.ok(!newClient.safeParse({ name: 'ssh-agent', ...order }).success);
+});
+
+test('a key without a name has no alias', async () => {
+  using store = Keystore.inMemory('alice');
+  using share = testKey().share(0);
+  store.addSharing(share, 'keygen');
+  const client = { keys: [share.sharing.keyId], made: [] } as unknown as Client;
+  const session = { key: (name: string) => keyNamed(client, store, name) } as unknown as ClientSession;
+  const asked = answerKms(session, 'TrentService.ListResourceTags', { KeyId: 'alias/null' });
+  await assert.rejects(asked, { type: 'NotFoundException' });
+});
+
+test('the file of clients may have more values than a message', () => {
+  using store = Keystore.inMemory('alice');
+  using share = testKey().share(0);
+  store.addSharing(share, 'keygen');
+  const clients = new Clients(store);
+  const keys = new Array(1_000).fill(printId(share.sharing.keyId));
+  for (let i = 0; i < 17; i += 1) clients.add({ name: `shop-${i}`, keys, may: ['sign'] });
+  const tooMany = newClient.parse({ name: 'large', keys: [...keys, keys[0]], may: [] });
+  assert.throws(() => clients.add(tooMany), { code: 'USAGE', message: /at most 1000 keys/ });
+  assert.equal(new Clients(store).describe().length, 17);
+});
+
+test('a client is not told how this program has failed', () => {
+  const { status, body } = describeKmsError(new Error('/home/alice/secret'));
+  assert.equal(status, 500);
+  assert.doesNotMatch(JSON.stringify(body), /home/);
+});
+
+test('the client after the last that fits is refused in plain words', () => {
+  using store = Keystore.inMemory('alice');
+  using share = testKey().share(0);
+  store.addSharing(share, 'keygen');
+  const order = { name: 'shop', keys: [printId(share.sharing.keyId)], may: [] };
+  const client = new Clients(store).add(order);
+  const clients = Array.from({ length: 1_000 }, (_, i) => ({ ...client, name: `shop-${i}` }));
+  using content = Secret.own(encodeAs(clientsSchema, { version: 2, clients }));
+  store.writeClients(content);
+  assert.throws(() => new Clients(store).add(order), { code: 'USAGE', message: /at most 1000 clients/ });
+});

@@ -1,0 +1,380 @@
+// Every command of a daemon: what it answers, and which orders it refuses.
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import type { z } from 'zod';
+import { randomBytes, toHex } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import { messageDigest } from '#src/crypto/curve/digest.js';
+import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
+import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { encodeControl, MAX_REQUEST_BYTES } from '#src/daemon/control-messages.js';
+import type { PartyEvent } from '#src/party/events.js';
+import { isOperation } from '#src/party/operations/table.js';
+import { factsOf } from '#src/party/sharing-facts.js';
+import { fingerprint, recipientFromPem } from '#src/protocol/backup/recipient.js';
+import type { Sharing } from '#src/protocol/key-share.js';
+import { type CommandContext, handleCommand } from '#src/service/commands.js';
+import {
+  COMMANDS,
+  type CommandName,
+  type DescribedSignature,
+  operationResult,
+  type Status,
+} from '#src/service/schemas.js';
+import { AUDIT_FILE } from '#src/storage/audit/log.js';
+import {
+  type Daemons,
+  DaemonsWithKey,
+  failure,
+  hasRequests,
+  recordsOf,
+  signContent,
+  undecided,
+} from '../support/daemons.js';
+import { isSigned, recoveredKey } from '../support/signatures.js';
+import { itemOf } from '../support/stores.js';
+import { until } from '../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+
+const approvals = new ManualApprovals(systemClock, 3_600_000);
+const { signal } = new AbortController();
+const status = async () => ({ event: 'status', party: 'alice' }) as Status;
+
+/** The daemon of alice, and the key that she shares with bob. */
+let alice: CommandContext;
+let daemons: Daemons;
+let sharing: Sharing;
+let key: ReturnType<typeof factsOf>;
+before(async () => {
+  ({ daemons, sharing } = await shared.make());
+  key = factsOf(sharing);
+  const to = join(daemons.homes.folderOf('alice'), 'recovery.pem');
+  writeFileSync(to, OWN_KEY);
+  alice = { ...(await daemons.start('alice', { backup: { to } })), approvals, status };
+});
+
+type Result = Readonly<Record<string, unknown>>;
+
+/** The result of a command as a client gets it. */
+async function carryOut(
+  name: string,
+  order: object = {},
+  {
+    emit = () => {},
+    signal: until = signal,
+  }: { emit?: (event: PartyEvent) => void; signal?: AbortSignal } = {},
+): Promise<Result> {
+  const result = await handleCommand(alice, { do: name, ...order }, { emit, signal: until });
+  const received = JSON.parse(JSON.stringify(result));
+  // The status of these tests is no whole one: it is described, and compared with its schema, elsewhere.
+  if (name !== 'status') schemaOf(name).parse(received);
+  return received;
+}
+
+/** What clients read the result by. */
+const schemaOf = (name: string): z.ZodType =>
+  isOperation(name) ? operationResult : COMMANDS[name as CommandName].result;
+
+const base64 = (message: string | Uint8Array): string => Buffer.from(message).toString('base64');
+
+const HELLO = { message: base64('hello') };
+
+const recoveryKey = (): string =>
+  generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({
+    type: 'spki',
+    format: 'pem',
+  }) as string;
+
+/** The one in the settings of alice's daemon. */
+const OWN_KEY = recoveryKey();
+
+test('approve, reject: a request is named by its whole id, since an attacker can craft two that begin alike', async () => {
+  const id = 'd7d4f297faac78976d931e190cbb3821'.repeat(2);
+  const request: ApprovalRequest = {
+    id,
+    from: 'bob',
+    operation: 'refresh',
+    summary: 'refresh a key',
+    messages: [],
+  };
+  for (const [name, decision] of [
+    ['approve', 'approved'],
+    ['reject', 'rejected'],
+  ] as const) {
+    const decided = approvals.wait(request, signal);
+    for (const part of [id.slice(0, 16), id.slice(0, 63), `${id}0`, id.toUpperCase()])
+      await assert.rejects(carryOut(name, { id: part }), { code: 'USAGE', message: /all of its 64 hex/ });
+    assert.equal(approvals.waiting.length, 1);
+    const named = name === 'approve' ? { id } : { ids: [id] };
+    assert.deepEqual(await carryOut(name, { id }), { event: decision, party: 'alice', ...named });
+    assert.equal((await decided).decision, decision);
+    await assert.rejects(carryOut(name, { id }), { code: 'USAGE', message: /^no request .* waits/ });
+  }
+});
+
+test('reject: the reason is told', async () => {
+  const id = 'ab'.repeat(32);
+  const decided = approvals.wait(
+    { id, from: 'bob', operation: 'refresh', summary: 'refresh a key', messages: [] },
+    signal,
+  );
+  await carryOut('reject', { id, reason: 'not on a Sunday' });
+  assert.deepEqual(await decided, { decision: 'rejected', by: 'user', reason: 'not on a Sunday' });
+});
+
+test('public-key', async () => {
+  const { keyId, curve, publicKey } = key;
+  const pem = publicKeyPem(sharing.curve, sharing.publicKey);
+  const expected = { event: 'public-key', party: 'alice', keyId, curve, publicKey, pem };
+  assert.deepEqual(await carryOut('public-key'), expected);
+  assert.deepEqual(await carryOut('public-key', { key: keyId.slice(0, 4) }), expected);
+  await assert.rejects(carryOut('public-key', { key: 'zz' }), { code: 'USAGE' });
+});
+
+test('keys, status', async () => {
+  const expected = {
+    ...{ ...key, kinds: ['bytes'], parties: ['alice', 'bob'], backups: [] },
+    ...{ state: 'enabled', share: 'complete', onceWhole: false },
+  };
+  assert.deepEqual(await carryOut('keys'), { event: 'keys', party: 'alice', keys: [expected] });
+  assert.deepEqual(await carryOut('status'), await status());
+});
+
+test('an order that no command understands is refused', async () => {
+  const items = [HELLO];
+  const backup = { to: recoveryKey(), file: '/backup.json' };
+  for (const line of [
+    undefined,
+    null,
+    'status',
+    [],
+    {},
+    { do: 'stop' },
+    { do: 'constructor' },
+    { do: ['status'] },
+    { do: 'status', json: true },
+    { do: 'keys', key: 'abcd' },
+    { do: 'requests', all: true },
+    { do: 'approve' },
+    { do: 'reject', id: 'ab'.repeat(32), reason: 'x'.repeat(301) },
+    { do: 'reject', id: 'ab'.repeat(32), from: 'bob' },
+    { do: 'reject' },
+    { do: 'public-key', key: { length: { toString: 1 } } },
+    { do: 'sign', items, timeout: 0 },
+    { do: 'backup' },
+    { do: 'backup', backup: { ...backup, file: 'backup.json' } },
+    { do: 'keygen', curve: 'P-384' },
+    { do: 'keygen', kinds: ['anything'] },
+    { do: 'keygen', name: 'ABCD' },
+    { do: 'refresh', items },
+    { do: 'refresh', backup: { file: '/backup.json' } },
+    { do: 'sign' },
+    { do: 'sign', items: [] },
+    { do: 'sign', items: Array(65).fill(HELLO) },
+    { do: 'sign', items: [{ message: 'h!' }] },
+    { do: 'sign', items: [{ ...HELLO, kind: 'anything' }] },
+    { do: 'sign', items, nonce: '' },
+    { do: 'sign', items, quorum: 'alice' },
+    { do: 'sign', items, key: 'a'.repeat(81) },
+    { do: 'sign', items, receiver: 'a'.repeat(81) },
+  ])
+    await assert.rejects(
+      handleCommand(alice, line, { emit: () => assert.fail('it has begun'), signal }),
+      {
+        code: 'USAGE',
+        message: /^the daemon does not understand this command: /,
+        hint: 'see docs/api.md; an ecdsa-mpc must be of the same version as its daemon',
+      },
+      JSON.stringify(line),
+    );
+});
+
+test('requests: what waits, with its content', async () => {
+  assert.deepEqual(await carryOut('requests'), { event: 'requests', party: 'alice', requests: [] });
+  const bob = await daemons.start('bob', { approval: undecided });
+  const caller = new AbortController();
+  const asked = failure(carryOut('sign', { items: [HELLO] }, caller));
+  await hasRequests(bob, 1);
+  const [request] = (await carryOut('requests')).requests as [Result];
+  const { id, since, ...rest } = request;
+  assert.match(String(id), /^[0-9a-f]{64}$/);
+  assert.ok(Math.abs(Date.now() - Date.parse(String(since))) < 60_000);
+  assert.deepEqual(rest, {
+    from: 'alice',
+    state: 'waiting',
+    waitingFor: ['bob'],
+    operation: 'sign',
+    summary: `sign a message (bytes) with the key ${key.keyId}`,
+    key: key.keyId,
+    quorum: ['alice', 'bob'],
+    receivers: ['alice'],
+    contents: ['5 bytes: "hello"'],
+  });
+  const { request: same, messages } = await carryOut('request', { id });
+  assert.deepEqual(same, request);
+  const [{ fields, ...message }] = messages as [{ fields: unknown }];
+  assert.deepEqual(message, { kind: 'bytes', ...HELLO, summary: '5 bytes: "hello"', facts: {} });
+  assert.ok(JSON.stringify(fields).includes(toHex(messageDigest(Buffer.from('hello')))));
+  await assert.rejects(carryOut('request', { id: 'ab'.repeat(32) }), { code: 'USAGE' });
+  caller.abort();
+  await asked;
+  daemons.kill('bob');
+});
+
+test('an operation is withdrawn when the time of its client is over, who learns for whom it waited', async () => {
+  const order = { items: [HELLO], quorum: ['alice', 'bob'] };
+  await assert.rejects(carryOut('sign', { ...order, connectTimeout: 20, timeout: 60_000 }), {
+    code: 'UNREACHABLE',
+    message: 'no connection to bob within 20ms',
+  });
+  const bob = await daemons.start('bob', { approval: undecided });
+  const asked = failure(carryOut('sign', { ...order, connectTimeout: 20, timeout: 500 }));
+  await hasRequests(bob, 1);
+  const { code, message, culprits } = await asked;
+  assert.deepEqual(
+    [code, message, culprits],
+    ['TIMEOUT', 'the request was not done within 500ms: bob did not approve it', ['bob']],
+  );
+  await hasRequests(bob, 0);
+  daemons.kill('bob');
+});
+
+test('what a user hears of a request is in the log on the disk', async () => {
+  const lastRecord = (): string =>
+    readFileSync(join(daemons.homes.folderOf('alice'), AUDIT_FILE), 'utf8')
+      .trimEnd()
+      .split('\n')
+      .at(-1)!;
+  const heard: string[] = [];
+  const emit = (event: PartyEvent): void => {
+    if (event.event === 'request') heard.push(event.id, lastRecord());
+  };
+  const order = { items: [HELLO], quorum: ['alice', 'bob'], timeout: 50 };
+  await failure(carryOut('sign', order, { emit }));
+  const [id, record] = heard;
+  for (const each of [record!, lastRecord()]) assert.equal(JSON.parse(each).id, id);
+  assert.equal(JSON.parse(lastRecord()).event, 'failed');
+});
+
+test('requests, reject: a flood of one peer is short to read, and rejected at once', async () => {
+  const manual = new ManualApprovals(systemClock, 3_600_000);
+  const approval: Approval = (request, given) => manual.wait(request, given);
+  const flooded = await (await shared.make()).daemons.start('alice', { approval });
+  const command = { ...flooded, approvals: manual, status };
+  const run = async (line: object) =>
+    JSON.parse(JSON.stringify(await handleCommand(command, line, { emit: () => {}, signal })));
+  const message = new Uint8Array(16 * 1024);
+  for (let count = 0; count < 15; count++)
+    void flooded.daemon.receive(
+      'bob',
+      'request',
+      encodeControl('request', {
+        content: signContent(sharing, { items: Array(60).fill(itemOf(message)), receivers: ['bob'] }),
+      }),
+    );
+  await until(() => manual.waiting.length === 15, 'all wait');
+  const { requests } = await run({ do: 'requests', from: 'bob' });
+  assert.equal(requests.length, 15);
+  assert.ok(JSON.stringify(requests).length < 20_000);
+  assert.deepEqual([requests[0].contents.length, requests[0].more], [3, 57]);
+  assert.deepEqual((await run({ do: 'requests', from: 'charlie' })).requests, []);
+  const { id } = requests[3];
+  const { request } = await run({ do: 'approve', id });
+  assert.deepEqual([request.id, request.from, request.contents], [id, 'bob', requests[3].contents]);
+  const { ids } = await run({ do: 'reject', from: 'bob' });
+  assert.deepEqual(new Set([id, ...ids]), new Set(requests.map((each: { readonly id: string }) => each.id)));
+  assert.deepEqual(manual.waiting, []);
+});
+
+test('sign: what cannot be signed is not asked for', async () => {
+  const { n } = daemons.at('alice').audit.head;
+  const both = ['alice', 'bob'];
+  for (const [order, code, message] of [
+    [
+      { quorum: both, items: [{ message: base64(new Uint8Array(MAX_REQUEST_BYTES)) }] },
+      'USAGE',
+      /at most 1 MiB/,
+    ],
+    [{ key: 'zz' }, 'USAGE', /^there is no key "zz"$/],
+    [{ key: key.keyId.startsWith('0000') ? '1111' : '0000' }, 'USAGE', /^there is no key /],
+    [{}, 'UNREACHABLE', /^only alice can be reached: too few to sign$/],
+    [{ quorum: ['alice'] }, 'USAGE', /^alice cannot sign under the policy/],
+    [{ quorum: ['alice', 'dave'] }, 'USAGE', /^--quorum names dave, not a party/],
+    [{ quorum: both, receiver: 'dave' }, 'USAGE', /^--receiver dave does not sign/],
+  ] as const)
+    await assert.rejects(carryOut('sign', { items: [HELLO], ...order }), { code, message });
+  assert.equal(daemons.at('alice').audit.head.n, n);
+});
+
+test('backup: the share in force, into a new file', async () => {
+  const folder = daemons.homes.folderOf('alice');
+  const there = join(folder, 'there');
+  writeFileSync(there, 'mine');
+  const to = OWN_KEY;
+  const file = join(folder, 'backup');
+  const stranger = { to: recoveryKey(), file };
+  for (const [name, order, code, message] of [
+    ['backup', { backup: { to, file: there } }, 'FILE', /exists already$/],
+    ['refresh', { backup: { to, file: there } }, 'FILE', /exists already$/],
+    ['backup', { backup: { to: 'no key', file } }, 'FILE', /^not a public key in PEM$/],
+    ['backup', { backup: stranger }, 'CONFIG', /^the settings of this daemon do not name the recovery key/],
+    ['refresh', { backup: stranger }, 'CONFIG', /^the settings of this daemon do not name the recovery key/],
+    ['backup', { key: 'zz', backup: { to, file } }, 'USAGE', /^there is no key "zz"$/],
+  ] as const)
+    await assert.rejects(carryOut(name, order), { code, message });
+  assert.equal(readFileSync(there, 'utf8'), 'mine');
+  assert.deepEqual(recordsOf(daemons, 'alice', 'backup'), []);
+  assert.ok(!existsSync(file));
+
+  const events: string[] = [];
+  const emit = ({ event }: PartyEvent) => events.push(event);
+  const { backup, ...rest } = await carryOut('backup', { backup: { to, file } }, { emit });
+  assert.deepEqual(events, ['backup', 'backup-verified']);
+  assert.deepEqual(rest, { event: 'result', party: 'alice', command: 'backup create', ...key });
+  const { label } = backup as { label: string };
+  assert.match(label, /^backup-alice-\d+$/);
+  assert.deepEqual(backup, { label, file, bytes: readFileSync(file, 'utf8').trim().length / 2 });
+  const [record, ...more] = recordsOf(daemons, 'alice', 'backup');
+  const { key: keyId, epoch, recipient } = JSON.parse(record!);
+  assert.deepEqual([keyId, epoch, recipient], [key.keyId, 0, fingerprint(recipientFromPem(OWN_KEY))]);
+  assert.deepEqual(more, []);
+});
+
+test('sign, refresh, keygen: all participants take part', async () => {
+  await daemons.start('bob');
+  const message = randomBytes(100);
+  const events: string[] = [];
+  const emit = ({ event }: PartyEvent) => {
+    if (event !== 'progress') events.push(event);
+  };
+  const result = { event: 'result', party: 'alice', command: 'sign', ...key };
+  const { signatures, ...rest } = await carryOut('sign', { items: [{ message: base64(message) }] }, { emit });
+  assert.deepEqual(events, ['command', 'request', 'decision', 'settled']);
+  assert.deepEqual(rest, { ...result, receivers: ['alice'] });
+  const [{ r, s, recovery, der }] = signatures as [DescribedSignature];
+  assert.ok(isSigned(key, message, der));
+  assert.equal(recoveredKey(key.curve, message, r + s, recovery), key.publicKey);
+  const forBob = await carryOut('sign', { items: [HELLO], receiver: 'bob' });
+  assert.deepEqual(forBob, { ...result, receivers: ['bob'] });
+
+  const file = join(daemons.homes.folderOf('alice'), 'backup-1');
+  const order = { key: key.keyId, backup: { to: OWN_KEY, file } };
+  const { backup, voided: _, ...refreshed } = await carryOut('refresh', order);
+  assert.deepEqual(refreshed, { ...result, command: 'refresh', epoch: 1 });
+  assert.equal((backup as { file: string }).file, file);
+  assert.ok(readFileSync(file).length > 0);
+
+  const made = await carryOut('keygen');
+  assert.deepEqual([made.command, made.epoch], ['keygen', 0]);
+  assert.notEqual(made.keyId, key.keyId);
+  await assert.rejects(carryOut('sign', { items: [HELLO] }), {
+    code: 'USAGE',
+    message: /^there are 2 keys/,
+  });
+});

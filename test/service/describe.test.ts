@@ -1,0 +1,119 @@
+// What `status` tells of a daemon.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import type { PeerFacts } from '#src/network/tls-transport.js';
+import { printId } from '#src/protocol/key-share.js';
+import { describeKey, describeRequests, describeStatus } from '#src/service/describe.js';
+import { COMMANDS } from '#src/service/schemas.js';
+import {
+  ask,
+  DaemonsWithKey,
+  failure,
+  hasRequests,
+  refreshContent,
+  signContent,
+  undecided,
+} from '../support/daemons.js';
+import { until } from '../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2);
+after(() => shared[Symbol.dispose]());
+
+const expires = new Date(1e12);
+const FACTS: Readonly<Record<string, PeerFacts>> = {
+  bob: {
+    up: true,
+    roundTripMillis: 5,
+    connectedSince: new Date(0),
+    certificate: { expires, fingerprint: 'ab'.repeat(32) },
+    problem: undefined,
+  },
+  charlie: {
+    up: false,
+    roundTripMillis: undefined,
+    connectedSince: undefined,
+    certificate: undefined,
+    problem: 'no connection yet',
+  },
+};
+
+test('a status has the links, operations, requests, keys, presignatures and the audit log as they are', async () => {
+  const { daemons, sharing } = await shared.make();
+  const { context, daemon, audit, keystore } = await daemons.start('alice', { approval: undecided });
+  await daemons.start('bob', { approval: undecided });
+  await until(() => daemon.exchange.greetingOf('bob')?.version, 'bob has told his version');
+  context.pool.want({ keyId: sharing.keyId, quorum: ['alice', 'bob'] });
+  const caller = new AbortController();
+  const own = failure(daemon.ask(refreshContent(sharing), { emit: () => {}, signal: caller.signal }));
+  const content = signContent(sharing, { quorum: ['alice', 'charlie'], receivers: ['charlie'] });
+  daemon.receive('charlie', 'request', encodeControl('request', { content }));
+  await hasRequests(daemons.at('alice'), 1);
+  using _running = context.running.enter({ id: 'x', operation: 'sign' });
+  const never = new AbortController().signal;
+  await context.locks.of(printId(sharing.keyId)).reserve('another', 'charlie', never);
+  const parties = PARTIES.map((name) => ({ name, address: `${name}:1` }));
+  const status = describeStatus({
+    context: {
+      ...context,
+      settings: { ...context.settings, presignatures: 2 },
+      cluster: { parties } as never,
+    },
+    daemon,
+    party: { certificateExpires: expires, peerFacts: (peer) => FACTS[peer]! },
+    version: '1.2.3',
+    since: new Date(0),
+    approval: 'auto',
+  });
+  const [operation] = status.operations;
+  const { n, hash } = audit.head;
+  const key = printId(sharing.keyId);
+  assert.deepEqual(COMMANDS.status.result.parse(JSON.parse(JSON.stringify(status))), {
+    event: 'status',
+    party: 'alice',
+    running: true,
+    version: '1.2.3',
+    since: new Date(0).toISOString(),
+    address: 'alice:1',
+    certificateExpires: expires.toISOString(),
+    approval: 'auto',
+    approvalPolicy: { otherAt: [], consolesElsewhere: [] },
+    links: [
+      {
+        peer: 'bob',
+        up: true,
+        version: '0.0.0',
+        roundTripMillis: 5,
+        certificateExpires: expires.toISOString(),
+      },
+      { peer: 'charlie', up: false, problem: 'no connection yet' },
+    ],
+    operations: [
+      { id: 'x', operation: 'sign', since: operation!.since, stage: 'beginning', done: 0, total: 1 },
+    ],
+    reservations: [{ key, request: 'another', from: 'charlie', since: status.reservations[0]!.since }],
+    requests: 2,
+    waitingHere: 1,
+    keys: JSON.parse(JSON.stringify(keystore.keys().map(describeKey))),
+    backups: { keys: 1, complete: 0, missing: [{ key, parties: PARTIES }] },
+    presignatures: [{ key, quorum: ['alice', 'bob'], ready: 0, wanted: 2 }],
+    audit: { n, hash },
+  });
+  caller.abort(new Error('enough'));
+  await own;
+});
+
+test('a request that waits for its key says which request has it', async () => {
+  const { daemons, sharing } = await shared.make();
+  const { context, daemon } = await daemons.start('alice');
+  await daemons.start('bob');
+  const never = new AbortController().signal;
+  const lock = context.locks.of(printId(sharing.keyId));
+  await lock.reserve('another', 'charlie', never);
+  const asked = ask(daemons, 'alice', sharing);
+  await until(() => describeRequests(daemon, 'alice')[0]?.state === 'approved', 'the approval');
+  assert.equal(describeRequests(daemon, 'alice')[0]!.keyTakenBy, 'another');
+  lock.release('another');
+  await asked;
+});

@@ -1,0 +1,140 @@
+// A client can use the keys that it has made, and gains no others.
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import type { KindName } from '#src/content/content.js';
+import { fromHex, randomBytes, Secret } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import { encode } from '#src/core/codec.js';
+import { MpcError } from '#src/core/errors.js';
+import { printId } from '#src/protocol/key-share.js';
+import { type Client, Clients, kindsOf } from '#src/service/clients/clients.js';
+import { MAX_MADE, writeClients } from '#src/service/clients/clients-file.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import { ClientSession } from '#src/service/clients/session.js';
+import { type CommandContext, handleCommand } from '#src/service/commands.js';
+import type { OperationResult } from '#src/service/schemas.js';
+import { type Daemons, DaemonsWithKey, hasRequests, nobody } from '../support/daemons.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+
+let daemons: Daemons;
+let given: string;
+
+before(async () => {
+  const made = await shared.make();
+  daemons = made.daemons;
+  given = printId(made.sharing.keyId);
+  await daemons.startAll();
+});
+
+const commands = (): CommandContext => ({ ...daemons.at('alice') }) as unknown as CommandContext;
+const operator = (line: object) => handleCommand(commands(), line, nobody()) as Promise<OperationResult>;
+const add = (name: string, kinds?: KindName[]): Client =>
+  commands().clients.add({ name, keys: [given], may: ['sign', 'keygen'], kinds });
+
+function sessionOf({ accessKeyId }: Client): ClientSession {
+  const shared = { requests: new ClientRequests(systemClock), announcements: new Announcements(systemClock) };
+  return new ClientSession({ commands: commands(), ...shared }, commands().clients.withId(accessKeyId)!);
+}
+
+const ask = async (client: Client, operation: string, order: object): Promise<OperationResult> =>
+  await (await sessionOf(client).ask(operation, { ...order })).outcome;
+const idsOf = (client: Client): string[] => sessionOf(client).keys.map(({ keyId }) => printId(keyId));
+const items = [{ message: 'aGk=' }];
+
+test('a client signs with a key that it has made, also after a restart and under a later name', async () => {
+  const [maker, other] = [add('maker'), add('other')];
+  const { keyId = '' } = await ask(maker, 'keygen', { kinds: ['text'] });
+  await daemons.restart('alice');
+  assert.equal((await ask(maker, 'sign', { key: keyId, items })).keyId, keyId);
+  await operator({ do: 'terms', key: keyId, name: 'later' });
+  assert.equal(sessionOf(maker).key('later')?.terms.name, 'later');
+  assert.deepEqual(commands().clients.describe()[0]?.keys, [given, 'later']);
+  // An order without a key still means the key that the client was given.
+  assert.equal((await ask(maker, 'sign', { items })).keyId, given);
+  assert.deepEqual(idsOf(other), [given]);
+  commands().clients.remove('maker');
+  assert.deepEqual(idsOf(add('maker')), [given]);
+});
+
+test('a client that makes keys needs no other key, and every other client needs one', async () => {
+  assert.throws(
+    () => commands().clients.add({ name: 'idle', keys: [], may: ['sign'] }),
+    /would have no keys/,
+  );
+  const client = commands().clients.add({ name: 'founder', keys: [], may: ['sign', 'keygen'] });
+  await daemons.restart('alice');
+  assert.deepEqual(idsOf(client), []);
+  await assert.rejects(ask(client, 'sign', { items }), /does not name the key/);
+  const { keyId } = await ask(client, 'keygen', { kinds: ['text'] });
+  assert.equal((await ask(client, 'sign', { key: keyId, items })).keyId, keyId);
+  assert.deepEqual(idsOf(client), [keyId]);
+});
+
+test('the kinds that the operator has chosen also hold for a key that the client has made', async () => {
+  const client = add('narrow', ['bytes']);
+  const { keyId } = await ask(client, 'keygen', { kinds: ['text'] });
+  await assert.rejects(ask(client, 'sign', { key: keyId, items: [{ ...items[0], kind: 'text' }] }), {
+    code: 'FORBIDDEN',
+  });
+});
+
+test('a key that was cut off goes to a client only if the client has begun and completed it', async (t) => {
+  const client = add('completer');
+  const asClient = (name: string) => ask(client, 'keygen', { name });
+  const asOperator = (name: string) => operator({ do: 'keygen', name });
+  for (const [name, begin, complete, isOwn] of [
+    ['theirs', asOperator, asClient, false],
+    ['planted', asClient, asOperator, false],
+    ['ours', asClient, asClient, true],
+  ] as const) {
+    const { store } = daemons.at('alice').context;
+    for (const self of ['alice', 'bob'])
+      t.mock.method(daemons.at(self).context.keys, 'confirm', () => {
+        throw new MpcError('FILE', 'the disk is full');
+      });
+    await assert.rejects(begin(name), /the disk is full/);
+    await hasRequests(daemons.at('bob'), 0);
+    t.mock.restoreAll();
+    const pending = printId(store.find(name)[0]!.keyId);
+    assert.equal(sessionOf(client).key(name), undefined);
+    await daemons.restart('alice');
+    assert.equal((await complete(name)).keyId, pending);
+    assert.equal(idsOf(client).includes(pending), isOwn, name);
+  }
+});
+
+test('a client of format 1 keeps its kinds for all keys', () => {
+  const { store } = daemons.at('alice').context;
+  const { made: _made, begun: _begun, limitsMade: _limitsMade, ...old } = add('old');
+  using content = Secret.own(encode({ version: 1, clients: [{ ...old, kinds: ['text'] }] }));
+  store.writeClients(content);
+  const client = new Clients(store).withId(old.accessKeyId)!;
+  const key = store.key(fromHex(given)!)!;
+  assert.deepEqual(client.keys, old.keys);
+  assert.deepEqual(kindsOf({ ...client, made: [key.keyId] }, key), []);
+});
+
+test('erased keys make room for new ones, and a client that has made too many is refused at once', (t) => {
+  const { store } = daemons.at('alice').context;
+  const full = { ...add('full'), made: new Array<Uint8Array>(MAX_MADE).fill(randomBytes(16)) };
+  writeClients(store, [full]);
+  const clients = new Clients(store);
+  const client = clients.withId(full.accessKeyId)!;
+  const stored = t.mock.method(store, 'list', (ids: Uint8Array[]) => ids.map((keyId) => ({ keyId })));
+  assert.throws(() => clients.makerFor(client), { code: 'USAGE', message: /at most 100000 keys/ });
+  stored.mock.restore();
+  clients.makerFor(client);
+  assert.deepEqual(client.made, []);
+});
+
+test('a file of clients that could not be read again is not written', () => {
+  const { store } = daemons.at('alice').context;
+  const full = { ...add('large'), made: new Array<Uint8Array>(MAX_MADE).fill(randomBytes(16)) };
+  assert.throws(() => writeClients(store, new Array(10).fill(full)), {
+    code: 'USAGE',
+    message: /too many keys/,
+  });
+  assert.ok(new Clients(store).withId(full.accessKeyId));
+});

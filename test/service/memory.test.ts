@@ -1,0 +1,156 @@
+// What clients can make a daemon hold has a limit by count and by bytes, and nothing holds a message after its request.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
+import { MpcError } from '#src/core/errors.js';
+import { Lines } from '#src/doors/control/lines.js';
+import { ReplayGuard } from '#src/doors/http/replay.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import { Room } from '#src/service/clients/room.js';
+import type { OperationResult } from '#src/service/schemas.js';
+import { TestClock } from '../support/clock.js';
+import { countHeld, heapBytes } from '../support/collected.js';
+
+const FULL = { code: 'UNREACHABLE' };
+const MEGABYTE = 1024 * 1024;
+
+/** The result of a signing, of about so many bytes. */
+const signed = (bytes = 0) => ({ signatures: [{ der: 'a'.repeat(bytes) }] }) as OperationResult;
+
+/** `client` asks for a request of that id, which `act` carries out. */
+const ask = (
+  requests: ClientRequests,
+  client: string,
+  id: string,
+  act: () => Promise<OperationResult>,
+  order = {},
+) =>
+  requests.ask(client, { id, order }, (emit) => {
+    emit({ event: 'request', party: 'alice', id, from: 'alice', operation: 'sign', summary: '' });
+    return act();
+  });
+
+test('an ended request holds its answer, and nothing of its order', async () => {
+  const requests = new ClientRequests(new TestClock());
+  const askWith = async (id: string, end: (order: object) => OperationResult): Promise<WeakRef<object>> => {
+    const order = { message: id };
+    await ask(requests, 'shop', id, async () => end(order), order);
+    return new WeakRef(order);
+  };
+  const orders = [
+    await askWith('signed', () => signed(2)),
+    await askWith('rejected', (cause) => {
+      throw new MpcError('REJECTED', 'no', { hint: 'ask bob', culprits: ['bob'], cause });
+    }),
+  ];
+  assert.equal(await countHeld(orders), 0);
+  assert.deepEqual(await requests.find('shop', 'signed')?.outcome, signed(2));
+  await assert.rejects(requests.find('shop', 'rejected')!.outcome, {
+    code: 'REJECTED',
+    message: 'no',
+    hint: 'ask bob',
+    culprits: ['bob'],
+  });
+});
+
+for (const [by, limits, bytes] of [
+  ['count', { count: 8, bytes: MEGABYTE }, 0],
+  ['bytes', { count: 1_000, bytes: 8_800 }, 1_000],
+] as const)
+  test(`remembered answers have a limit by ${by}, and the client with most loses its oldest`, async () => {
+    const requests = new ClientRequests(new TestClock(), limits);
+    const idsOf = (client: string, count: number) => Array.from({ length: count }, (_, i) => `${client}${i}`);
+    const kept = (client: string) => idsOf(client, 10).filter((id) => requests.find(client, id));
+    const fill = async (client: string, count: number): Promise<void> => {
+      for (const id of idsOf(client, count)) {
+        await ask(requests, client, id, async () => signed(bytes));
+        await turn();
+      }
+    };
+    await fill('a', 1);
+    await fill('b', 10);
+    assert.deepEqual(kept('b'), ['b6', 'b7', 'b8', 'b9']);
+    await fill('c', 3);
+    await fill('d', 1);
+    assert.deepEqual(['a', 'b', 'c', 'd'].map(kept), [
+      ['a0'],
+      ['b7', 'b8', 'b9'],
+      ['c0', 'c1', 'c2'],
+      ['d0'],
+    ]);
+  });
+
+test('a client that asks for an open request again and again leaves nothing behind', async () => {
+  const clock = new TestClock();
+  let end = (_result: OperationResult): void => {};
+  const request = await ask(
+    new ClientRequests(clock),
+    'shop',
+    '1',
+    () => new Promise((done) => (end = done)),
+  );
+  const before = await heapBytes();
+  for (let i = 0; i < 20_000; i += 1) {
+    const answer = request.within(clock, 0);
+    clock.pass(0);
+    assert.equal(await answer, undefined);
+  }
+  assert.ok((await heapBytes()) - before < 2 * MEGABYTE);
+  const answer = request.within(clock, 1);
+  end(signed());
+  assert.deepEqual(await answer, signed());
+});
+
+test('all clients together have a limit, and each leaves room for the next', () => {
+  for (const limits of [
+    { count: 16, bytes: 1_000 },
+    { count: 1_000, bytes: 16 },
+  ]) {
+    const room = new Room(limits);
+    const fill = (client: string, count: number) => {
+      const places = Array.from({ length: count }, () => room.take(client, 1));
+      assert.throws(() => room.take(client, 1), FULL);
+      return places;
+    };
+    const first = fill('a', 8);
+    fill('b', 4);
+    fill('c', 2);
+    for (const place of first) place[Symbol.dispose]();
+    fill('a', 5);
+  }
+});
+
+test('a message that is announced again is held once', async () => {
+  const announcements = new Announcements(new TestClock(), { count: 4, bytes: MEGABYTE });
+  const items = Array.from({ length: 10 }, () => {
+    const item = { message: 'eA==' };
+    announcements.add('shop', 'key', 'digest', { item, index: 0 });
+    return new WeakRef(item);
+  });
+  assert.equal(await countHeld(items), 1);
+  assert.ok(announcements.find('shop', 'key', 'digest'));
+});
+
+test('the signatures of one client leave room for those of others, and hold no header', async () => {
+  const clock = new TestClock();
+  const guard = new ReplayGuard(clock, 1_000);
+  const use = (client: string, n: number): void => {
+    const header = `${'x'.repeat(16_000)} ${String(n).padStart(64, '0')}`;
+    guard.use(client, { signature: /\d+$/.exec(header)![0], time: clock.now() });
+  };
+  const before = await heapBytes();
+  for (let n = 0; n < 500; n += 1) use('shop', n);
+  assert.ok((await heapBytes()) - before < 2 * MEGABYTE);
+  assert.throws(() => use('shop', 500), FULL);
+  use('bank', 500);
+  clock.pass(600_000);
+  use('shop', 501);
+});
+
+test('a line that comes byte by byte takes no more memory than one that comes at once', async () => {
+  const lines = new Lines(MEGABYTE);
+  const before = await heapBytes();
+  for (let i = 0; i < 100_000; i += 1) lines.push(Uint8Array.of(0x61));
+  assert.ok((await heapBytes()) - before < 2 * MEGABYTE);
+  assert.deepEqual(lines.push(Uint8Array.of(0x0a)), ['a'.repeat(100_000)]);
+});

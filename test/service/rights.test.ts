@@ -1,0 +1,272 @@
+// A client's rights end at its keys: what it sees, what it decides, and where its backups go.
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { after, before, test } from 'node:test';
+import type { KindName } from '#src/content/content.js';
+import { fromHex } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import { MpcError } from '#src/core/errors.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { answerKms } from '#src/doors/http/kms.js';
+import { printId } from '#src/protocol/key-share.js';
+import { type Client, keyNamed, PERMISSIONS, type Permission } from '#src/service/clients/clients.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import { ClientSession } from '#src/service/clients/session.js';
+import { type CommandContext, handleCommand } from '#src/service/commands.js';
+import { describeStatus } from '#src/service/describe.js';
+import { COMMANDS, type CommandResult, type OperationResult, type Status } from '#src/service/schemas.js';
+import type { Keystore } from '#src/storage/keystore/keystore.js';
+import { policyFile } from '../support/approvals.js';
+import { type Daemons, DaemonsWithKey, failure, hasRequests, nobody, recordsOf } from '../support/daemons.js';
+import { until } from '../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+
+const newRecoveryKey = (): string =>
+  String(
+    generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ type: 'spki', format: 'pem' }),
+  );
+const RECOVERY_KEY = newRecoveryKey();
+const ITEMS = [{ kind: 'text', message: 'aGk=' }];
+
+let daemons: Daemons;
+/** Alice approves everything. At bob, whose clients these are, requests wait for a decision. */
+let alice: CommandContext;
+let bob: CommandContext;
+let folder: string;
+/** Ids of the clients' key, and of another one. */
+let quick: string;
+let treasury: string;
+
+function commandsOf(self: string, approvals: ManualApprovals): CommandContext {
+  const started = daemons.at(self);
+  const party = { certificateExpires: new Date(), peerFacts: () => ({ up: true }) as never };
+  const sources = { ...started, party, version: '0.0.0', since: new Date(), approval: 'manual' };
+  return { ...started, approvals, status: async () => describeStatus(sources) };
+}
+
+const order = (at: CommandContext, line: object, signal?: AbortSignal) =>
+  handleCommand(at, line, nobody(signal)) as Promise<OperationResult>;
+
+before(async () => {
+  ({ daemons } = await shared.make());
+  const to = join(daemons.homes.folderOf('bob'), 'recovery.pem');
+  folder = join(daemons.homes.folderOf('bob'), '..', 'backups');
+  writeFileSync(to, RECOVERY_KEY);
+  mkdirSync(folder);
+  const approvals = new ManualApprovals(systemClock, 60_000);
+  await daemons.start('alice', { backup: { to } });
+  await daemons.start('bob', { backup: { to, folder }, approval: (...asked) => approvals.wait(...asked) });
+  alice = commandsOf('alice', new ManualApprovals(systemClock, 60_000));
+  bob = commandsOf('bob', approvals);
+  const make = async (name: string) =>
+    (await order(bob, { do: 'keygen', name, kinds: ['text', 'jwt'] })).keyId!;
+  quick = await make('quick');
+  treasury = await make('treasury');
+});
+
+let clients = 0;
+
+/** A new client of the key `quick`. */
+function clientWith(may: readonly Permission[], kinds?: KindName[], commands = bob): ClientSession {
+  const client = commands.clients.add({ name: `bot-${++clients}`, keys: ['quick'], may: [...may], kinds });
+  const requests = new ClientRequests(systemClock);
+  return new ClientSession({ commands, requests, announcements: new Announcements(systemClock) }, client);
+}
+
+/** Alice's requests wait at bob: to sign with `quick`, to sign with `treasury`, and to make a key. */
+async function threeRequests(name: string) {
+  const end = new AbortController();
+  const ask = (line: object) =>
+    handleCommand(alice, line, { ...nobody(end.signal), client: name }).catch((error: MpcError) => error);
+  const outcome = ask({ do: 'sign', key: 'quick', items: ITEMS });
+  await until(() => bob.approvals.waiting.length === 1, 'the first request');
+  const rest = [ask({ do: 'sign', key: 'treasury', items: ITEMS }), ask({ do: 'keygen' })];
+  await until(() => bob.approvals.waiting.length === 3, 'three requests');
+  const [own = '', ...others] = bob.approvals.waiting;
+  return {
+    own,
+    others,
+    outcome,
+    async [Symbol.asyncDispose]() {
+      end.abort(new MpcError('INTERRUPTED', 'the test is over'));
+      await Promise.all([outcome, ...rest]);
+      await hasRequests(daemons.at('bob'), 0);
+    },
+  };
+}
+
+const lastRecord = (event: string, id: string) =>
+  JSON.parse(recordsOf(daemons, 'bob', event).findLast((line) => line.includes(id))!);
+
+test('a client with all rights is refused every other command and operation', async () => {
+  const bot = clientWith(PERMISSIONS);
+  const given: readonly string[] = [...PERMISSIONS, 'keys', 'public-key'];
+  for (const name of [...Object.keys(COMMANDS), 'constructor'].filter((each) => !given.includes(each)))
+    await assert.rejects(bot.run(name, { key: 'quick' }), { code: 'FORBIDDEN' }, name);
+  for (const name of ['approvals', 'delete', 'import', 'reshare', 'terms'])
+    await assert.rejects(bot.ask(name, { key: 'quick' }), { code: 'FORBIDDEN' }, name);
+  const idle = clientWith([]);
+  for (const name of PERMISSIONS) {
+    const asked = name in COMMANDS ? idle.run(name, {}) : idle.ask(name, {});
+    await assert.rejects(asked, { code: 'FORBIDDEN' }, name);
+  }
+  const dryRun = { KeyId: 'alias/quick', Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256', DryRun: true };
+  await assert.rejects(answerKms(idle, 'TrentService.Sign', dryRun), { code: 'FORBIDDEN' });
+  await assert.rejects(answerKms(bot, 'TrentService.Sign', dryRun), { type: 'DryRunOperationException' });
+});
+
+test('another key, by name, id or prefix, gets the error of a key that there is not', async () => {
+  const bot = clientWith(PERMISSIONS);
+  const errorsOf = (key: string) =>
+    Promise.all(
+      [
+        bot.run('public-key', { key }),
+        bot.run('backup', { key }),
+        bot.ask('refresh', { key }),
+        bot.ask('sign', { key, items: ITEMS }),
+        bot.announce({ key, ...ITEMS[0] }),
+      ].map(async (asked) => {
+        const { code, message, hint } = await failure(asked);
+        return { code, message, hint };
+      }),
+    );
+  const unknown = await errorsOf('absent');
+  assert.doesNotMatch(JSON.stringify(unknown), /treasury/);
+  for (const key of ['treasury', treasury, treasury.slice(0, 8)])
+    assert.deepEqual(await errorsOf(key), unknown);
+});
+
+test('a client learns nothing of another key that is damaged', () => {
+  const damaged = (): never => {
+    throw new MpcError('FILE', 'a file of treasury is damaged');
+  };
+  const store = { find: damaged, key: damaged } as unknown as Keystore;
+  const client = { keys: [fromHex(quick)], made: [] } as unknown as Client;
+  for (const key of ['treasury', treasury]) assert.equal(keyNamed(client, store, key), undefined);
+  assert.throws(() => keyNamed(client, store, quick), { code: 'FILE' });
+});
+
+test('requests and status show nothing of other keys', async () => {
+  const bot = clientWith(['requests', 'status']);
+  // A peer's client of the same name is another one.
+  await using open = await threeRequests(bot.client.name);
+  const { requests } = (await bot.run('requests', {})) as CommandResult<'requests'>;
+  assert.deepEqual(
+    requests.map(({ id }) => id),
+    [open.own],
+  );
+  const { pool, running, locks } = bob.context;
+  for (const key of [quick, treasury]) pool.want({ keyId: fromHex(key)!, quorum: ['alice', 'bob'] });
+  using _running = running.enter({ id: 'a', operation: 'sign', key: treasury });
+  await locks.of(treasury).reserve('a', 'bob', nobody().signal);
+  const status = (await bot.run('status', {})) as Status;
+  locks.of(treasury).release('a');
+  assert.doesNotMatch(JSON.stringify(status), new RegExp(`treasury|${treasury}`));
+  assert.deepEqual(
+    [status.keys.map(({ name }) => name), status.presignatures.map(({ key }) => key)],
+    [['quick'], [quick]],
+  );
+  assert.deepEqual([status.requests, status.waitingHere, status.backups.keys], [1, 1, 1]);
+});
+
+test('a client approves for its own keys and kinds only, and the log names it', async () => {
+  const bot = clientWith(['approve']);
+  await using open = await threeRequests('shop');
+  for (const id of [...open.others, '0'.repeat(64)])
+    await assert.rejects(bot.run('approve', { id }), { code: 'USAGE', message: /^no request .* waits/ });
+  await assert.rejects(clientWith(['approve'], ['jwt']).run('approve', { id: open.own }), {
+    code: 'FORBIDDEN',
+  });
+  assert.equal(bob.approvals.waiting.length, 3);
+  await bot.run('approve', { id: open.own });
+  assert.equal(((await open.outcome) as OperationResult).signatures?.length, 1);
+  const { decision, by, client } = lastRecord('decided', open.own);
+  assert.deepEqual([decision, by, client], ['approved', 'user', bot.client.name]);
+});
+
+test('a client rejects for its own keys only, and the log names it', async () => {
+  const bot = clientWith(['reject']);
+  await using open = await threeRequests('shop');
+  for (const id of open.others) await assert.rejects(bot.run('reject', { id }), { code: 'USAGE' });
+  const { ids } = (await bot.run('reject', { from: 'alice', reason: 'no' })) as CommandResult<'reject'>;
+  assert.deepEqual([ids, bob.approvals.waiting], [[open.own], open.others]);
+  const { decision, client, reason } = lastRecord('decided', open.own);
+  assert.deepEqual([decision, client, reason], ['rejected', bot.client.name, 'no']);
+});
+
+test('the log names a client that takes an approval back', async () => {
+  const bot = clientWith(['reject']);
+  // Alice cannot begin while the key is reserved.
+  const lock = alice.context.locks.of(quick);
+  await lock.reserve('a', 'alice', nobody().signal);
+  await using open = await threeRequests('shop');
+  await order(bob, { do: 'approve', id: open.own });
+  await until(() => bob.daemon.participant.list().some(({ isApproved }) => isApproved), 'the approval');
+  await bot.run('reject', { id: open.own });
+  lock.release('a');
+  assert.equal(lastRecord('decided', open.own).client, undefined);
+  assert.ok(lastRecord('failed', open.own).reason.includes(`the client ${bot.client.name}`));
+});
+
+test('a client chooses neither the file nor the recovery key of a backup', async () => {
+  const bot = clientWith(['backup', 'refresh']);
+  const file = join(daemons.homes.folderOf('bob'), 'spending.json');
+  for (const backup of [
+    { to: RECOVERY_KEY, file },
+    { file: join(folder, 'a') },
+    { to: newRecoveryKey() },
+    { to: '' },
+  ]) {
+    await assert.rejects(bot.run('backup', { backup }), { code: 'FORBIDDEN' });
+    await assert.rejects(bot.ask('refresh', { backup }), { code: 'FORBIDDEN' });
+  }
+  assert.deepEqual([existsSync(file), readdirSync(folder)], [false, []]);
+  await assert.rejects(clientWith(['backup'], undefined, alice).run('backup', {}), {
+    code: 'FORBIDDEN',
+    message: /the settings name no folder/,
+  });
+});
+
+test("a client's backup goes into the folder of the settings, once for each share", async () => {
+  const bot = clientWith(['backup', 'refresh', 'status']);
+  const backUp = async (asked = {}) => ((await bot.run('backup', asked)) as OperationResult).backup!;
+  const [first, second] = await Promise.all([backUp(), backUp({ backup: { to: RECOVERY_KEY } })]);
+  assert.deepEqual([dirname(first.file), second, readdirSync(folder).length], [folder, first, 1]);
+  assert.deepEqual(((await bot.run('status', {})) as Status).keys[0]?.backups, []);
+  rmSync(first.file);
+  assert.ok(existsSync((await backUp()).file));
+  const refreshed = await (await bot.ask('refresh', { backup: {} })).outcome;
+  assert.deepEqual([await backUp(), readdirSync(folder).length], [refreshed.backup, 2]);
+});
+
+test('the reason of a rejection names no other key', async () => {
+  const { daemons: others, sharing } = await shared.make();
+  const rules = [
+    { name: 'for the treasury', operation: 'sign', key: 'treasury', kind: 'ethereum', approvals: 0 },
+    { name: 'texts', operation: 'sign', kind: 'text', approvals: 0 },
+    { name: 'for the vault', operation: 'sign', key: ['vault', 'reserve'], approvals: 0 },
+  ];
+  const { alice: first, bob: second } = policyFile().consoles;
+  const policy = JSON.stringify({ ...policyFile(), consoles: { alice: first, bob: second }, rules });
+  await others.start('bob', { policy });
+  const started = await others.start('alice');
+  const commands = { ...alice, ...started };
+  const client = started.clients.add({ name: 'shop', keys: [printId(sharing.keyId)], may: ['sign'] });
+  const context = {
+    commands,
+    requests: new ClientRequests(systemClock),
+    announcements: new Announcements(systemClock),
+  };
+  const asked = { items: [{ message: 'aGk=' }] };
+  assert.match((await failure(order(commands, { do: 'sign', ...asked }))).message, /treasury.*vault/);
+  const { code, message } = await failure(
+    (await new ClientSession(context, client).ask('sign', asked)).outcome,
+  );
+  assert.equal(code, 'REJECTED');
+  assert.match(message, /^bob does not take part: .*texts: the kind bytes is not text/);
+  assert.doesNotMatch(message, /treasury|ethereum|vault|reserve/);
+});
