@@ -200,7 +200,7 @@ function importing(): Scenario<Sharing> {
   };
 }
 
-/** What the ceremony opens with: nothing but a confirmation (src/party/ceremony.ts). */
+/** What the ceremony opens with: nothing but a confirmation (src/cli/ceremony/ceremony.ts). */
 function agreement(): Scenario<Uint8Array> {
   const round = confirmRound('agree', 'confirm');
   return {

@@ -12,7 +12,7 @@ import { Command } from 'commander';
 import type { ClusterConfig } from '../../config/cluster.js';
 import { type ErrorCode, exitStatus, MpcError, type PartyName } from '../../core/errors.js';
 import type { PartyEvent } from '../../party/events.js';
-import { createDisplay, type Display, summary } from '../demo-display.js';
+import { createDisplay, type Display, summary } from '../ceremony/demo-display.js';
 import { addExamples } from '../help.js';
 import {
   addCeremonyOptions,

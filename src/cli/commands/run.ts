@@ -1,7 +1,7 @@
 /** `ecdsa-mpc run`: one party of the cluster goes through the whole ceremony with the others. */
 import { Command } from 'commander';
 import type { PartyName } from '../../core/errors.js';
-import type { RunResult } from '../../party/run.js';
+import type { RunResult } from '../ceremony/run.js';
 import { addExamples } from '../help.js';
 import { addCeremonyOptions, type CeremonyOptions, type CommandContext } from '../options.js';
 import { asParty, partyOptions, requireSelf } from '../party-command.js';
@@ -45,7 +45,7 @@ async function takePart(
   const [{ loadCluster }, { checkWritable, readText }, { runParty }, { certifyExample }] = await Promise.all([
     import('../../config/cluster.js'),
     import('../../storage/files/files.js'),
-    import('../../party/run.js'),
+    import('../ceremony/run.js'),
     import('../example-cluster.js'),
   ]);
   const cluster = loadCluster(options.config, options);

@@ -1,10 +1,10 @@
 /** Shows the parties of `demo`: one changing line per party on a terminal, plain lines elsewhere, or JSON. */
-import { formatDuration } from '../core/duration.js';
-import type { PartyName } from '../core/errors.js';
-import { terminalSafe } from '../core/untrusted.js';
-import type { PartyEvent, StepMillis } from '../party/events.js';
-import type { CeremonyOptions } from './options.js';
-import { type DoneEvent, Narrator, printLine, progressText, STEP_TITLES } from './ui.js';
+import { formatDuration } from '../../core/duration.js';
+import type { PartyName } from '../../core/errors.js';
+import { terminalSafe } from '../../core/untrusted.js';
+import type { PartyEvent, StepMillis } from '../../party/events.js';
+import type { CeremonyOptions } from '../options.js';
+import { type DoneEvent, Narrator, printLine, progressText, STEP_TITLES } from '../ui.js';
 
 export interface Display {
   /** An event of a party, and its line of JSON. */

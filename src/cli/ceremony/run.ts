@@ -1,16 +1,16 @@
 /** Runs the whole ceremony as one command: `run`, and each party of `demo`. */
 
-import { clusterParty, partiesOf } from '../config/cluster.js';
-import { type Secret, toHex } from '../core/bytes.js';
-import { systemClock } from '../core/clock.js';
-import type { PartyName } from '../core/errors.js';
-import { formatPolicy } from '../crypto/access/policy.js';
-import { messageDigest } from '../crypto/curve/digest.js';
-import { recipientFromPem } from '../protocol/backup/recipient.js';
-import type { RecoveryKey } from './backups/recovery.js';
-import type { CeremonyDone } from './events.js';
-import { type Party, type PartyOptions, withParty } from './party.js';
-import { resolveQuorum } from './quorum.js';
+import { clusterParty, partiesOf } from '../../config/cluster.js';
+import { type Secret, toHex } from '../../core/bytes.js';
+import { systemClock } from '../../core/clock.js';
+import type { PartyName } from '../../core/errors.js';
+import { formatPolicy } from '../../crypto/access/policy.js';
+import { messageDigest } from '../../crypto/curve/digest.js';
+import type { RecoveryKey } from '../../party/backups/recovery.js';
+import type { CeremonyDone } from '../../party/events.js';
+import { type Party, type PartyOptions, withParty } from '../../party/party.js';
+import { resolveQuorum } from '../../party/quorum.js';
+import { recipientFromPem } from '../../protocol/backup/recipient.js';
 
 export interface RunOptions extends PartyOptions {
   /** The text to sign, as UTF-8. */
@@ -40,14 +40,14 @@ type Steps = Awaited<ReturnType<typeof loadSteps>>;
 async function loadSteps() {
   const [{ ceremony }, { BackupMaker }, { curveByName }] = await Promise.all([
     import('./ceremony.js'),
-    import('./backups/recovery.js'),
-    import('../crypto/curve/curve.js'),
+    import('../../party/backups/recovery.js'),
+    import('../../crypto/curve/curve.js'),
   ]);
   return { ceremony, BackupMaker, curveByName };
 }
 
 async function newRecoveryKey({ background }: Party): Promise<RecoveryKey> {
-  const { makeRecoveryKey } = await import('./backups/recovery.js');
+  const { makeRecoveryKey } = await import('../../party/backups/recovery.js');
   return makeRecoveryKey(background);
 }
 

@@ -3,27 +3,27 @@
  * second signature, and a backup of the refreshed share. It runs the same operations as stored keys do, over a key store
  * in memory: the key is thrown away in the end.
  */
-import { partiesOf } from '../config/cluster.js';
-import { toHex } from '../core/bytes.js';
-import type { Clock } from '../core/clock.js';
-import type { PartyName } from '../core/errors.js';
-import { formatPolicy } from '../crypto/access/policy.js';
-import { messageDigest } from '../crypto/curve/digest.js';
-import type { KeyShare, Sharing } from '../protocol/key-share.js';
-import { confirmRound } from '../protocol/session/run.js';
-import { Keystore } from '../storage/keystore/keystore.js';
-import { type BackupMaker, backupText, type MadeBackup } from './backups/recovery.js';
-import type { CeremonyDone, EventSink, PartyEvent, StepMillis, StepName } from './events.js';
-import { STEPS } from './events.js';
-import { NO_LOG } from './key-log.js';
-import { KeyRing } from './key-ring.js';
-import { makeKey, setUpKey } from './operations/keygen.js';
-import type { RunContext } from './operations/operation.js';
-import { refresh } from './operations/refresh.js';
-import { sign } from './operations/sign.js';
-import { explainPolicy, type Quorum } from './quorum.js';
-import { listOf, openSession, type SessionContext } from './session.js';
-import { factsOf } from './sharing-facts.js';
+import { partiesOf } from '../../config/cluster.js';
+import { toHex } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
+import type { PartyName } from '../../core/errors.js';
+import { formatPolicy } from '../../crypto/access/policy.js';
+import { messageDigest } from '../../crypto/curve/digest.js';
+import { type BackupMaker, backupText, type MadeBackup } from '../../party/backups/recovery.js';
+import type { CeremonyDone, EventSink, PartyEvent, StepMillis, StepName } from '../../party/events.js';
+import { STEPS } from '../../party/events.js';
+import { NO_LOG } from '../../party/key-log.js';
+import { KeyRing } from '../../party/key-ring.js';
+import { makeKey, setUpKey } from '../../party/operations/keygen.js';
+import type { RunContext } from '../../party/operations/operation.js';
+import { refresh } from '../../party/operations/refresh.js';
+import { sign } from '../../party/operations/sign.js';
+import { explainPolicy, type Quorum } from '../../party/quorum.js';
+import { listOf, openSession, type SessionContext } from '../../party/session.js';
+import { factsOf } from '../../party/sharing-facts.js';
+import type { KeyShare, Sharing } from '../../protocol/key-share.js';
+import { confirmRound } from '../../protocol/session/run.js';
+import { Keystore } from '../../storage/keystore/keystore.js';
 
 export interface CeremonyInput extends Quorum {
   readonly self: PartyName;
