@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { readApprovalPolicy } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
-import { policyFile } from './support/approvals.js';
+import { policyFile } from './support/approvals/approvals.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');

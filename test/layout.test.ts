@@ -249,8 +249,8 @@ test('each rule is tripped by what it forbids, and by nothing else', () => {
     ['party/a.ts', "import { x } from '../cli/main.js';", 'imports ../cli/main.js'],
     [
       'party/a.ts',
-      "import { x } from '../../test/support/tamper.js';",
-      'imports ../../test/support/tamper.js',
+      "import { x } from '../../test/support/cheats/tamper.js';",
+      'imports ../../test/support/cheats/tamper.js',
     ],
     ['party/a.ts', "import { x } from '#src/core/bytes.js';", 'imports #src/core/bytes.js'],
     ['party/a.ts', "import fc from 'fast-check';", 'imports fast-check'],

@@ -4,7 +4,7 @@
  */
 import { availableParallelism } from 'node:os';
 import { WorkerPool } from '#src/protocol/compute/pool.js';
-import { type MultiplicationName, testMultiplication } from '#test/support/protocols.js';
+import { type MultiplicationName, testMultiplication } from '#test/support/protocol/protocols.js';
 import { type Cost, CURVE, MemoryKey, NAMES } from './memory-key.js';
 
 const PARTIES = 4;

@@ -12,8 +12,8 @@ import { KMSClient, SignCommand } from '@aws-sdk/client-kms';
 import { randomBytes } from '#src/core/bytes.js';
 import { runCommand } from '#src/doors/control/client.js';
 import { connect } from '#src/library/connect.js';
-import { command, type Running, startCommand } from '#test/support/command.js';
-import { keyBlob, string, toBeSigned } from '#test/support/ssh.js';
+import { command, type Running, startCommand } from '#test/support/processes/command.js';
+import { keyBlob, string, toBeSigned } from '#test/support/programs/ssh.js';
 import { freePort, makeCluster } from './ceremony.js';
 import { millis, printTable } from './measure.js';
 

@@ -9,7 +9,7 @@ import { allOf, type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { WorkerPool } from '#src/protocol/compute/pool.js';
 import { otMultiplication } from '#src/protocol/multiplication/ot.js';
 import type { PrimeSource } from '#src/protocol/multiplication/paillier.js';
-import type { MultiplicationName } from '#test/support/protocols.js';
+import type { MultiplicationName } from '#test/support/protocol/protocols.js';
 import { multiplicationOf, primesOf } from './key-material.js';
 import { LockstepCluster } from './lockstep.js';
 import { printTable } from './measure.js';

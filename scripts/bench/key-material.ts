@@ -6,8 +6,8 @@ import type { Multiplication } from '#src/protocol/multiplication/multiplication
 import { otMultiplication } from '#src/protocol/multiplication/ot.js';
 import { type PrimeSource, paillierMultiplication } from '#src/protocol/multiplication/paillier.js';
 import { safePrime } from '#src/protocol/multiplication/prime-jobs.js';
-import { testSafePrimes } from '#test/support/primes.js';
-import { type MultiplicationName, storedPrimes } from '#test/support/protocols.js';
+import { testSafePrimes } from '#test/support/protocol/primes.js';
+import { type MultiplicationName, storedPrimes } from '#test/support/protocol/protocols.js';
 import { CURVE } from './memory-key.js';
 
 const LEVEL = 112;

@@ -8,7 +8,14 @@ import { folderOnDisk } from '#src/storage/files/folder.js';
 import { newHeader } from '#src/storage/keystore/header.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
-import { COST, openKeystore, PASSPHRASE, secretOf, testKey, testSetup } from '#test/support/stored-keys.js';
+import {
+  COST,
+  openKeystore,
+  PASSPHRASE,
+  secretOf,
+  testKey,
+  testSetup,
+} from '#test/support/storage/stored-keys.js';
 import { cpuMillis, millis, printTable } from './measure.js';
 
 const COUNTS = [100, 1_000, 10_000];

@@ -11,8 +11,8 @@ import type { Multiplication } from '#src/protocol/multiplication/multiplication
 import type { Presignature } from '#src/protocol/presign.js';
 import { refresh, refreshRounds, type SharingState, sharingState } from '#src/protocol/refresh.js';
 import type { Compute } from '#src/protocol/session/run.js';
-import { MemoryCluster, type TestParty, testParty } from '#test/support/memory-network.js';
-import { keygenAt, presignAt, setUpAt, signAt } from '#test/support/protocols.js';
+import { MemoryCluster, type TestParty, testParty } from '#test/support/protocol/memory-network.js';
+import { keygenAt, presignAt, setUpAt, signAt } from '#test/support/protocol/protocols.js';
 
 export const NAMES: readonly PartyName[] = [
   ...['alice', 'bob', 'charlie', 'dave', 'erin', 'frank', 'grace', 'heidi'],

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WorkerPool } from '#src/protocol/compute/pool.js';
 import type { NetworkHandler } from '#src/protocol/session/network.js';
-import { MemoryCluster, testParty } from '#test/support/memory-network.js';
-import { testMultiplication } from '#test/support/protocols.js';
+import { MemoryCluster, testParty } from '#test/support/protocol/memory-network.js';
+import { testMultiplication } from '#test/support/protocol/protocols.js';
 import { type ControlMessage, type Held, life, type Task } from './memory.js';
 import { CURVE } from './memory-key.js';
 

@@ -10,8 +10,14 @@ import { allOf } from '#src/crypto/access/policy.js';
 import { WorkerPool } from '#src/protocol/compute/pool.js';
 import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
 import { sharingState } from '#src/protocol/refresh.js';
-import { MemoryCluster, type TestParty, testParty } from '#test/support/memory-network.js';
-import { keygenAt, type MultiplicationName, presignAt, setUpAt, signAt } from '#test/support/protocols.js';
+import { MemoryCluster, type TestParty, testParty } from '#test/support/protocol/memory-network.js';
+import {
+  keygenAt,
+  type MultiplicationName,
+  presignAt,
+  setUpAt,
+  signAt,
+} from '#test/support/protocol/protocols.js';
 import { multiplicationOf, primesOf } from './key-material.js';
 import { printTable } from './measure.js';
 import { CURVE, NAMES } from './memory-key.js';

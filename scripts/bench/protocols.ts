@@ -10,7 +10,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { WorkerPool } from '#src/protocol/compute/pool.js';
 import * as jobs from '#src/protocol/multiplication/ot-jobs.js';
 import { sharingState } from '#src/protocol/refresh.js';
-import { MemoryCluster, type TestParty, testParty } from '#test/support/memory-network.js';
+import { MemoryCluster, type TestParty, testParty } from '#test/support/protocol/memory-network.js';
 import {
   keygenAt,
   type MultiplicationName,
@@ -20,7 +20,7 @@ import {
   setUpAt,
   signAt,
   testMultiplication,
-} from '#test/support/protocols.js';
+} from '#test/support/protocol/protocols.js';
 import { millis, printTable } from './measure.js';
 
 const NAMES = ['alice', 'bob', 'charlie', 'dave'];

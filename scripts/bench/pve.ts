@@ -4,7 +4,7 @@ import { recoverShare, statementOf } from '#src/protocol/backup/backup.js';
 import { backupToText, parseBackup } from '#src/protocol/backup/backup-file.js';
 import { verify } from '#src/protocol/backup/pve.js';
 import { SCHEMES } from '#src/protocol/backup/recipient.js';
-import { backupOf, newRecoveryKey, sharedKey } from '#test/support/backups.js';
+import { backupOf, newRecoveryKey, sharedKey } from '#test/support/protocol/backups.js';
 import { cpuMillis, millis, printTable } from './measure.js';
 
 const TIMES = 15;

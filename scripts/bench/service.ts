@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { randomBytes } from '#src/core/bytes.js';
-import { type Running, start } from '#test/support/command.js';
+import { type Running, start } from '#test/support/processes/command.js';
 import { makeCluster } from './ceremony.js';
 import { middle, millis, printTable } from './measure.js';
 

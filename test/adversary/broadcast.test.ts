@@ -19,14 +19,21 @@ import { refresh, refreshRounds } from '#src/protocol/refresh.js';
 import type { RoundFrame } from '#src/protocol/session/frames.js';
 import { setupRounds } from '#src/protocol/setup.js';
 import { signRounds } from '#src/protocol/sign.js';
-import { assertNobodyNamed, CHEAT, cheatingAs, instead, withJobs, withRun } from '../support/cheating.js';
-import { commitmentTo, type Dealing, dealingAs } from '../support/dealing.js';
-import { forgePrm } from '../support/forgeries.js';
-import { runParties, type TestParty } from '../support/memory-network.js';
-import { Presigners } from '../support/presigning.js';
-import { testPrivateKey } from '../support/primes.js';
-import { keygenAt, setUpAt, testMultiplication } from '../support/protocols.js';
-import { twoFaced } from '../support/two-faced.js';
+import {
+  assertNobodyNamed,
+  CHEAT,
+  cheatingAs,
+  instead,
+  withJobs,
+  withRun,
+} from '../support/cheats/cheating.js';
+import { commitmentTo, type Dealing, dealingAs } from '../support/cheats/dealing.js';
+import { forgePrm } from '../support/cheats/forgeries.js';
+import { Presigners } from '../support/cheats/presigning.js';
+import { twoFaced } from '../support/cheats/two-faced.js';
+import { runParties, type TestParty } from '../support/protocol/memory-network.js';
+import { testPrivateKey } from '../support/protocol/primes.js';
+import { keygenAt, setUpAt, testMultiplication } from '../support/protocol/protocols.js';
 
 const curve = curveByName('P-256');
 const parties = ['alice', 'bob', CHEAT];

@@ -11,7 +11,7 @@ import { pointField } from '#src/crypto/curve/fields.js';
 import { proofContext } from '#src/crypto/zk/context.js';
 import * as dlog from '#src/crypto/zk/dlog.js';
 import type { Run } from '#src/protocol/session/run.js';
-import { cancelling } from '../support/cancelling.js';
+import { cancelling } from '../support/cheats/cancelling.js';
 import {
   assertNamed,
   assertNobodyNamed,
@@ -20,10 +20,10 @@ import {
   cheatingAs,
   widened,
   withRun,
-} from '../support/cheating.js';
-import { type Dealer, type Dealing, dealingAs, spyOn } from '../support/dealing.js';
-import { type Intercept, runParties } from '../support/memory-network.js';
-import { keygenAt } from '../support/protocols.js';
+} from '../support/cheats/cheating.js';
+import { type Dealer, type Dealing, dealingAs, spyOn } from '../support/cheats/dealing.js';
+import { type Intercept, runParties } from '../support/protocol/memory-network.js';
+import { keygenAt } from '../support/protocol/protocols.js';
 
 const curve = curveByName('P-256');
 const scalar = () => curve.randomScalar(randomBytes);

@@ -9,10 +9,17 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { assertRefused, counts, Delivery, each, play, report, sample } from '../support/attacks.js';
-import { keyOf, type MessagePlace } from '../support/cheat.js';
-import { allScenarios, CHEAT, type Scenario } from '../support/scenarios.js';
-import { fieldsOfRound, printField, type Row, Table, type WholeRow, wireRounds } from '../support/table.js';
+import { assertRefused, counts, Delivery, each, play, report, sample } from '../support/cheats/attacks.js';
+import { keyOf, type MessagePlace } from '../support/cheats/cheat.js';
+import { allScenarios, CHEAT, type Scenario } from '../support/cheats/scenarios.js';
+import {
+  fieldsOfRound,
+  printField,
+  type Row,
+  Table,
+  type WholeRow,
+  wireRounds,
+} from '../support/cheats/table.js';
 import { TORTURE } from '../support/torture.js';
 
 async function falsify(scenario: Scenario, row: Row): Promise<void> {

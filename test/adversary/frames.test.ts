@@ -23,13 +23,13 @@ import {
   report,
   sample,
   VICTIM,
-} from '../support/attacks.js';
-import { type Intercept, type TestParty, valuesOf } from '../support/memory-network.js';
-import { mutationsOf } from '../support/mutations.js';
-import { ABSENT, type Absent, at, leafPaths, samePlain, withAt } from '../support/plain.js';
-import { putTogether, takeApart } from '../support/raw-frames.js';
-import { CHEAT, type Scenario } from '../support/scenarios.js';
-import { type FieldPath, fieldsOf } from '../support/schemas.js';
+} from '../support/cheats/attacks.js';
+import { mutationsOf } from '../support/cheats/mutations.js';
+import { ABSENT, type Absent, at, leafPaths, samePlain, withAt } from '../support/cheats/plain.js';
+import { putTogether, takeApart } from '../support/cheats/raw-frames.js';
+import { CHEAT, type Scenario } from '../support/cheats/scenarios.js';
+import { type Intercept, type TestParty, valuesOf } from '../support/protocol/memory-network.js';
+import { type FieldPath, fieldsOf } from '../support/released/schemas.js';
 
 const PARTIES = ['alice', CHEAT, 'bob'];
 

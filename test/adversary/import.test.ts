@@ -7,9 +7,9 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { share } from '#src/crypto/access/sharing.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { importKey, importRounds } from '#src/protocol/import.js';
-import { assertNamed, assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheating.js';
-import { dealingAs } from '../support/dealing.js';
-import { runParties, type TestParty } from '../support/memory-network.js';
+import { assertNamed, assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheats/cheating.js';
+import { dealingAs } from '../support/cheats/dealing.js';
+import { runParties, type TestParty } from '../support/protocol/memory-network.js';
 
 const curve = curveByName('secp256k1');
 const parties = ['alice', 'bob', CHEAT];

@@ -6,10 +6,10 @@ import { test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import { signWith } from '#src/party/operations/sign.js';
-import { assertNobodyNamed, CHEAT, failureOf } from '../support/cheating.js';
-import { errorAt, runParties, type TestParty } from '../support/memory-network.js';
-import { Presigners, sessionOf } from '../support/presigning.js';
-import { signRequestOf } from '../support/stores.js';
+import { assertNobodyNamed, CHEAT, failureOf } from '../support/cheats/cheating.js';
+import { Presigners, sessionOf } from '../support/cheats/presigning.js';
+import { errorAt, runParties, type TestParty } from '../support/protocol/memory-network.js';
+import { signRequestOf } from '../support/storage/stores.js';
 
 const parties = ['alice', CHEAT];
 const presigners = await Presigners.of(parties);

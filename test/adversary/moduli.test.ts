@@ -21,7 +21,7 @@ import {
   verifyPrm,
 } from '#src/protocol/multiplication/paillier-jobs.js';
 import type { Run } from '#src/protocol/session/run.js';
-import { instead, type Substitute, widened, withJobs, withRun } from '../support/cheating.js';
+import { instead, type Substitute, widened, withJobs, withRun } from '../support/cheats/cheating.js';
 import {
   Factor,
   fillingPrime,
@@ -31,11 +31,11 @@ import {
   modulusOf,
   strangerKey,
   withSmallFactors,
-} from '../support/forgeries.js';
-import { errorAt, runParties } from '../support/memory-network.js';
-import { testPrivateKey } from '../support/primes.js';
-import { LEVEL } from '../support/proofs.js';
-import { setUpAt, testMultiplication } from '../support/protocols.js';
+} from '../support/cheats/forgeries.js';
+import { errorAt, runParties } from '../support/protocol/memory-network.js';
+import { testPrivateKey } from '../support/protocol/primes.js';
+import { LEVEL } from '../support/protocol/proofs.js';
+import { setUpAt, testMultiplication } from '../support/protocol/protocols.js';
 
 const curve = curveByName('P-256');
 const { p1: honestPrime } = testPrivateKey(1);

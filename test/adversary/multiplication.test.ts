@@ -6,10 +6,10 @@ import type { MultiplicationSetup, ScalarPair } from '#src/protocol/multiplicati
 import { sharingState } from '#src/protocol/refresh.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { Run } from '#src/protocol/session/run.js';
-import { assertNamed, assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheating.js';
-import { garbled, runParties, type TestParty } from '../support/memory-network.js';
-import { Presigners } from '../support/presigning.js';
-import { presignAt, quickSetups, testMultiplication } from '../support/protocols.js';
+import { assertNamed, assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheats/cheating.js';
+import { Presigners } from '../support/cheats/presigning.js';
+import { garbled, runParties, type TestParty } from '../support/protocol/memory-network.js';
+import { presignAt, quickSetups, testMultiplication } from '../support/protocol/protocols.js';
 
 const presigners = await Presigners.of(['alice', CHEAT]);
 const three = await Presigners.of(['alice', 'bob', CHEAT]);

@@ -9,11 +9,11 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
 import { refresh, refreshRounds } from '#src/protocol/refresh.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { assertNamed, CHEAT } from '../support/cheating.js';
-import { type Intercept, runParties, type TestParty, valuesOf } from '../support/memory-network.js';
-import { Presigners } from '../support/presigning.js';
-import { keygenAt, testMultiplication } from '../support/protocols.js';
-import { setField, tamper } from '../support/tamper.js';
+import { assertNamed, CHEAT } from '../support/cheats/cheating.js';
+import { Presigners } from '../support/cheats/presigning.js';
+import { setField, tamper } from '../support/cheats/tamper.js';
+import { type Intercept, runParties, type TestParty, valuesOf } from '../support/protocol/memory-network.js';
+import { keygenAt, testMultiplication } from '../support/protocol/protocols.js';
 
 const parties = ['alice', CHEAT];
 const policy = parsePolicy({ and: parties }, parties);

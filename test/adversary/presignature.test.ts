@@ -17,12 +17,12 @@ import { scalarField } from '#src/crypto/curve/fields.js';
 import { signWith } from '#src/party/operations/sign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { Run } from '#src/protocol/session/run.js';
-import { assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheating.js';
-import { outcomeOf, runParties, type TestParty, valuesOf } from '../support/memory-network.js';
-import { Presigners, sessionOf } from '../support/presigning.js';
-import { signItemsAt } from '../support/protocols.js';
-import { decodeDer, verify } from '../support/signatures.js';
-import { signRequestOf } from '../support/stores.js';
+import { assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheats/cheating.js';
+import { Presigners, sessionOf } from '../support/cheats/presigning.js';
+import { outcomeOf, runParties, type TestParty, valuesOf } from '../support/protocol/memory-network.js';
+import { signItemsAt } from '../support/protocol/protocols.js';
+import { decodeDer, verify } from '../support/protocol/signatures.js';
+import { signRequestOf } from '../support/storage/stores.js';
 
 const parties = ['alice', CHEAT];
 const presigners = await Presigners.of(parties);

@@ -13,12 +13,12 @@ import type { ProofContext } from '#src/crypto/zk/context.js';
 import { type Multiplication, scalarBytes, scalarsIn } from '#src/protocol/multiplication/multiplication.js';
 import type { Message1, Message2 } from '#src/protocol/multiplication/paillier-jobs.js';
 import * as jobs from '#src/protocol/multiplication/paillier-jobs.js';
-import { assertNamed, CHEAT, instead, withJobs } from '../support/cheating.js';
-import { forgeAff, forgeEnc } from '../support/forgeries.js';
-import { valuesOf } from '../support/memory-network.js';
-import { Presigners } from '../support/presigning.js';
-import { testPrivateKey } from '../support/primes.js';
-import { LEVEL } from '../support/proofs.js';
+import { assertNamed, CHEAT, instead, withJobs } from '../support/cheats/cheating.js';
+import { forgeAff, forgeEnc } from '../support/cheats/forgeries.js';
+import { Presigners } from '../support/cheats/presigning.js';
+import { valuesOf } from '../support/protocol/memory-network.js';
+import { testPrivateKey } from '../support/protocol/primes.js';
+import { LEVEL } from '../support/protocol/proofs.js';
 
 const presigners = await Presigners.of(['alice', CHEAT]);
 const { q } = presigners.curve;

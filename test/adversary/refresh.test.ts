@@ -22,10 +22,10 @@ import {
   cheatingAs,
   widened,
   withRun,
-} from '../support/cheating.js';
-import { type Dealing, dealingAs } from '../support/dealing.js';
-import { runParties, type TestParty, valuesOf } from '../support/memory-network.js';
-import { keygenAt, testMultiplication } from '../support/protocols.js';
+} from '../support/cheats/cheating.js';
+import { type Dealing, dealingAs } from '../support/cheats/dealing.js';
+import { runParties, type TestParty, valuesOf } from '../support/protocol/memory-network.js';
+import { keygenAt, testMultiplication } from '../support/protocol/protocols.js';
 
 const curve = curveByName('P-256');
 const parties = ['alice', 'bob', CHEAT];

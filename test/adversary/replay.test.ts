@@ -21,13 +21,13 @@ import {
   type Substitute,
   withJobs,
   withRun,
-} from '../support/cheating.js';
-import { dealingAs, type Opening, spyOn } from '../support/dealing.js';
-import { forgePrm } from '../support/forgeries.js';
-import { errorAt, runParties } from '../support/memory-network.js';
-import { Presigners } from '../support/presigning.js';
-import { testSafePrimes } from '../support/primes.js';
-import { keygenAt, setUpAt, testMultiplication } from '../support/protocols.js';
+} from '../support/cheats/cheating.js';
+import { dealingAs, type Opening, spyOn } from '../support/cheats/dealing.js';
+import { forgePrm } from '../support/cheats/forgeries.js';
+import { Presigners } from '../support/cheats/presigning.js';
+import { errorAt, runParties } from '../support/protocol/memory-network.js';
+import { testSafePrimes } from '../support/protocol/primes.js';
+import { keygenAt, setUpAt, testMultiplication } from '../support/protocol/protocols.js';
 
 const curve = curveByName('P-256');
 const parties = ['alice', CHEAT];

@@ -8,11 +8,11 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { jacobi } from '#src/crypto/math/modular.js';
 import { PrivateKey } from '#src/crypto/paillier/keys.js';
 import { makeKeys, verifyPrm } from '#src/protocol/multiplication/paillier-jobs.js';
-import { instead, type Substitute, withJobs } from '../support/cheating.js';
-import { forgePrm } from '../support/forgeries.js';
-import { errorAt, runParties } from '../support/memory-network.js';
-import { testSafePrimes } from '../support/primes.js';
-import { setUpAt, testMultiplication } from '../support/protocols.js';
+import { instead, type Substitute, withJobs } from '../support/cheats/cheating.js';
+import { forgePrm } from '../support/cheats/forgeries.js';
+import { errorAt, runParties } from '../support/protocol/memory-network.js';
+import { testSafePrimes } from '../support/protocol/primes.js';
+import { setUpAt, testMultiplication } from '../support/protocol/protocols.js';
 
 type Claim = Omit<Parameters<typeof forgePrm>[1], 'key'>;
 

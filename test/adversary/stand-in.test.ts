@@ -14,9 +14,9 @@ import { refreshRounds } from '#src/protocol/refresh.js';
 import { decodeFrame, type HelloFrame, type RoundFrame } from '#src/protocol/session/frames.js';
 import { type AnyRound, peerMap, type Run } from '#src/protocol/session/run.js';
 import { confirmedSetupRounds, setup } from '#src/protocol/setup.js';
-import { errorAt, type Intercept, valuesOf } from '../support/memory-network.js';
-import { assertSignature } from '../support/signatures.js';
-import { type Home, Homes } from '../support/stores.js';
+import { errorAt, type Intercept, valuesOf } from '../support/protocol/memory-network.js';
+import { assertSignature } from '../support/protocol/signatures.js';
+import { type Home, Homes } from '../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const HONEST = ['alice', 'bob'];

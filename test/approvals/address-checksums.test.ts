@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { parseAcceptedPolicy, parseApprovalPolicy } from '#src/approvals/policy.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { parseCluster } from '#src/config/cluster.js';
-import { PAYEE, type PolicyFile, policyFile } from '../support/approvals.js';
+import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
 const MISTYPED = PAYEE.replace('6991', '6919');
 const BECH32 = 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t5';

@@ -7,7 +7,13 @@ import {
   personalApprovalSchema,
 } from '#src/approvals/assertion.js';
 import { parseApprovalPolicy } from '#src/approvals/policy.js';
-import { Authenticator, type Ceremony, CONSOLES, PEOPLE, policyFile } from '../support/approvals.js';
+import {
+  Authenticator,
+  type Ceremony,
+  CONSOLES,
+  PEOPLE,
+  policyFile,
+} from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
 const ID = 'ab'.repeat(32);

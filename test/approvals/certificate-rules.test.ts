@@ -9,9 +9,9 @@ import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { readContent } from '#src/content/content.js';
 import { bytesToBigint } from '#src/core/bytes.js';
-import { policyFile } from '../support/approvals.js';
-import { keyOn } from '../support/content.js';
-import { policyWith } from '../support/people.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import { policyWith } from '../support/approvals/people.js';
+import { keyOn } from '../support/input/content.js';
 
 const NOW = new Date('2026-03-02T12:00:00Z');
 const DAY = 86_400_000;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { changesOf, newWarnings } from '#src/approvals/changes.js';
 import { parseApprovalPolicy } from '#src/approvals/policy.js';
-import { PAYEE, type PolicyFile, policyFile } from '../support/approvals.js';
+import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
 const policyWith = (change: (file: PolicyFile) => void) => {
   const file = policyFile();

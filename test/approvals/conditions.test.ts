@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { CONTENT_ROWS, REQUEST_ROWS } from '#src/approvals/conditions.js';
 import { parseApprovalPolicy, ruleSchema } from '#src/approvals/policy.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
-import { policyFile } from '../support/approvals.js';
+import { policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
 const OPEN = { name: 'open', operation: 'sign', approvals: 0 };

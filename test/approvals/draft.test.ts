@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { firstDraft, nextDraft } from '#src/approvals/draft.js';
 import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import { readApprovalPolicy } from '#src/approvals/rules.js';
-import { Authenticator, policyFile } from '../support/approvals.js';
+import { Authenticator, policyFile } from '../support/approvals/approvals.js';
 
 const read = (text: string) => readApprovalPolicy(text, 'approvals.json');
 

@@ -4,9 +4,9 @@ import { test } from 'node:test';
 import { namesOf } from '#src/approvals/key-names.js';
 import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
-import { policyFile } from '../support/approvals.js';
-import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../support/named-keys.js';
-import { policyWith } from '../support/people.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../support/approvals/named-keys.js';
+import { policyWith } from '../support/approvals/people.js';
 
 /** How `rules` judge a request that gives the key `from` the name `to`. `given` are `person@console`. */
 function judged(rules: readonly Rule[], from: string | null, to: string | null, ...given: string[]) {

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { enrolmentId, type FirstUse, People } from '#src/approvals/people.js';
 import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import { MAX_SUSPENDED, Suspensions } from '#src/approvals/suspensions.js';
-import { Authenticator, CONSOLES, policyFile } from '../support/approvals.js';
+import { Authenticator, CONSOLES, policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
 

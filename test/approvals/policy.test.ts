@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import { OPERATIONS, parseApprovalPolicy } from '#src/approvals/policy.js';
 import { requestSchema } from '#src/party/operations/table.js';
-import { Authenticator, PEOPLE, type PolicyFile, policyFile } from '../support/approvals.js';
+import { Authenticator, PEOPLE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
 const read = (file: unknown) => parseApprovalPolicy(JSON.stringify(file), 'approvals.json');
 

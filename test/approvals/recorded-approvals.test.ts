@@ -9,10 +9,10 @@ import { approvals } from '#src/party/operations/approvals.js';
 import { auditFiles } from '#src/storage/audit/log.js';
 import type { AuditEvent, AuditEventOf, AuditRecord } from '#src/storage/audit/record.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
-import { policyFile } from '../support/approvals.js';
-import { forgedLines, putLog, writeLog } from '../support/audit-logs.js';
-import { DaemonsWithKey, nobody, recordsOf, signContent } from '../support/daemons.js';
-import { approveAt, policyWith, TWO_PEOPLE } from '../support/people.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import { approveAt, policyWith, TWO_PEOPLE } from '../support/approvals/people.js';
+import { DaemonsWithKey, nobody, recordsOf, signContent } from '../support/daemons/daemons.js';
+import { forgedLines, putLog, writeLog } from '../support/storage/audit-logs.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);

@@ -9,7 +9,7 @@ import {
   readApprovalPolicy,
 } from '#src/approvals/rules.js';
 import type { Facts } from '#src/content/kind.js';
-import { PAYEE, type PolicyFile, policyFile } from '../support/approvals.js';
+import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
 /** The sound file, changed. */
 function policyWith(change: (file: PolicyFile) => void = () => {}) {

@@ -7,7 +7,7 @@ import { type ApprovalPolicy, parseApprovalPolicy } from '#src/approvals/policy.
 import { SPENDING_FILE, Spending } from '#src/approvals/spending.js';
 import { MpcError } from '#src/core/errors.js';
 import { folderInMemory, folderOnDisk } from '#src/storage/files/folder.js';
-import { policyFile } from '../support/approvals.js';
+import { policyFile } from '../support/approvals/approvals.js';
 
 const path = mkdtempSync(join(tmpdir(), 'mpc-spending-'));
 after(() => rmSync(path, { recursive: true }));

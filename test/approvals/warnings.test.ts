@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
-import { Authenticator, type PolicyFile, policyFile } from '../support/approvals.js';
+import { Authenticator, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
 function warnings(change: (file: PolicyFile) => void, signers?: Policy): string[] {
   const file = policyFile();

@@ -48,7 +48,7 @@ import {
   type RequestFields,
   requestFor,
   SPELT_OUT_REQUEST,
-} from '../support/certificate-requests.js';
+} from '../support/network/certificate-requests.js';
 
 /** Signs one request. */
 const signRequest = async (

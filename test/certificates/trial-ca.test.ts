@@ -19,7 +19,7 @@ import * as x509 from '@peculiar/x509';
 import { loadIdentity } from '#src/certificates/identity.js';
 import { makeCertificates } from '#src/certificates/trial-ca.js';
 import { type ClusterConfig, loadCluster } from '#src/config/cluster.js';
-import { TestAuthority } from '../support/certs.js';
+import { TestAuthority } from '../support/network/certs.js';
 
 const DAY = 86_400_000;
 const root = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-certs-'));

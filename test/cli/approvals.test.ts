@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { enrolmentId } from '#src/approvals/people.js';
 import { freePort } from '../network/node.js';
-import { PEOPLE, policyFile } from '../support/approvals.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { command, REPOSITORY } from '../support/command.js';
-import { DaemonProcesses } from '../support/daemon-processes.js';
+import { PEOPLE, policyFile } from '../support/approvals/approvals.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { command, REPOSITORY } from '../support/processes/command.js';
 import { until } from '../support/until.js';
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-approvals-'));

@@ -4,6 +4,8 @@ import { appendFileSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } 
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { AuditLog } from '#src/storage/audit/log.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { command, type Ended } from '../support/processes/command.js';
 import {
   everything,
   linesIn,
@@ -12,9 +14,7 @@ import {
   signature,
   textOf,
   writeLog,
-} from '../support/audit-logs.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { command, type Ended } from '../support/command.js';
+} from '../support/storage/audit-logs.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();

@@ -9,8 +9,8 @@ import { toHex } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
-import { allShares, backupOf, newRecoveryKey, PARTIES } from '../support/backups.js';
-import { command, LAUNCHER } from '../support/command.js';
+import { command, LAUNCHER } from '../support/processes/command.js';
+import { allShares, backupOf, newRecoveryKey, PARTIES } from '../support/protocol/backups.js';
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-quorum-'));
 after(() => rmSync(cwd, { recursive: true }));

@@ -13,9 +13,9 @@ import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
 import { readRecipientText } from '#src/party/backups/recipient-text.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { recipientFromText } from '#src/protocol/backup/trustees-file.js';
-import { allShares, backupOf, type Shared } from '../support/backups.js';
-import { command, LAUNCHER } from '../support/command.js';
-import { wrapped } from '../support/saved-forms.js';
+import { wrapped } from '../support/input/saved-forms.js';
+import { command, LAUNCHER } from '../support/processes/command.js';
+import { allShares, backupOf, type Shared } from '../support/protocol/backups.js';
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-trustees-'));
 after(() => rmSync(cwd, { recursive: true }));

@@ -8,8 +8,8 @@ import { toHex } from '#src/core/bytes.js';
 import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { recipientFromPem } from '#src/protocol/backup/recipient.js';
-import { backupOf, type Shared, sharedKey } from '../support/backups.js';
-import { command, type Ended } from '../support/command.js';
+import { command, type Ended } from '../support/processes/command.js';
+import { backupOf, type Shared, sharedKey } from '../support/protocol/backups.js';
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-backup-'));
 after(() => rmSync(cwd, { recursive: true }));

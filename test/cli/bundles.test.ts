@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadIdentity } from '#src/certificates/identity.js';
 import { loadCluster } from '#src/config/cluster.js';
-import { command, type Ended } from '../support/command.js';
-import { PASSPHRASE, temporaryFolder } from '../support/stored-keys.js';
+import { command, type Ended } from '../support/processes/command.js';
+import { PASSPHRASE, temporaryFolder } from '../support/storage/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
 after(remove);

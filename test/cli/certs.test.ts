@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { command, REPOSITORY } from '../support/command.js';
+import { command, REPOSITORY } from '../support/processes/command.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-certs-'));
 after(() => rmSync(folder, { recursive: true }));

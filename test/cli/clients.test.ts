@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PERMISSIONS } from '#src/service/clients/clients.js';
-import { command, REPOSITORY } from '../support/command.js';
+import { command, REPOSITORY } from '../support/processes/command.js';
 
 test('clients add names the rights that there are, before it looks for a daemon', async () => {
   const args = ['clients', 'add', 'shop', '--keys=treasury', '--may=sign,delete'];

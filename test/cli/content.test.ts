@@ -33,14 +33,14 @@ import { publicKeyToAddress } from 'viem/accounts';
 import { exitStatus, type PartyName } from '#src/core/errors.js';
 import { connect } from '#src/library/connect.js';
 import type { CommandResult } from '#src/service/schemas.js';
-import { startAnvil } from '../support/anvil.js';
-import { clusterFolders, eventsIn, type PrintedSignature } from '../support/cluster-folder.js';
-import { LAUNCHER } from '../support/command.js';
-import { lacks, utf8 } from '../support/content.js';
-import { DaemonProcesses, errorIn, resultIn } from '../support/daemon-processes.js';
-import { psbtSpending, signingInput } from '../support/drafts.js';
-import { isSigned } from '../support/signatures.js';
-import { keyBlob, signatureFile, toBeSigned } from '../support/ssh.js';
+import { psbtSpending, signingInput } from '../support/approvals/drafts.js';
+import { DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
+import { lacks, utf8 } from '../support/input/content.js';
+import { clusterFolders, eventsIn, type PrintedSignature } from '../support/processes/cluster-folder.js';
+import { LAUNCHER } from '../support/processes/command.js';
+import { startAnvil } from '../support/programs/anvil.js';
+import { keyBlob, signatureFile, toBeSigned } from '../support/programs/ssh.js';
+import { isSigned } from '../support/protocol/signatures.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const APPROVALS: Readonly<Record<PartyName, object>> = {

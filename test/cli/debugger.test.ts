@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { REPOSITORY, startCommand } from '../support/command.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { REPOSITORY, startCommand } from '../support/processes/command.js';
 
 const makeFolder = clusterFolders();
 

@@ -8,9 +8,9 @@ import { test } from 'node:test';
 import type { DoneEvent } from '#src/cli/ui.js';
 import { STEPS } from '#src/party/events.js';
 import { HOST } from '../network/node.js';
-import { clusterFolders, eventsIn } from '../support/cluster-folder.js';
-import { command, LAUNCHER, start, startCommand, unfolded } from '../support/command.js';
-import { isSigned } from '../support/signatures.js';
+import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
+import { command, LAUNCHER, start, startCommand, unfolded } from '../support/processes/command.js';
+import { isSigned } from '../support/protocol/signatures.js';
 import { until } from '../support/until.js';
 
 const place = clusterFolders();

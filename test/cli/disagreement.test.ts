@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { startParty } from '../support/ceremonies.js';
-import { clusterFolders, clusterJson } from '../support/cluster-folder.js';
+import { startParty } from '../support/processes/ceremonies.js';
+import { clusterFolders, clusterJson } from '../support/processes/cluster-folder.js';
 
 const makeFolder = clusterFolders();
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { freePort, HOST } from '../network/node.js';
-import { command } from '../support/command.js';
+import { command } from '../support/processes/command.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-engine-'));
 after(() => rmSync(folder, { recursive: true }));

@@ -5,8 +5,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { LAUNCHER, REPOSITORY } from '../support/command.js';
-import { temporaryFolder } from '../support/stored-keys.js';
+import { LAUNCHER, REPOSITORY } from '../support/processes/command.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { until } from '../support/until.js';
 
 const { folder: root, remove } = temporaryFolder();

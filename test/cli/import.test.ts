@@ -5,10 +5,10 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { LAUNCHER } from '../support/command.js';
-import { DaemonProcesses } from '../support/daemon-processes.js';
-import { Searched, soughtOf } from '../support/secret-search.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { LAUNCHER } from '../support/processes/command.js';
+import { Searched, soughtOf } from '../support/secrets/secret-search.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();

@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadCluster } from '#src/config/cluster.js';
-import { command, type Ended, REPOSITORY } from '../support/command.js';
-import { PASSPHRASE, temporaryFolder } from '../support/stored-keys.js';
+import { command, type Ended, REPOSITORY } from '../support/processes/command.js';
+import { PASSPHRASE, temporaryFolder } from '../support/storage/stored-keys.js';
 
 const { folder: cwd, remove } = temporaryFolder();
 after(remove);

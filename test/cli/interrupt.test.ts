@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { startCommand } from '../support/command.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { startCommand } from '../support/processes/command.js';
 
 const makeFolder = clusterFolders();
 

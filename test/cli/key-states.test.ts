@@ -1,10 +1,10 @@
 // What users see of disabled, archived and deleted keys, without daemons.
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { unfolded } from '../support/command.js';
-import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
-import { openKeystore } from '../support/stored-keys.js';
+import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { unfolded } from '../support/processes/command.js';
+import { openKeystore } from '../support/storage/stored-keys.js';
 
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();

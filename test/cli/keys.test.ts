@@ -24,11 +24,11 @@ import {
   eventsIn,
   type PrintedEvent,
   type PrintedResult,
-} from '../support/cluster-folder.js';
-import { type Ended, startCommand, unfolded } from '../support/command.js';
-import { copyFolder } from '../support/copy-folder.js';
-import { isSigned } from '../support/signatures.js';
-import { COST, PASSPHRASE, secretOf } from '../support/stored-keys.js';
+} from '../support/processes/cluster-folder.js';
+import { type Ended, startCommand, unfolded } from '../support/processes/command.js';
+import { isSigned } from '../support/protocol/signatures.js';
+import { copyFolder } from '../support/storage/copy-folder.js';
+import { COST, PASSPHRASE, secretOf } from '../support/storage/stored-keys.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const POLICY = { policy: { threshold: 2, of: PARTIES } };

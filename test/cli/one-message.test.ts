@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import type { OrderOf } from '#src/party/operations/table.js';
-import { clusterFolders, eventsIn } from '#test/support/cluster-folder.js';
-import { DaemonProcesses, resultIn } from '#test/support/daemon-processes.js';
+import { DaemonProcesses, resultIn } from '#test/support/daemons/daemon-processes.js';
+import { clusterFolders, eventsIn } from '#test/support/processes/cluster-folder.js';
 import { until } from '#test/support/until.js';
 
 /** Bob's program has a list of forbidden words, and keeps its last input. At alice, the user decides. */

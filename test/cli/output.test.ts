@@ -19,9 +19,9 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isRead, tellResult } from '#src/cli/ui.js';
 import { HOST } from '../network/node.js';
-import { approved, forgedLines, opened, putLog } from '../support/audit-logs.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { LAUNCHER, start } from '../support/command.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { LAUNCHER, start } from '../support/processes/command.js';
+import { approved, forgedLines, opened, putLog } from '../support/storage/audit-logs.js';
 import { until } from '../support/until.js';
 
 const makeFolder = clusterFolders();

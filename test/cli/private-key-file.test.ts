@@ -13,7 +13,7 @@ import { encryptKeystoreJsonSync, Wallet } from 'ethers';
 import { readPrivateKey } from '#src/cli/private-key-file.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import type { MpcError } from '#src/core/errors.js';
-import { pemForms, savedForms, wrapped } from '../support/saved-forms.js';
+import { pemForms, savedForms, wrapped } from '../support/input/saved-forms.js';
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-key-files-'));
 after(() => rmSync(cwd, { recursive: true }));

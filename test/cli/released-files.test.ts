@@ -9,11 +9,11 @@ import { type Backup, parseBackup } from '#src/protocol/backup/backup-file.js';
 import { answerRequest, isTrusteeBackup, Opening } from '#src/protocol/backup/opening.js';
 import { privateKeyFromPem, type RecipientPrivateKey } from '#src/protocol/backup/recipient.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { assertSigned, DaemonProcesses } from '../support/daemon-processes.js';
-import { everythingIn, PARTIES, recordRelease, restoreState, TRUSTEES } from '../support/release.js';
-import { FIXTURES, IS_RECORDING, RELEASE } from '../support/released-formats.js';
-import { openKeystore } from '../support/stored-keys.js';
+import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { everythingIn, PARTIES, recordRelease, restoreState, TRUSTEES } from '../support/released/release.js';
+import { FIXTURES, IS_RECORDING, RELEASE } from '../support/released/released-formats.js';
+import { openKeystore } from '../support/storage/stored-keys.js';
 
 const makeFolder = clusterFolders();
 const isFixture = (name: string): boolean => name.startsWith('release-');

@@ -4,10 +4,10 @@ import { chmodSync, cpSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { clusterFolders, eventsIn, type PrintedResult } from '../support/cluster-folder.js';
-import { type Ended, startCommand } from '../support/command.js';
-import { resultIn } from '../support/daemon-processes.js';
-import { isSigned } from '../support/signatures.js';
+import { resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders, eventsIn, type PrintedResult } from '../support/processes/cluster-folder.js';
+import { type Ended, startCommand } from '../support/processes/command.js';
+import { isSigned } from '../support/protocol/signatures.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 /** `import.meta.url` is that of the compiled test. */

@@ -16,10 +16,10 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { recoverShare } from '#src/protocol/backup/backup.js';
 import { type Backup, parseBackup } from '#src/protocol/backup/backup-file.js';
 import { privateKeyFromPem } from '#src/protocol/backup/recipient.js';
-import { clusterFolders, eventsIn } from '../support/cluster-folder.js';
-import { type Ended, startCommand } from '../support/command.js';
-import { Searched, soughtOf } from '../support/secret-search.js';
-import { decodeDer } from '../support/signatures.js';
+import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
+import { type Ended, startCommand } from '../support/processes/command.js';
+import { decodeDer } from '../support/protocol/signatures.js';
+import { Searched, soughtOf } from '../support/secrets/secret-search.js';
 
 const PARTIES = ['alice', 'bob'];
 const RECORDER = pathToFileURL(join(import.meta.dirname, '..', 'support', 'secret-recorder.js')).href;

@@ -5,9 +5,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
-import { clusterFolders, type PrintedResult } from '../support/cluster-folder.js';
-import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
-import { isSigned, recoveredKey } from '../support/signatures.js';
+import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders, type PrintedResult } from '../support/processes/cluster-folder.js';
+import { isSigned, recoveredKey } from '../support/protocol/signatures.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const FORMATS = ['der', 'compact', 'ethereum'] as const;

@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { LAUNCHER, start } from '../support/command.js';
-import { modulesIn, packagesIn } from '../support/loaded-packages.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { LAUNCHER, start } from '../support/processes/command.js';
+import { modulesIn, packagesIn } from '../support/processes/loaded-packages.js';
 
-const HOOKS = import.meta.resolve('../support/loaded-modules.js');
+const HOOKS = import.meta.resolve('../support/processes/loaded-modules.js');
 
 /** Starts the program, which then tells on standard output what it loads. */
 const startTelling = (args: readonly string[], cwd?: string) =>

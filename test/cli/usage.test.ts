@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { buildProgram, runProgram } from '#src/cli/program.js';
 import { ERROR_CODES, MpcError } from '#src/core/errors.js';
-import { command, LAUNCHER, start } from '../support/command.js';
+import { command, LAUNCHER, start } from '../support/processes/command.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-usage-'));
 after(() => rmSync(folder, { recursive: true }));

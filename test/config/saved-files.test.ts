@@ -14,10 +14,10 @@ import { savedText } from '#src/core/saved-text.js';
 import { PolicyFile } from '#src/daemon/approvals/policy-file.js';
 import { readToken } from '#src/doors/http/token.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
-import { policyFile } from '../support/approvals.js';
-import { command } from '../support/command.js';
-import { encodedForms, pemForms, savedForms, wrapped } from '../support/saved-forms.js';
-import { temporaryFolder } from '../support/stored-keys.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import { encodedForms, pemForms, savedForms, wrapped } from '../support/input/saved-forms.js';
+import { command } from '../support/processes/command.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);

@@ -9,7 +9,7 @@ import type { SigningKey } from '#src/content/kind.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { toHex } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { refused } from '../support/content.js';
+import { refused } from '../support/input/content.js';
 
 const master = HDKey.fromMasterSeed(new Uint8Array(32).fill(7));
 const stranger = HDKey.fromMasterSeed(new Uint8Array(32).fill(8));

@@ -13,7 +13,7 @@ import * as x509 from '@peculiar/asn1-x509';
 import { describe, readContent } from '#src/content/content.js';
 import type { Context } from '#src/content/kind.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
-import { keyOn, lacks, refused } from '../support/content.js';
+import { keyOn, lacks, refused } from '../support/input/content.js';
 
 const skip = lacks('openssl');
 const folder = mkdtempSync(join(tmpdir(), 'certificates-'));

@@ -9,8 +9,8 @@ import { fileURLToPath } from 'node:url';
 import { checkKinds, describe, isKindName, KINDS, type KindName, readContent } from '#src/content/content.js';
 import type { Kind } from '#src/content/kind.js';
 import { toHex } from '#src/core/bytes.js';
-import { keyOn, refused, utf8 } from '../support/content.js';
-import { modulesIn, packagesIn } from '../support/loaded-packages.js';
+import { keyOn, refused, utf8 } from '../support/input/content.js';
+import { modulesIn, packagesIn } from '../support/processes/loaded-packages.js';
 
 const p256 = { key: keyOn('P-256') };
 const secp256k1 = { key: keyOn('secp256k1') };
@@ -61,7 +61,7 @@ test('docs/content.md lists every kind', () => {
 });
 
 test('libraries are loaded when a message needs them, not with the table of kinds', () => {
-  const hooks = import.meta.resolve('../support/loaded-modules.js');
+  const hooks = import.meta.resolve('../support/processes/loaded-modules.js');
   const source = `await import('${import.meta.resolve('#src/content/content.js')}')`;
   const options = ['--import', hooks, '--input-type=module', '--eval', source];
   const output = execFileSync(process.execPath, options, { encoding: 'utf8' });

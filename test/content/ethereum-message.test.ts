@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { hashMessage } from 'viem';
 import { readContent } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
-import { keyOn, refused, utf8 } from '../support/content.js';
+import { keyOn, refused, utf8 } from '../support/input/content.js';
 
 const context = { key: keyOn('secp256k1') };
 

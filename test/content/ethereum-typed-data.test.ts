@@ -5,7 +5,7 @@ import { type Hex, hashTypedData, type TypedDataDefinition } from 'viem';
 import { describe, readContent } from '#src/content/content.js';
 import type { Reading } from '#src/content/kind.js';
 import { toHex } from '#src/core/bytes.js';
-import { keyOn, refused, utf8 } from '../support/content.js';
+import { keyOn, refused, utf8 } from '../support/input/content.js';
 
 const context = { key: keyOn('secp256k1') };
 const json = (data: unknown): Uint8Array =>

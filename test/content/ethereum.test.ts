@@ -21,7 +21,7 @@ import { tokenList } from '#src/config/token-list.js';
 import { describe, readContent } from '#src/content/content.js';
 import { chainText, coinOf } from '#src/content/ethereum-assets.js';
 import { toHex } from '#src/core/bytes.js';
-import { keyOn, refused } from '../support/content.js';
+import { keyOn, refused } from '../support/input/content.js';
 
 const SECRET = 7n;
 const secretHex: Hex = `0x${SECRET.toString(16).padStart(64, '0')}`;

@@ -5,10 +5,16 @@ import { test } from 'node:test';
 import { Transaction, Wallet } from 'ethers';
 import { KINDS, type KindName, plainMessage, readContent } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
-import { keyOn, lacks, refused, utf8 } from '../support/content.js';
-import { opensslDraft, psbtSpending, runWith, signingInput, TYPED_DATA } from '../support/drafts.js';
-import { encodedForms, savedForms, wrapped } from '../support/saved-forms.js';
-import { toBeSigned } from '../support/ssh.js';
+import {
+  opensslDraft,
+  psbtSpending,
+  runWith,
+  signingInput,
+  TYPED_DATA,
+} from '../support/approvals/drafts.js';
+import { keyOn, lacks, refused, utf8 } from '../support/input/content.js';
+import { encodedForms, savedForms, wrapped } from '../support/input/saved-forms.js';
+import { toBeSigned } from '../support/programs/ssh.js';
 
 const skip = lacks('openssl');
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');

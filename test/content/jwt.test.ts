@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { exportJWK, generateKeyPair, importJWK, jwtVerify, SignJWT } from 'jose';
 import { describe, readContent } from '#src/content/content.js';
-import { keyOn, refused, utf8 } from '../support/content.js';
+import { keyOn, refused, utf8 } from '../support/input/content.js';
 
 const context = { key: keyOn('P-256') };
 

@@ -14,9 +14,15 @@ import { finisherOf } from '#src/content/signed.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { privateKeyPem, Signature } from '#src/crypto/curve/ecdsa.js';
-import { lacks, utf8 } from '../support/content.js';
-import { opensslDraft, psbtSpending, runWith, signingInput, TYPED_DATA } from '../support/drafts.js';
-import { keyBlob, string, toBeSigned } from '../support/ssh.js';
+import {
+  opensslDraft,
+  psbtSpending,
+  runWith,
+  signingInput,
+  TYPED_DATA,
+} from '../support/approvals/drafts.js';
+import { lacks, utf8 } from '../support/input/content.js';
+import { keyBlob, string, toBeSigned } from '../support/programs/ssh.js';
 
 const master = HDKey.fromMasterSeed(new Uint8Array(32).fill(7));
 const secretAt = (path: readonly number[]): Uint8Array => master.derive(['m', ...path].join('/')).privateKey!;

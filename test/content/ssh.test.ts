@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { describe, readContent } from '#src/content/content.js';
-import { keyOn, lacks, refused, utf8 } from '../support/content.js';
-import { keyBlob, signatureFile, string, toBeSigned } from '../support/ssh.js';
+import { keyOn, lacks, refused, utf8 } from '../support/input/content.js';
+import { keyBlob, signatureFile, string, toBeSigned } from '../support/programs/ssh.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ssh-'));
 after(() => rmSync(folder, { recursive: true }));

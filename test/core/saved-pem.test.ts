@@ -3,7 +3,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
 import { savedPem } from '#src/core/saved-pem.js';
 import { savedText } from '#src/core/saved-text.js';
-import { pemForms } from '../support/saved-forms.js';
+import { pemForms } from '../support/input/saved-forms.js';
 
 const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const PUBLIC = publicKey.export({ type: 'spki', format: 'pem' }).toString();

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isSavedText, savedBase64, savedBytes, savedHex, savedText } from '#src/core/saved-text.js';
-import { encodedForms } from '../support/saved-forms.js';
+import { encodedForms } from '../support/input/saved-forms.js';
 
 const TEXT = ' first line: é € 😀 \n\nlast\n';
 

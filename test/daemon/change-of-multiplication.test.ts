@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { SETUP_FORMS } from '#src/protocol/multiplication/multiplication.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemon-processes.js';
-import { openKeystore } from '../support/stored-keys.js';
+import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { openKeystore } from '../support/storage/stored-keys.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();

@@ -14,7 +14,7 @@ import {
 } from '#src/daemon/control-messages.js';
 import type { Item } from '#src/party/operations/sign.js';
 import type { Request } from '#src/party/operations/table.js';
-import { MESSAGES, REQUESTS } from '../support/control-messages.js';
+import { MESSAGES, REQUESTS } from '../support/daemons/control-messages.js';
 
 const { sign: content, keygen: keygenRequest } = REQUESTS;
 const [item] = content.items as [Item];

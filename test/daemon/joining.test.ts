@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { assertSigned, DaemonProcesses } from '../support/daemon-processes.js';
+import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { until } from '../support/until.js';
 
 const PRESENT = ['alice', 'bob', 'charlie'];

@@ -4,10 +4,10 @@ import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { RequestQueue } from '#src/daemon/requests/request-queue.js';
-import { TestClock } from '../support/clock.js';
-import { countHeld } from '../support/collected.js';
-import { DaemonsWithKey, failure, nobody, signContent } from '../support/daemons.js';
-import { itemOf } from '../support/stores.js';
+import { TestClock } from '../support/daemons/clock.js';
+import { DaemonsWithKey, failure, nobody, signContent } from '../support/daemons/daemons.js';
+import { countHeld } from '../support/secrets/collected.js';
+import { itemOf } from '../support/storage/stores.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);

@@ -10,9 +10,9 @@ import type { TLSSocket } from 'node:tls';
 import { exitStatus, type PartyName } from '#src/core/errors.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { freePort } from '../network/node.js';
-import { clusterFolders, eventsIn, type PrintedResult } from '../support/cluster-folder.js';
-import { type Running, unfolded } from '../support/command.js';
-import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemon-processes.js';
+import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders, eventsIn, type PrintedResult } from '../support/processes/cluster-folder.js';
+import { type Running, unfolded } from '../support/processes/command.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie', 'dave'];

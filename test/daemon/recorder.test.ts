@@ -6,9 +6,9 @@ import { after, test } from 'node:test';
 import type { MpcError } from '#src/core/errors.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
-import { approved, asksToSign, opened } from '../support/audit-logs.js';
-import { onFaultyDisk } from '../support/faulty-disk.js';
-import { temporaryFolder } from '../support/stored-keys.js';
+import { approved, asksToSign, opened } from '../support/storage/audit-logs.js';
+import { onFaultyDisk } from '../support/storage/faulty-disk.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { until } from '../support/until.js';
 
 /** A recorder that waits for the test before each sync, and again before it hears of the end. */

@@ -5,9 +5,9 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { REPOSITORY } from '../support/command.js';
-import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
+import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { REPOSITORY } from '../support/processes/command.js';
 
 const PARTIES = ['alice', 'bob'];
 const LAUNCHER = join(REPOSITORY, 'scripts/ecdsa-mpc.js');

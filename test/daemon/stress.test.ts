@@ -15,7 +15,7 @@ import {
   refreshContent,
   signContent,
   type TestDaemon,
-} from '../support/daemons.js';
+} from '../support/daemons/daemons.js';
 import { Chance, count, either } from '../support/torture.js';
 import { until } from '../support/until.js';
 

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { REPOSITORY } from '../support/command.js';
-import { assertSigned, DaemonProcesses } from '../support/daemon-processes.js';
+import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { REPOSITORY } from '../support/processes/command.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie', 'dave'];

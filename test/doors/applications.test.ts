@@ -30,8 +30,8 @@ import {
 } from 'viem';
 import type { CommandResult } from '#src/service/schemas.js';
 import { freePort } from '../network/node.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
+import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();

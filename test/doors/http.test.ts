@@ -16,8 +16,14 @@ import { type Client, secretText } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import type { Status } from '#src/service/schemas.js';
 import { freePort, HOST } from '../network/node.js';
-import { type Credentials, TestAuthority } from '../support/certs.js';
-import { always, DaemonsWithKey, hasRequests, type TestDaemon, undecided } from '../support/daemons.js';
+import {
+  always,
+  DaemonsWithKey,
+  hasRequests,
+  type TestDaemon,
+  undecided,
+} from '../support/daemons/daemons.js';
+import { type Credentials, TestAuthority } from '../support/network/certs.js';
 
 const TIMEOUT = { timeout: 60_000 };
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);

@@ -15,8 +15,8 @@ import { Announcements, ClientRequests } from '#src/service/clients/requests.js'
 import { type CommandContext, handleCommand } from '#src/service/commands.js';
 import type { OperationResult, Status } from '#src/service/schemas.js';
 import { freePort, HOST } from '../network/node.js';
-import { policyFile } from '../support/approvals.js';
-import { always, type Daemons, DaemonsWithKey, nobody } from '../support/daemons.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import { always, type Daemons, DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
 import { until } from '../support/until.js';
 
 process.env.AWS_EC2_METADATA_DISABLED = 'true';

@@ -16,9 +16,9 @@ import { secretText } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import type { CommandContext } from '#src/service/commands.js';
 import { freePort, HOST } from '../network/node.js';
-import { TestAuthority } from '../support/certs.js';
-import { REPOSITORY } from '../support/command.js';
-import { DaemonsWithKey } from '../support/daemons.js';
+import { DaemonsWithKey } from '../support/daemons/daemons.js';
+import { TestAuthority } from '../support/network/certs.js';
+import { REPOSITORY } from '../support/processes/command.js';
 import { until } from '../support/until.js';
 
 const skip = spawnSync('nginx', ['-v']).error !== undefined && 'nginx is not on PATH';

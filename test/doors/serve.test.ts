@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
 import { dialRaw } from '../network/node.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { DaemonProcesses } from '../support/daemon-processes.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
 
 const makeFolder = clusterFolders();
 

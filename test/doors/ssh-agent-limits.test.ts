@@ -13,9 +13,9 @@ import { SshAgent } from '#src/doors/ssh-agent.js';
 import { inForce } from '#src/party/key-ring.js';
 import { type CommandContext, handleCommand } from '#src/service/commands.js';
 import type { OperationResult, Status } from '#src/service/schemas.js';
-import { TestClock } from '../support/clock.js';
-import { DaemonsWithKey, nobody } from '../support/daemons.js';
-import { toBeSigned } from '../support/ssh.js';
+import { TestClock } from '../support/daemons/clock.js';
+import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
+import { toBeSigned } from '../support/programs/ssh.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { freePort } from '../network/node.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
+import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob'];

@@ -7,10 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { asMpcError, type ErrorCode, type MpcError, type PartyName } from '#src/core/errors.js';
 import type { EventSink } from '#src/party/events.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
-import { proxyLines } from '../support/ceremonies.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { assertSigned, DaemonProcesses } from '../support/daemon-processes.js';
-import type { TcpProxy } from '../support/proxy.js';
+import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import type { TcpProxy } from '../support/network/proxy.js';
+import { proxyLines } from '../support/processes/ceremonies.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { Chance, count, either, TORTURE } from '../support/torture.js';
 import { until } from '../support/until.js';
 

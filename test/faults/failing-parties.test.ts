@@ -16,9 +16,9 @@ import {
   proxyLines,
   startParty,
   temporaryFiles,
-} from '../support/ceremonies.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { type Ended, STUCK_IN, unfolded } from '../support/command.js';
+} from '../support/processes/ceremonies.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { type Ended, STUCK_IN, unfolded } from '../support/processes/command.js';
 import { Chance, count, either } from '../support/torture.js';
 
 const makeFolder = clusterFolders();

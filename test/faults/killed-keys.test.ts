@@ -10,10 +10,10 @@ import type { PartyName } from '#src/core/errors.js';
 import { printId } from '#src/protocol/key-share.js';
 import { describeKey } from '#src/service/describe.js';
 import type { StoredKey } from '#src/storage/keystore/keystore.js';
-import { clusterFolders, type PrintedResult } from '../support/cluster-folder.js';
-import type { Ended } from '../support/command.js';
-import { assertSigned, resultIn } from '../support/daemon-processes.js';
-import { type Aim, KilledParties } from '../support/killed-parties.js';
+import { assertSigned, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders, type PrintedResult } from '../support/processes/cluster-folder.js';
+import type { Ended } from '../support/processes/command.js';
+import { type Aim, KilledParties } from '../support/processes/killed-parties.js';
 import { Chance, count, either, TORTURE } from '../support/torture.js';
 
 const makeFolder = clusterFolders();

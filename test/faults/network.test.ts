@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { STEPS } from '#src/party/events.js';
 import { closeAll, TestCluster, TestNode, texts } from '../network/node.js';
+import { type Spoiling, TcpProxy } from '../support/network/proxy.js';
 import {
   assertSigned,
   doneOf,
@@ -13,9 +14,8 @@ import {
   logged,
   proxyLines,
   startParty,
-} from '../support/ceremonies.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { type Spoiling, TcpProxy } from '../support/proxy.js';
+} from '../support/processes/ceremonies.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { Chance, count, either } from '../support/torture.js';
 import { until } from '../support/until.js';
 

@@ -9,8 +9,8 @@ import { CONTROL_SOCKET } from '#src/config/settings.js';
 import { asMpcError, type PartyName } from '#src/core/errors.js';
 import { connect } from '#src/library/connect.js';
 import { accountOf } from '#src/library/viem.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { DaemonProcesses } from '../support/daemon-processes.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { Chance, count, either } from '../support/torture.js';
 import { until } from '../support/until.js';
 

@@ -4,10 +4,16 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assertSigned, doneOf, eitherMultiplication, logged, startParty } from '../support/ceremonies.js';
-import { type Credentials, TestAuthority } from '../support/certs.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { flood, type Visit, visits } from '../support/strangers.js';
+import { type Credentials, TestAuthority } from '../support/network/certs.js';
+import { flood, type Visit, visits } from '../support/network/strangers.js';
+import {
+  assertSigned,
+  doneOf,
+  eitherMultiplication,
+  logged,
+  startParty,
+} from '../support/processes/ceremonies.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { Chance, count, either } from '../support/torture.js';
 
 const makeFolder = clusterFolders();

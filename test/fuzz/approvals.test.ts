@@ -7,8 +7,8 @@ import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { summaryOf } from '#src/approvals/summary.js';
 import { warningsOf } from '#src/approvals/warnings.js';
-import { CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals.js';
-import { cases, refusalWith, spoiledData, spoiledText, unlessRefused } from '../support/fuzz.js';
+import { CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
+import { cases, refusalWith, spoiledData, spoiledText, unlessRefused } from '../support/input/fuzz.js';
 
 const file = {
   ...policyFile(),

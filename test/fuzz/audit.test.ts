@@ -9,9 +9,16 @@ import { hash } from '#src/core/transcript.js';
 import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
 import { type AuditRecord, readRecord, recordLine } from '#src/storage/audit/record.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
-import { everything, forgedLines, textOf } from '../support/audit-logs.js';
-import { anythingFor, cases, refusalWith, spoiledData, spoiledText, unlessRefused } from '../support/fuzz.js';
-import { temporaryFolder } from '../support/stored-keys.js';
+import {
+  anythingFor,
+  cases,
+  refusalWith,
+  spoiledData,
+  spoiledText,
+  unlessRefused,
+} from '../support/input/fuzz.js';
+import { everything, forgedLines, textOf } from '../support/storage/audit-logs.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);

@@ -17,7 +17,6 @@ import {
 } from '#src/protocol/backup/recipient.js';
 import { isTrustees } from '#src/protocol/backup/trustees.js';
 import { isTrusteesText, recipientFromBytes, recipientFromText } from '#src/protocol/backup/trustees-file.js';
-import { backupOf, newRecoveryKey, type RecoveryKey, sharedKey } from '../support/backups.js';
 import {
   allocatedBy,
   anythingFor,
@@ -29,8 +28,9 @@ import {
   spoiledData,
   spoiledText,
   unlessRefused,
-} from '../support/fuzz.js';
-import { spoiledPem } from '../support/fuzz-pem.js';
+} from '../support/input/fuzz.js';
+import { spoiledPem } from '../support/input/fuzz-pem.js';
+import { backupOf, newRecoveryKey, type RecoveryKey, sharedKey } from '../support/protocol/backups.js';
 
 const MIB = 1024 * 1024;
 const isRefusal = refusalWith('BACKUP');

@@ -25,8 +25,8 @@ import {
   plainData,
   spoiledData,
   unlessRefused,
-} from '../support/fuzz.js';
-import { policies } from '../support/policies.js';
+} from '../support/input/fuzz.js';
+import { policies } from '../support/protocol/policies.js';
 
 const KIB = 1024;
 const MAX_BYTES = 4096 * KIB;

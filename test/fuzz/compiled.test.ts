@@ -6,8 +6,8 @@ import type { z } from 'zod';
 import { compiled, decode, type Plain } from '#src/core/codec.js';
 import { CONTROL_SCHEMAS } from '#src/daemon/control-messages.js';
 import { header, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
-import { MESSAGES } from '../support/control-messages.js';
-import { cases, plainData, spoiledData } from '../support/fuzz.js';
+import { MESSAGES } from '../support/daemons/control-messages.js';
+import { cases, plainData, spoiledData } from '../support/input/fuzz.js';
 
 /** What `schema` makes of `data`; `undefined` if it refuses it in any way. */
 function parsed(schema: z.ZodType, data: Plain): unknown {

@@ -13,10 +13,10 @@ import { loadCluster } from '#src/config/cluster.js';
 import { MAX_DURATION_MILLIS, parseDuration } from '#src/core/duration.js';
 import { MpcError } from '#src/core/errors.js';
 import { leaves, parsePolicy } from '#src/crypto/access/policy.js';
-import { OPENSSL_REQUEST, requestFor, SPELT_OUT_REQUEST } from '../support/certificate-requests.js';
-import { TestAuthority } from '../support/certs.js';
-import { cases, refusalWith, spoiledData, spoiledText, unlessRefused } from '../support/fuzz.js';
-import { spoiledPem } from '../support/fuzz-pem.js';
+import { cases, refusalWith, spoiledData, spoiledText, unlessRefused } from '../support/input/fuzz.js';
+import { spoiledPem } from '../support/input/fuzz-pem.js';
+import { OPENSSL_REQUEST, requestFor, SPELT_OUT_REQUEST } from '../support/network/certificate-requests.js';
+import { TestAuthority } from '../support/network/certs.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-fuzz-'));
 after(() => rmSync(folder, { recursive: true }));

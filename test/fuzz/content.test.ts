@@ -27,8 +27,8 @@ import { describe, KINDS, type KindName, readContent } from '#src/content/conten
 import type { Context, Reading } from '#src/content/kind.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';
 import { sequenceOf } from '#src/core/der.js';
-import { keyOn, utf8 } from '../support/content.js';
-import { anythingFor, cases, refusalWith, spoiledText } from '../support/fuzz.js';
+import { keyOn, utf8 } from '../support/input/content.js';
+import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';
 
 const isRefusal = refusalWith('CONTENT');
 const fuzzed = new Set<KindName>();

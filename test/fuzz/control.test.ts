@@ -12,10 +12,10 @@ import {
   requestId,
   type Subject,
 } from '#src/daemon/control-messages.js';
-import { TestClock } from '../support/clock.js';
-import { BODIES, MESSAGES, SUBJECTS } from '../support/control-messages.js';
-import { DaemonsWithKey, nobody, refreshContent, signContent } from '../support/daemons.js';
-import { anythingFor, cases, plainData, spoiledData, unlessRefused } from '../support/fuzz.js';
+import { TestClock } from '../support/daemons/clock.js';
+import { BODIES, MESSAGES, SUBJECTS } from '../support/daemons/control-messages.js';
+import { DaemonsWithKey, nobody, refreshContent, signContent } from '../support/daemons/daemons.js';
+import { anythingFor, cases, plainData, spoiledData, unlessRefused } from '../support/input/fuzz.js';
 
 for (const [subject, honest] of MESSAGES)
   test(`a spoiled message ${subject} of ${honest.length} bytes is another one, or undecodable`, () => {

@@ -10,8 +10,15 @@ import { decode, encode, UndecodableError } from '#src/core/codec.js';
 import { newHeader, parseHeader } from '#src/storage/keystore/header.js';
 import { decodeManifest, emptyManifest, encodeManifest } from '#src/storage/keystore/manifest.js';
 import { FILE_VERSION, open, seal } from '#src/storage/keystore/sealed.js';
-import { anythingFor, cases, plainData, refusalWith, spoiledData, unlessRefused } from '../support/fuzz.js';
-import { testBackup, testKey, testSetup } from '../support/stored-keys.js';
+import {
+  anythingFor,
+  cases,
+  plainData,
+  refusalWith,
+  spoiledData,
+  unlessRefused,
+} from '../support/input/fuzz.js';
+import { testBackup, testKey, testSetup } from '../support/storage/stored-keys.js';
 
 const share = testKey().share(1);
 const setup = testSetup();

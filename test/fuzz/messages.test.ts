@@ -18,9 +18,16 @@ import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { AnyRound } from '#src/protocol/session/run.js';
 import { setupRounds } from '#src/protocol/setup.js';
 import { signRounds } from '#src/protocol/sign.js';
-import { allocatedBy, anythingFor, cases, plainData, spoiledData, unlessRefused } from '../support/fuzz.js';
-import { type Intercept, runParties, valuesOf } from '../support/memory-network.js';
-import { copyOf, presignAt, quickKey, signAt, testMultiplication } from '../support/protocols.js';
+import {
+  allocatedBy,
+  anythingFor,
+  cases,
+  plainData,
+  spoiledData,
+  unlessRefused,
+} from '../support/input/fuzz.js';
+import { type Intercept, runParties, valuesOf } from '../support/protocol/memory-network.js';
+import { copyOf, presignAt, quickKey, signAt, testMultiplication } from '../support/protocol/protocols.js';
 
 const curve = curveByName('secp256k1');
 const PARTIES = ['alice', 'bob'];

@@ -5,8 +5,8 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { publicKeyFromPem, publicKeyPem } from '#src/crypto/curve/ecdsa.js';
-import { anythingFor, cases, refusalWith, unlessRefused } from '../support/fuzz.js';
-import { spoiledPem } from '../support/fuzz-pem.js';
+import { anythingFor, cases, refusalWith, unlessRefused } from '../support/input/fuzz.js';
+import { spoiledPem } from '../support/input/fuzz-pem.js';
 
 const CURVES: readonly CurveName[] = ['P-256', 'secp256k1'];
 

@@ -21,7 +21,6 @@ import type { Network, NetworkHandler } from '#src/protocol/session/network.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { SessionRouter } from '#src/protocol/session/session-router.js';
 import { converse, ROUNDS } from '../protocol/session/protocol.js';
-import { seededRandom } from '../support/backups.js';
 import {
   anythingFor,
   cases,
@@ -31,7 +30,8 @@ import {
   spoiled,
   spoiledData,
   unlessRefused,
-} from '../support/fuzz.js';
+} from '../support/input/fuzz.js';
+import { seededRandom } from '../support/protocol/backups.js';
 import {
   type Intercept,
   MemoryCluster,
@@ -40,7 +40,7 @@ import {
   runParties,
   testParty,
   valueAt,
-} from '../support/memory-network.js';
+} from '../support/protocol/memory-network.js';
 
 const MIB = 1024 * 1024;
 const PARTIES = ['alice', 'bob', 'charlie'];

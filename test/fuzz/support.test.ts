@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { encode, type Plain } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
-import { allocatedBy, keptBy, plainData, refusalWith, spoiled, spoiledData } from '../support/fuzz.js';
+import { allocatedBy, keptBy, plainData, refusalWith, spoiled, spoiledData } from '../support/input/fuzz.js';
 
 const MIB = 1024 * 1024;
 

@@ -11,9 +11,9 @@ import { encodeFrame, type Frame, FrameDecoder, FrameError } from '#src/network/
 import { decodeHello, encodeHello, helloVersion, TRANSPORT_VERSION } from '#src/network/hello.js';
 import { MAX_FRAME_BYTES, MAX_MESSAGE_BYTES } from '#src/network/limits.js';
 import { REFUSALS } from '#src/network/refusal.js';
-import { TestAuthority } from '../support/certs.js';
-import { allocatedBy, anythingFor, cases, keptBy, unlessRefused } from '../support/fuzz.js';
-import { spoiledPem } from '../support/fuzz-pem.js';
+import { allocatedBy, anythingFor, cases, keptBy, unlessRefused } from '../support/input/fuzz.js';
+import { spoiledPem } from '../support/input/fuzz-pem.js';
+import { TestAuthority } from '../support/network/certs.js';
 
 const MIB = 1024 * 1024;
 const number = fc.nat(2 ** 31 - 1);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { REPOSITORY } from '../support/command.js';
+import { REPOSITORY } from '../support/processes/command.js';
 import { CORRECTIONS } from './corrections.js';
 import { runScript } from './script.js';
 import { differences, FIXTURE, steady, tokensOf, transcriptOf } from './transcript.js';

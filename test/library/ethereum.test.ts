@@ -7,9 +7,9 @@ import { foundry } from 'viem/chains';
 import { connect, type Key } from '#src/library/connect.js';
 import { KeySigner } from '#src/library/ethers.js';
 import { accountOf } from '#src/library/viem.js';
-import { type Anvil, startAnvil } from '../support/anvil.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
+import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { type Anvil, startAnvil } from '../support/programs/anvil.js';
 
 const PARTIES = ['alice', 'bob'];
 const TOKEN = `0x${'70'.repeat(20)}` as const;

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { after, before, test } from 'node:test';
 import { connect, type HttpsAddress, type Key } from '#src/library/connect.js';
 import { freePort } from '../network/node.js';
-import { TestAuthority } from '../support/certs.js';
+import { TestAuthority } from '../support/network/certs.js';
 
 type Reply = (response: ServerResponse) => void;
 const reply =

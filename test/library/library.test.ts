@@ -14,9 +14,9 @@ import { signPsbt } from '#src/library/bitcoinjs.js';
 import { connect, type Key, type Service } from '#src/library/connect.js';
 import { certificateKeysOf } from '#src/library/x509.js';
 import { freePort } from '../network/node.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { LAUNCHER, REPOSITORY, start } from '../support/command.js';
-import { DaemonProcesses, resultIn } from '../support/daemon-processes.js';
+import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
 
 const PARTIES = ['alice', 'bob'];
 const KEYS = {

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { REPOSITORY, start } from '../support/command.js';
+import { REPOSITORY, start } from '../support/processes/command.js';
 
 const PROGRAM = `
 import * as x509 from '@peculiar/x509';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { REPOSITORY } from '../support/command.js';
+import { REPOSITORY } from '../support/processes/command.js';
 import { allMutants, applyEdits, type Mutant } from './mutant.js';
 
 const mutants = await allMutants();

@@ -3,7 +3,7 @@
  * mutants whose list or name contains one of these words.
  */
 import { availableParallelism } from 'node:os';
-import { REPOSITORY } from '../support/command.js';
+import { REPOSITORY } from '../support/processes/command.js';
 import { allMutants } from './mutant.js';
 import { type Controls, Sandbox, type Verdict } from './sandbox.js';
 

@@ -11,7 +11,7 @@ import {
   refusalByPeer,
   refusalOfPeer,
 } from '#src/network/refusal.js';
-import { daysFromNow, TestAuthority } from '../support/certs.js';
+import { daysFromNow, TestAuthority } from '../support/network/certs.js';
 
 const PARTIES = [{ name: 'alice' }, { name: 'bob' }, { name: 'bob-2' }];
 

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { pino } from 'pino';
 import type { TransportLogger } from '#src/network/log.js';
 import { TlsTransport } from '#src/network/tls-transport.js';
-import { TcpProxy } from '../support/proxy.js';
+import { TcpProxy } from '../support/network/proxy.js';
 import { closeAll, HOST, TestCluster, TestNode, texts } from './node.js';
 
 const TIMEOUT = { timeout: 20_000 };

@@ -14,8 +14,8 @@ import { DEFAULT_LIMITS, MAX_MESSAGE_BYTES } from '#src/network/limits.js';
 import { Link } from '#src/network/link.js';
 import { decodeRefusal } from '#src/network/refusal.js';
 import { TlsTransport } from '#src/network/tls-transport.js';
-import { daysFromNow } from '../support/certs.js';
-import { TcpProxy } from '../support/proxy.js';
+import { daysFromNow } from '../support/network/certs.js';
+import { TcpProxy } from '../support/network/proxy.js';
 import { closeAll, dialRaw, HOST, TestCluster, TestNode, texts } from './node.js';
 import { StuckSocket } from './stuck-socket.js';
 

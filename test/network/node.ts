@@ -11,7 +11,7 @@ import { encodeHello } from '#src/network/hello.js';
 import type { TransportLimits } from '#src/network/limits.js';
 import type { LogFields, TransportLogger } from '#src/network/log.js';
 import { TlsTransport, type TransportParty } from '#src/network/tls-transport.js';
-import { type Credentials, TestAuthority } from '../support/certs.js';
+import { type Credentials, TestAuthority } from '../support/network/certs.js';
 import { until } from '../support/until.js';
 
 export const HOST = '127.0.0.1';

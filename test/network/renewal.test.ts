@@ -9,8 +9,8 @@ import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { SessionRouter } from '#src/protocol/session/session-router.js';
 import { converse, ROUNDS } from '../protocol/session/protocol.js';
-import { type Credentials, daysFromNow, TestAuthority } from '../support/certs.js';
-import { TcpProxy } from '../support/proxy.js';
+import { type Credentials, daysFromNow, TestAuthority } from '../support/network/certs.js';
+import { TcpProxy } from '../support/network/proxy.js';
 import { closeAll, HOST, TestCluster, TestNode } from './node.js';
 
 const TIMEOUT = { timeout: 20_000 };

@@ -18,7 +18,7 @@ import {
   refusalByPeer,
   refusalOfPeer,
 } from '#src/network/refusal.js';
-import { type Credentials, daysFromNow, TestAuthority } from '../support/certs.js';
+import { type Credentials, daysFromNow, TestAuthority } from '../support/network/certs.js';
 import { closeAll, HOST, type NodeOptions, TestCluster, TestNode } from './node.js';
 
 const TIMEOUT = { timeout: 20_000 };

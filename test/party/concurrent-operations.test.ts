@@ -9,9 +9,9 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import type { KeyUse } from '#src/party/key-ring.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { errorAt, garbled, type Intercept, outcomeOf, valuesOf } from '../support/memory-network.js';
-import { assertSignature } from '../support/signatures.js';
-import { type CommandOptions, type Home, Homes } from '../support/stores.js';
+import { errorAt, garbled, type Intercept, outcomeOf, valuesOf } from '../support/protocol/memory-network.js';
+import { assertSignature } from '../support/protocol/signatures.js';
+import { type CommandOptions, type Home, Homes } from '../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const curve = curveByName('P-256');

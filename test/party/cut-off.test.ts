@@ -12,8 +12,8 @@ import type { RunContext } from '#src/party/operations/operation.js';
 import { refresh } from '#src/party/operations/refresh.js';
 import { terms } from '#src/party/operations/terms.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { garbled, type Intercept, valueAt, valuesOf } from '../support/memory-network.js';
-import { type Home, Homes, keygenContent } from '../support/stores.js';
+import { garbled, type Intercept, valueAt, valuesOf } from '../support/protocol/memory-network.js';
+import { type Home, Homes, keygenContent } from '../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const kind = {

@@ -12,9 +12,9 @@ import { recordOf } from '#src/protocol/stored-sharing.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import { replacedBy } from '#src/storage/keystore/replaced.js';
-import { REPOSITORY } from '../support/command.js';
-import { assertAgreement } from '../support/daemons.js';
-import { HOLDERS, type Holders, HoldersOfKey } from '../support/holders.js';
+import { assertAgreement } from '../support/daemons/daemons.js';
+import { HOLDERS, type Holders, HoldersOfKey } from '../support/daemons/holders.js';
+import { REPOSITORY } from '../support/processes/command.js';
 
 const key = new HoldersOfKey();
 after(() => key[Symbol.dispose]());

@@ -20,9 +20,9 @@ import { Presignature, type PresignatureBinding } from '#src/protocol/presign.js
 import { sharingState } from '#src/protocol/refresh.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
-import { errorAt, runParties, valueAt, valuesOf } from '../support/memory-network.js';
-import { keygenAt, quickSetups } from '../support/protocols.js';
-import { Homes, itemOf, signRequestOf } from '../support/stores.js';
+import { errorAt, runParties, valueAt, valuesOf } from '../support/protocol/memory-network.js';
+import { keygenAt, quickSetups } from '../support/protocol/protocols.js';
+import { Homes, itemOf, signRequestOf } from '../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const PAIR = ['alice', 'bob'];

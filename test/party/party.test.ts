@@ -12,8 +12,8 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { type OperationLimits, type Party, withParty } from '#src/party/party.js';
 import { openSession } from '#src/party/session.js';
 import { type Completed, completePending, pendingRounds } from '#src/protocol/pending.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { outcomeOf } from '../support/memory-network.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { outcomeOf } from '../support/protocol/memory-network.js';
 import { until } from '../support/until.js';
 
 const clusterFolder = clusterFolders();

@@ -10,9 +10,9 @@ import { messageDigest } from '#src/crypto/curve/digest.js';
 import type { ShareFacts } from '#src/party/operations/operation.js';
 import type { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { errorAt, type Intercept, outcomeOf, valuesOf } from '../support/memory-network.js';
-import { assertSignature } from '../support/signatures.js';
-import { type Home, Homes, type SigningRequest } from '../support/stores.js';
+import { errorAt, type Intercept, outcomeOf, valuesOf } from '../support/protocol/memory-network.js';
+import { assertSignature } from '../support/protocol/signatures.js';
+import { type Home, Homes, type SigningRequest } from '../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const QUORUM = ['alice', 'bob'];

@@ -10,7 +10,7 @@ import { rootKeyOf } from '#src/party/root-key.js';
 import type { KeyShare } from '#src/protocol/key-share.js';
 import { describePublicKey } from '#src/service/describe.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { testKey } from '../support/stored-keys.js';
+import { testKey } from '../support/storage/stored-keys.js';
 
 const message = new TextEncoder().encode('hello');
 

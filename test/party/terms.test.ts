@@ -8,9 +8,9 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { terms } from '#src/party/operations/terms.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
-import { failing } from '../support/failing-store.js';
-import { errorAt, type Intercept, valuesOf } from '../support/memory-network.js';
-import { type Home, Homes } from '../support/stores.js';
+import { errorAt, type Intercept, valuesOf } from '../support/protocol/memory-network.js';
+import { failing } from '../support/storage/failing-store.js';
+import { type Home, Homes } from '../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const kind = {

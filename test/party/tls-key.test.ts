@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { getHeapSnapshot } from 'node:v8';
 import { loadCluster } from '#src/config/cluster.js';
 import { withParty } from '#src/party/party.js';
-import { clusterFolders } from '../support/cluster-folder.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
 
 const clusterFolder = clusterFolders();
 const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };

@@ -6,10 +6,10 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import type { Compute } from '#src/protocol/session/run.js';
-import { valuesOf } from '../support/memory-network.js';
-import type { MultiplicationName } from '../support/protocols.js';
-import { assertSignature } from '../support/signatures.js';
-import { Homes } from '../support/stores.js';
+import { valuesOf } from '../support/protocol/memory-network.js';
+import type { MultiplicationName } from '../support/protocol/protocols.js';
+import { assertSignature } from '../support/protocol/signatures.js';
+import { Homes } from '../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob'];
 const curve = curveByName('P-256');

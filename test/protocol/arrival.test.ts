@@ -12,8 +12,10 @@ import * as otJobs from '#src/protocol/multiplication/ot-jobs.js';
 import * as paillierJobs from '#src/protocol/multiplication/paillier-jobs.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { Compute, Run } from '#src/protocol/session/run.js';
-import { instead, type Substitute, withJobs, withRun } from '../support/cheating.js';
-import { holdBack } from '../support/held-back.js';
+import { instead, type Substitute, withJobs, withRun } from '../support/cheats/cheating.js';
+import { holdBack } from '../support/cheats/held-back.js';
+import { rehearse, rememberingCompute } from '../support/cheats/rehearsed.js';
+import { flipBit, type Target, tamper } from '../support/cheats/tamper.js';
 import {
   errorAt,
   type Intercept,
@@ -21,17 +23,15 @@ import {
   type TestParty,
   valueAt,
   valuesOf,
-} from '../support/memory-network.js';
-import { otSetups } from '../support/ot.js';
+} from '../support/protocol/memory-network.js';
+import { otSetups } from '../support/protocol/ot.js';
 import {
   type MultiplicationName,
   presignAt,
   quickKey,
   setUpAt,
   testMultiplication,
-} from '../support/protocols.js';
-import { rehearse, rememberingCompute } from '../support/rehearsed.js';
-import { flipBit, type Target, tamper } from '../support/tamper.js';
+} from '../support/protocol/protocols.js';
 
 const parties = ['alice', 'bob', 'charlie'];
 const curve = curveByName('P-256');

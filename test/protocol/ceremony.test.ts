@@ -9,9 +9,9 @@ import type { Point } from '#src/crypto/curve/curve.js';
 import { type Curve, type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
-import { MemoryCluster, runParties, testParty, valuesOf } from '../support/memory-network.js';
-import { keygenAt, presignAt, quickKey, signAt, testMultiplication } from '../support/protocols.js';
-import { verify } from '../support/signatures.js';
+import { MemoryCluster, runParties, testParty, valuesOf } from '../support/protocol/memory-network.js';
+import { keygenAt, presignAt, quickKey, signAt, testMultiplication } from '../support/protocol/protocols.js';
+import { verify } from '../support/protocol/signatures.js';
 
 const NAMES = ['alice', 'bob', 'charlie', 'dave', 'erin'];
 const message = new TextEncoder().encode('Hello, MPC World!');

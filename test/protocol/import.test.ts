@@ -5,7 +5,7 @@ import { Secret } from '#src/core/bytes.js';
 import { allOf } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { importKey, importRounds } from '#src/protocol/import.js';
-import { runParties, valuesOf } from '../support/memory-network.js';
+import { runParties, valuesOf } from '../support/protocol/memory-network.js';
 
 test('an imported key is marked as once whole, and has an epoch above every earlier attempt', async () => {
   const parties = ['alice', 'bob'];

@@ -7,12 +7,24 @@ import type { Point } from '#src/crypto/curve/curve.js';
 import { type ScalarPair, scalarsIn } from '#src/protocol/multiplication/multiplication.js';
 import { sharingState } from '#src/protocol/refresh.js';
 import type { Run } from '#src/protocol/session/run.js';
-import { cancelling } from '../support/cancelling.js';
-import { assertNamed, assertNobodyNamed, CHEAT, changed, cheatingAs, withRun } from '../support/cheating.js';
-import { runParties, type TestParty, valueAt, valuesOf } from '../support/memory-network.js';
-import { Presigners } from '../support/presigning.js';
-import { presignBatchAt, quickSetups, signItemsAt, testMultiplication } from '../support/protocols.js';
-import { verify } from '../support/signatures.js';
+import { cancelling } from '../support/cheats/cancelling.js';
+import {
+  assertNamed,
+  assertNobodyNamed,
+  CHEAT,
+  changed,
+  cheatingAs,
+  withRun,
+} from '../support/cheats/cheating.js';
+import { Presigners } from '../support/cheats/presigning.js';
+import { runParties, type TestParty, valueAt, valuesOf } from '../support/protocol/memory-network.js';
+import {
+  presignBatchAt,
+  quickSetups,
+  signItemsAt,
+  testMultiplication,
+} from '../support/protocol/protocols.js';
+import { verify } from '../support/protocol/signatures.js';
 
 const parties = ['alice', 'bob', CHEAT];
 const presigners = await Presigners.of(parties);

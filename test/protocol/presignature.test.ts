@@ -12,11 +12,11 @@ import { makeKeyShare, makeSharing } from '#src/protocol/key-share.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { type ReservedItems, reserveItems, sign, signRounds } from '#src/protocol/sign.js';
-import { runParties, type TestParty, valueAt } from '../support/memory-network.js';
-import { signItemsAt } from '../support/protocols.js';
-import { verify } from '../support/signatures.js';
-import { testHistory } from '../support/stored-keys.js';
-import { signRequestOf } from '../support/stores.js';
+import { runParties, type TestParty, valueAt } from '../support/protocol/memory-network.js';
+import { signItemsAt } from '../support/protocol/protocols.js';
+import { verify } from '../support/protocol/signatures.js';
+import { testHistory } from '../support/storage/stored-keys.js';
+import { signRequestOf } from '../support/storage/stores.js';
 
 const quorum: PartyName[] = ['alice', 'bob'];
 const curve = curveByName('P-256');

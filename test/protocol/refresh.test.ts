@@ -15,9 +15,9 @@ import {
   type TestParty,
   testParty,
   valuesOf,
-} from '../support/memory-network.js';
-import { keygenAt, presignAt, setUpAt, signAt, testMultiplication } from '../support/protocols.js';
-import { verify } from '../support/signatures.js';
+} from '../support/protocol/memory-network.js';
+import { keygenAt, presignAt, setUpAt, signAt, testMultiplication } from '../support/protocol/protocols.js';
+import { verify } from '../support/protocol/signatures.js';
 
 const parties = ['alice', 'bob', 'charlie'];
 const curve = curveByName('P-256');

@@ -19,10 +19,10 @@ import { header, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
 import { type AnyRound, confirmRound } from '#src/protocol/session/run.js';
 import { confirmedSetupRounds } from '#src/protocol/setup.js';
 import { signRounds } from '#src/protocol/sign.js';
-import { testMultiplication } from '../support/protocols.js';
-import { checkFormat } from '../support/released-formats.js';
-import { allScenarios } from '../support/scenarios.js';
-import { describeSchema, indented } from '../support/schema-description.js';
+import { allScenarios } from '../support/cheats/scenarios.js';
+import { testMultiplication } from '../support/protocol/protocols.js';
+import { checkFormat } from '../support/released/released-formats.js';
+import { describeSchema, indented } from '../support/released/schema-description.js';
 
 const curve = curveByName('P-256');
 const parties = ['alice', 'bob', 'charlie'];

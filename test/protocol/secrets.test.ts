@@ -11,13 +11,13 @@ import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { decodeFrame, encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
-import { type Attack, perform } from '../support/attacks.js';
-import { type Outcome, runParties, valuesOf } from '../support/memory-network.js';
-import { testPrivateKey, testRingPedersen } from '../support/primes.js';
-import { presignAt, quickKey, testMultiplication } from '../support/protocols.js';
-import { allScenarios, CHEAT, type Scenario } from '../support/scenarios.js';
-import { Searched, soughtOf } from '../support/secret-search.js';
-import { wireRounds } from '../support/table.js';
+import { type Attack, perform } from '../support/cheats/attacks.js';
+import { allScenarios, CHEAT, type Scenario } from '../support/cheats/scenarios.js';
+import { wireRounds } from '../support/cheats/table.js';
+import { type Outcome, runParties, valuesOf } from '../support/protocol/memory-network.js';
+import { testPrivateKey, testRingPedersen } from '../support/protocol/primes.js';
+import { presignAt, quickKey, testMultiplication } from '../support/protocol/protocols.js';
+import { Searched, soughtOf } from '../support/secrets/secret-search.js';
 
 const NONSENSE = Uint8Array.of(0xff);
 

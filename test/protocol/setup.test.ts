@@ -8,10 +8,10 @@ import { OtSetup, otMultiplication } from '#src/protocol/multiplication/ot.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { confirmedSetup, confirmedSetupRounds } from '#src/protocol/setup.js';
 import { verifyCertificate } from '#src/protocol/share-proof.js';
-import { assertNamed, CHEAT } from '../support/cheating.js';
-import { garbled, type Intercept, runParties, valueAt } from '../support/memory-network.js';
-import { keygenAt } from '../support/protocols.js';
-import { Recording } from '../support/recording.js';
+import { assertNamed, CHEAT } from '../support/cheats/cheating.js';
+import { Recording } from '../support/cheats/recording.js';
+import { garbled, type Intercept, runParties, valueAt } from '../support/protocol/memory-network.js';
+import { keygenAt } from '../support/protocol/protocols.js';
 
 const parties = ['alice', CHEAT];
 const curve = curveByName('P-256');

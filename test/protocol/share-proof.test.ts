@@ -9,10 +9,10 @@ import { dkg, dkgRounds } from '#src/protocol/dkg.js';
 import { makeKeyShare } from '#src/protocol/key-share.js';
 import { completePending, pendingRounds } from '#src/protocol/pending.js';
 import { confirmShare, shareProofRound, verifyCertificate } from '#src/protocol/share-proof.js';
-import { assertNamed, CHEAT } from '../support/cheating.js';
-import { errorAt, runParties, valueAt, valuesOf } from '../support/memory-network.js';
-import { copyOf, keygenAt } from '../support/protocols.js';
-import { Recording } from '../support/recording.js';
+import { assertNamed, CHEAT } from '../support/cheats/cheating.js';
+import { Recording } from '../support/cheats/recording.js';
+import { errorAt, runParties, valueAt, valuesOf } from '../support/protocol/memory-network.js';
+import { copyOf, keygenAt } from '../support/protocol/protocols.js';
 
 const parties = ['alice', 'bob', CHEAT];
 const curve = curveByName('P-256');

@@ -12,7 +12,7 @@ import { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
 import type { Run } from '#src/protocol/session/run.js';
 import { MAX_ITEMS, reserveItems, type SigningItem, sign, signRounds } from '#src/protocol/sign.js';
-import { assertNamed, assertNobodyNamed, withRun } from '../support/cheating.js';
+import { assertNamed, assertNobodyNamed, withRun } from '../support/cheats/cheating.js';
 import {
   errorAt,
   type Intercept,
@@ -21,8 +21,8 @@ import {
   type TestParty,
   valueAt,
   valuesOf,
-} from '../support/memory-network.js';
-import { signItemsAt } from '../support/protocols.js';
+} from '../support/protocol/memory-network.js';
+import { signItemsAt } from '../support/protocol/protocols.js';
 import { until } from '../support/until.js';
 
 const NOBLE = { 'P-256': p256, secp256k1 };

@@ -16,8 +16,8 @@ import {
   type TestParty,
   valueAt,
   valuesOf,
-} from '../support/memory-network.js';
-import { keygenAt } from '../support/protocols.js';
+} from '../support/protocol/memory-network.js';
+import { keygenAt } from '../support/protocol/protocols.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const curve = curveByName('P-256');

@@ -5,7 +5,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
-import { command, type Ended, LAUNCHER, REPOSITORY, start } from '../support/command.js';
+import { command, type Ended, LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
 
 const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'ecdsa-mpc-build-')));
 fs.chmodSync(folder, 0o755);

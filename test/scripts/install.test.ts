@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { freePort } from '../network/node.js';
-import { clusterJson, eventsIn } from '../support/cluster-folder.js';
-import { type Ended, REPOSITORY, start } from '../support/command.js';
+import { clusterJson, eventsIn } from '../support/processes/cluster-folder.js';
+import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
 
 const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'ecdsa-mpc-install-')));
 after(() => fs.rmSync(folder, { recursive: true }));

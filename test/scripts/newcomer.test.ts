@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { Approver } from '../support/approvers.js';
-import { NO_BROWSER } from '../support/browser.js';
-import { type Ended, REPOSITORY, start } from '../support/command.js';
+import { Approver } from '../support/approvals/approvers.js';
+import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { NO_BROWSER } from '../support/programs/browser.js';
 
 /** What a make around this test has set is no part of it. */
 const make = (...targets: readonly string[]): Promise<Ended> => {

@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { type Ended, REPOSITORY, start } from '../support/command.js';
-import { NO_COPY, onCopy } from '../support/machine.js';
+import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { NO_COPY, onCopy } from '../support/programs/machine.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-package-test-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -134,7 +134,7 @@ test('four parties sign in containers, by the commands in docs/deployment.md', {
       .replace('bob charlie dave', parties)
       .replace(/(docker .+?);/, `until echo yes | $1 | grep '^approved'; do sleep 1; done;`);
   const script = `
-    printf '#!/bin/sh\\nexec node ${REPOSITORY}/dist/test/support/docker.js "$@"' >/usr/local/bin/docker
+    printf '#!/bin/sh\\nexec node ${REPOSITORY}/dist/test/support/programs/docker.js "$@"' >/usr/local/bin/docker
     chmod 755 /usr/local/bin/docker
     cp -R ${REPOSITORY}/examples ${folder}
     cd ${folder}

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { REPOSITORY } from '../support/command.js';
-import { NO_COPY, onCopy } from '../support/machine.js';
-import { temporaryFolder } from '../support/stored-keys.js';
+import { REPOSITORY } from '../support/processes/command.js';
+import { NO_COPY, onCopy } from '../support/programs/machine.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);

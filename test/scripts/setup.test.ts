@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { REPOSITORY, start } from '../support/command.js';
+import { REPOSITORY, start } from '../support/processes/command.js';
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-setup-'));
 after(() => rmSync(cwd, { recursive: true }));

@@ -13,8 +13,8 @@ import { Announcements, ClientRequests } from '#src/service/clients/requests.js'
 import type { ClientSession } from '#src/service/clients/session.js';
 import type { OperationResult } from '#src/service/schemas.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { TestClock } from '../support/clock.js';
-import { testKey } from '../support/stored-keys.js';
+import { TestClock } from '../support/daemons/clock.js';
+import { testKey } from '../support/storage/stored-keys.js';
 
 const SIGNED = { signatures: [] as object[] } as OperationResult;
 const TEN_MINUTES = 600_000;

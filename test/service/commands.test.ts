@@ -34,9 +34,9 @@ import {
   recordsOf,
   signContent,
   undecided,
-} from '../support/daemons.js';
-import { isSigned, recoveredKey } from '../support/signatures.js';
-import { itemOf } from '../support/stores.js';
+} from '../support/daemons/daemons.js';
+import { isSigned, recoveredKey } from '../support/protocol/signatures.js';
+import { itemOf } from '../support/storage/stores.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);

@@ -14,7 +14,7 @@ import {
   refreshContent,
   signContent,
   undecided,
-} from '../support/daemons.js';
+} from '../support/daemons/daemons.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

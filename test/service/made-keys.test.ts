@@ -13,7 +13,7 @@ import { Announcements, ClientRequests } from '#src/service/clients/requests.js'
 import { ClientSession } from '#src/service/clients/session.js';
 import { type CommandContext, handleCommand } from '#src/service/commands.js';
 import type { OperationResult } from '#src/service/schemas.js';
-import { type Daemons, DaemonsWithKey, hasRequests, nobody } from '../support/daemons.js';
+import { type Daemons, DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());

@@ -11,9 +11,9 @@ import type { KeyDescription } from '#src/service/schemas.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
-import { clusterFolders } from '../support/cluster-folder.js';
-import { command } from '../support/command.js';
-import { openKeystore, PASSPHRASE, testBackup, testKey } from '../support/stored-keys.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { command } from '../support/processes/command.js';
+import { openKeystore, PASSPHRASE, testBackup, testKey } from '../support/storage/stored-keys.js';
 
 const COUNT = 105;
 const folder = folderInMemory();

@@ -8,8 +8,8 @@ import { ReplayGuard } from '#src/doors/http/replay.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { Room } from '#src/service/clients/room.js';
 import type { OperationResult } from '#src/service/schemas.js';
-import { TestClock } from '../support/clock.js';
-import { countHeld, heapBytes } from '../support/collected.js';
+import { TestClock } from '../support/daemons/clock.js';
+import { countHeld, heapBytes } from '../support/secrets/collected.js';
 
 const FULL = { code: 'UNREACHABLE' };
 const MEGABYTE = 1024 * 1024;

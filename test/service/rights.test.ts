@@ -18,8 +18,15 @@ import { type CommandContext, handleCommand } from '#src/service/commands.js';
 import { describeStatus } from '#src/service/describe.js';
 import { COMMANDS, type CommandResult, type OperationResult, type Status } from '#src/service/schemas.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
-import { policyFile } from '../support/approvals.js';
-import { type Daemons, DaemonsWithKey, failure, hasRequests, nobody, recordsOf } from '../support/daemons.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import {
+  type Daemons,
+  DaemonsWithKey,
+  failure,
+  hasRequests,
+  nobody,
+  recordsOf,
+} from '../support/daemons/daemons.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);

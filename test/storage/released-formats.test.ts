@@ -12,8 +12,8 @@ import { FORMAT_VERSION as AUDIT_VERSION, recordSchema } from '#src/storage/audi
 import { HEADER_VERSION, headerSchema } from '#src/storage/keystore/header.js';
 import { manifestSchema } from '#src/storage/keystore/manifest.js';
 import { FILE_VERSION } from '#src/storage/keystore/sealed.js';
-import { checkFormat } from '../support/released-formats.js';
-import { describeSchema } from '../support/schema-description.js';
+import { checkFormat } from '../support/released/released-formats.js';
+import { describeSchema } from '../support/released/schema-description.js';
 
 for (const [name, version, schema] of [
   ['keystore-header', HEADER_VERSION, headerSchema],

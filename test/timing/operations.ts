@@ -13,8 +13,8 @@ import * as ot from '#src/protocol/multiplication/ot-jobs.js';
 import * as paillier from '#src/protocol/multiplication/paillier-jobs.js';
 import type { Job } from '#src/protocol/session/run.js';
 import { partialSignature } from '#src/protocol/sign.js';
-import { pairKeys, receiverKept, senderKept } from '../support/ot.js';
-import { testPrivateKey, testRingPedersen } from '../support/primes.js';
+import { pairKeys, receiverKept, senderKept } from '../support/protocol/ot.js';
+import { testPrivateKey, testRingPedersen } from '../support/protocol/primes.js';
 import type { Operation } from './compare.js';
 
 /**

@@ -18,7 +18,7 @@ import {
   policyToPlain,
   reduceQuorum,
 } from '#src/crypto/access/policy.js';
-import { gates, policies, subsets } from '../../support/policies.js';
+import { gates, policies, subsets } from '../../support/protocol/policies.js';
 
 const FOUR = ['alice', 'bob', 'charlie', 'dave'];
 const DESIGN = { threshold: 2, of: ['alice', 'bob', { and: ['charlie', 'dave'] }] };

@@ -15,7 +15,7 @@ import {
 import { coefficientCount } from '#src/crypto/access/polynomials.js';
 import { coefficients, isConsistent, publicShares, share } from '#src/crypto/access/sharing.js';
 import { type Curve, curveByName, type Point } from '#src/crypto/curve/curve.js';
-import { policies, quorums, subsets } from '../../support/policies.js';
+import { policies, quorums, subsets } from '../../support/protocol/policies.js';
 
 const curve = curveByName('P-256');
 const secrets = fc.bigInt({ min: 0n, max: curve.q - 1n });

@@ -7,7 +7,7 @@ import { curveByName, type Point } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import { publicKeyFromPem, publicKeyPem, Signature } from '#src/crypto/curve/ecdsa.js';
 import { CURVE_NAMES } from '#src/crypto/curve/parameters.js';
-import { decodeDer, NOBLE, verify } from '../../support/signatures.js';
+import { decodeDer, NOBLE, verify } from '../../support/protocol/signatures.js';
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 const number = (value: string): bigint => BigInt(`0x${value}`);

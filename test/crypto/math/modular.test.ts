@@ -4,7 +4,7 @@ import * as fc from 'fast-check';
 import { MpcError } from '#src/core/errors.js';
 import { modPow } from '#src/crypto/math/modpow.js';
 import { areUnits, crt, gcd, isqrt, jacobi, mod, modInverse } from '#src/crypto/math/modular.js';
-import { testSafePrimes } from '../../support/primes.js';
+import { testSafePrimes } from '../../support/protocol/primes.js';
 
 const big = fc.bigInt({ min: -(1n << 300n), max: 1n << 300n });
 const positive = fc.bigInt({ min: 1n, max: 1n << 300n });

@@ -4,7 +4,7 @@ import { bigintToBytes, bitLength, type Random, randomBytes, Secret } from '#src
 import { hash } from '#src/core/transcript.js';
 import { hasSmallFactor, isPrime, isSafePrime, safePrime } from '#src/crypto/math/prime.js';
 import { sampleBelow, sampleBits } from '#src/crypto/math/sample.js';
-import { testSafePrimes } from '../../support/primes.js';
+import { testSafePrimes } from '../../support/protocol/primes.js';
 
 const never = (): boolean => false;
 

@@ -5,7 +5,7 @@ import { MpcError } from '#src/core/errors.js';
 import { modPow } from '#src/crypto/math/modpow.js';
 import { mod } from '#src/crypto/math/modular.js';
 import { publicPower, publicPowers } from '#src/crypto/math/public-power.js';
-import { testSafePrimes } from '../../support/primes.js';
+import { testSafePrimes } from '../../support/protocol/primes.js';
 
 /** base^exponent mod modulus for exponent ≥ 0, by squaring and multiplying: independent of OpenSSL. */
 function reference(base: bigint, exponent: bigint, modulus: bigint): bigint {

@@ -9,7 +9,7 @@ import { bigintToBytes, bytesToBigint } from '#src/core/bytes.js';
 import { modPow } from '#src/crypto/math/modpow.js';
 import { jacobi, modInverse } from '#src/crypto/math/modular.js';
 import { EighthRoots } from '#src/crypto/math/roots.js';
-import { testSafePrimes } from '../../support/primes.js';
+import { testSafePrimes } from '../../support/protocol/primes.js';
 
 const [p1, p2] = testSafePrimes[1024] as [bigint, bigint];
 const N = p1 * p2;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { bigintToBytes, toHex } from '#src/core/bytes.js';
 import { modPow } from '#src/crypto/math/modpow.js';
 import { RsaEngine, rsaPower } from '#src/crypto/math/rsa-power.js';
-import { testSafePrimes } from '../../support/primes.js';
+import { testSafePrimes } from '../../support/protocol/primes.js';
 
 const [p, q] = testSafePrimes[1024] as [bigint, bigint];
 const N = p * q;

@@ -5,7 +5,7 @@ import { type Random, randomBytes } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { areUnits } from '#src/crypto/math/modular.js';
 import { sampleBelow, sampleBits, sampleSigned, sampleUnit } from '#src/crypto/math/sample.js';
-import { testPrivateKey } from '../../support/primes.js';
+import { testPrivateKey } from '../../support/protocol/primes.js';
 
 /** A generator that returns the chunks one after the other. */
 function scripted(...chunks: readonly (readonly number[])[]): Random {

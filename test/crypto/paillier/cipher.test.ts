@@ -7,7 +7,7 @@ import { securityLevel } from '#src/crypto/math/params.js';
 import { sampleUnit } from '#src/crypto/math/sample.js';
 import { add, decrypt, encrypt, isCiphertext, isPlaintext, scale } from '#src/crypto/paillier/cipher.js';
 import { type PaillierKey, PublicKey } from '#src/crypto/paillier/keys.js';
-import { testPrivateKey } from '../../support/primes.js';
+import { testPrivateKey } from '../../support/protocol/primes.js';
 
 const isBug = (error: unknown): boolean => error instanceof MpcError && error.code === 'BUG';
 const privateKey = testPrivateKey(0);

@@ -10,7 +10,7 @@ import { modPow } from '#src/crypto/math/modpow.js';
 import { modInverse } from '#src/crypto/math/modular.js';
 import { securityLevel } from '#src/crypto/math/params.js';
 import { PrivateKey, PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
-import { testPrivateKey, testSafePrimes } from '../../support/primes.js';
+import { testPrivateKey, testSafePrimes } from '../../support/protocol/primes.js';
 
 const isBug = (error: unknown): boolean => error instanceof MpcError && error.code === 'BUG';
 const level = securityLevel(112);

@@ -12,7 +12,7 @@ import {
   RingPedersenPublic,
   verifiedRingPedersen,
 } from '#src/crypto/paillier/ring-pedersen.js';
-import { testPrivateKey, testRingPedersen } from '../../support/primes.js';
+import { testPrivateKey, testRingPedersen } from '../../support/protocol/primes.js';
 
 const isBug = (error: unknown): boolean => error instanceof MpcError && error.code === 'BUG';
 const owner = testRingPedersen(0);

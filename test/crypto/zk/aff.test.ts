@@ -6,7 +6,7 @@ import { sampleUnit } from '#src/crypto/math/sample.js';
 import { add, decrypt, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import * as aff from '#src/crypto/zk/aff.js';
 import { affProof } from '#src/crypto/zk/schemas.js';
-import { forgeAff } from '../../support/forgeries.js';
+import { forgeAff } from '../../support/cheats/forgeries.js';
 import {
   assertBoundaries,
   assertBoundToContext,
@@ -19,7 +19,7 @@ import {
   otherPedersens,
   prover,
   verifier,
-} from '../../support/proofs.js';
+} from '../../support/protocol/proofs.js';
 
 const BOUND = 2n ** 256n;
 const BOUND_PRIME = 2n ** 848n;

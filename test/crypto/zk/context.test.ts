@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { hash } from '#src/core/transcript.js';
 import { contextFields, type ProofContext } from '#src/crypto/zk/context.js';
-import { ALTERED_CONTEXTS, CONTEXT } from '../../support/proofs.js';
+import { ALTERED_CONTEXTS, CONTEXT } from '../../support/protocol/proofs.js';
 
 test('contexts that differ in any field have different hashes', () => {
   const hashOf = (ctx: ProofContext) => toHex(hash('test', contextFields(ctx)));

@@ -6,7 +6,11 @@ import { hashToScalar } from '#src/core/transcript.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { contextFields } from '#src/crypto/zk/context.js';
 import * as dlog from '#src/crypto/zk/dlog.js';
-import { assertBoundToContext, assertEveryAlterationRefused, CONTEXT } from '../../support/proofs.js';
+import {
+  assertBoundToContext,
+  assertEveryAlterationRefused,
+  CONTEXT,
+} from '../../support/protocol/proofs.js';
 
 for (const name of ['P-256', 'secp256k1'] as const) {
   const ctx = { ...CONTEXT, curve: name };

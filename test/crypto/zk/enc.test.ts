@@ -6,7 +6,7 @@ import { sampleUnit } from '#src/crypto/math/sample.js';
 import { encrypt } from '#src/crypto/paillier/cipher.js';
 import * as enc from '#src/crypto/zk/enc.js';
 import { encProof } from '#src/crypto/zk/schemas.js';
-import { forgeEnc } from '../../support/forgeries.js';
+import { forgeEnc } from '../../support/cheats/forgeries.js';
 import {
   assertBoundaries,
   assertBoundToContext,
@@ -19,7 +19,7 @@ import {
   otherPedersens,
   prover,
   verifier,
-} from '../../support/proofs.js';
+} from '../../support/protocol/proofs.js';
 
 const BOUND = 2n ** 256n;
 const MASK = 2n ** (256n + 230n);

@@ -7,7 +7,7 @@ import { isqrt } from '#src/crypto/math/modular.js';
 import { PublicKey } from '#src/crypto/paillier/keys.js';
 import * as fac from '#src/crypto/zk/fac.js';
 import { facProof } from '#src/crypto/zk/schemas.js';
-import { forgeFac } from '../../support/forgeries.js';
+import { forgeFac } from '../../support/cheats/forgeries.js';
 import {
   assertBoundaries,
   assertBoundToContext,
@@ -19,7 +19,7 @@ import {
   otherPedersens,
   prover,
   verifier,
-} from '../../support/proofs.js';
+} from '../../support/protocol/proofs.js';
 
 const BOUND = 2n ** 256n;
 const MASK = BOUND * 2n ** 230n;

@@ -12,7 +12,7 @@ import * as fac from '#src/crypto/zk/fac.js';
 import * as mod from '#src/crypto/zk/mod.js';
 import * as prm from '#src/crypto/zk/prm.js';
 import { affProof, encProof, facProof, modProof, prmProof } from '#src/crypto/zk/schemas.js';
-import { CONTEXT, testParty } from '../../support/proofs.js';
+import { CONTEXT, testParty } from '../../support/protocol/proofs.js';
 
 const level = securityLevel(128);
 const [prover, verifier] = [testParty(0, level), testParty(1, level)];

@@ -19,7 +19,7 @@ import {
   modulusOf,
   strangerKey,
   withSmallFactors,
-} from '../../support/forgeries.js';
+} from '../../support/cheats/forgeries.js';
 import {
   assertBoundToContext,
   assertEveryAlterationRefused,
@@ -28,7 +28,7 @@ import {
   LEVEL,
   prover,
   verifier,
-} from '../../support/proofs.js';
+} from '../../support/protocol/proofs.js';
 
 const { key, publicKey } = prover;
 const statement: mod.Statement = { level: LEVEL, key };

@@ -6,7 +6,7 @@ import { modInverse } from '#src/crypto/math/modular.js';
 import { RingPedersenPublic } from '#src/crypto/paillier/ring-pedersen.js';
 import * as prm from '#src/crypto/zk/prm.js';
 import { prmProof } from '#src/crypto/zk/schemas.js';
-import { forgePrm } from '../../support/forgeries.js';
+import { forgePrm } from '../../support/cheats/forgeries.js';
 import {
   assertBoundToContext,
   assertEveryAlterationRefused,
@@ -15,7 +15,7 @@ import {
   LEVEL,
   otherPedersens,
   prover,
-} from '../../support/proofs.js';
+} from '../../support/protocol/proofs.js';
 
 const { key, pedersen, publicPedersen } = prover;
 const statement: prm.Statement = { pedersen };

@@ -10,9 +10,15 @@ import { approvals } from '#src/party/operations/approvals.js';
 import { describeApprovalPolicy } from '#src/service/approvals.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
-import { PAYEE, policyFile } from '../../support/approvals.js';
-import { type Daemons, DaemonsWithKey, nobody, recordsOf, type TestDaemon } from '../../support/daemons.js';
-import { approveAt, decisionAt } from '../../support/people.js';
+import { PAYEE, policyFile } from '../../support/approvals/approvals.js';
+import { approveAt, decisionAt } from '../../support/approvals/people.js';
+import {
+  type Daemons,
+  DaemonsWithKey,
+  nobody,
+  recordsOf,
+  type TestDaemon,
+} from '../../support/daemons/daemons.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());

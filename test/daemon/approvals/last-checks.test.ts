@@ -7,7 +7,8 @@ import { encodeControl } from '#src/daemon/control-messages.js';
 import { runOperation } from '#src/daemon/requests/run-operation.js';
 import { describeRequest, validateRequest } from '#src/daemon/requests/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
-import { TestClock } from '../../support/clock.js';
+import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { TestClock } from '../../support/daemons/clock.js';
 import {
   ask,
   assertSigned,
@@ -16,9 +17,8 @@ import {
   nobody,
   recordsOf,
   signContent,
-} from '../../support/daemons.js';
-import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/people.js';
-import { itemOf } from '../../support/stores.js';
+} from '../../support/daemons/daemons.js';
+import { itemOf } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { encodeFunctionData, erc20Abi, hexToBytes, serializeTransaction } from 'viem';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
-import { PAYEE, policyFile } from '../../support/approvals.js';
-import { clusterFolders } from '../../support/cluster-folder.js';
-import { DaemonProcesses } from '../../support/daemon-processes.js';
+import { PAYEE, policyFile } from '../../support/approvals/approvals.js';
+import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
 
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { TestClock } from '../../support/clock.js';
+import { TestClock } from '../../support/daemons/clock.js';
 
 const HOUR = 3_600_000;
 const quiet = new AbortController().signal;

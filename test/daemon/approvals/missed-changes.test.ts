@@ -6,9 +6,9 @@ import { after, test } from 'node:test';
 import type { PersonalApproval } from '#src/approvals/assertion.js';
 import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-messages.js';
 import { approvals } from '#src/party/operations/approvals.js';
-import { Authenticator, policyFile } from '../../support/approvals.js';
-import { DaemonsWithKey, recordsOf } from '../../support/daemons.js';
-import { decisionAt, firstUseAt, policyWith, waitingAt } from '../../support/people.js';
+import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
+import { decisionAt, firstUseAt, policyWith, waitingAt } from '../../support/approvals/people.js';
+import { DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());

@@ -10,7 +10,7 @@ import { systemClock } from '#src/core/clock.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { Notifier } from '#src/daemon/approvals/notify.js';
 import type { ReadMessage } from '#src/party/operations/operation.js';
-import { countHeld } from '../../support/collected.js';
+import { countHeld } from '../../support/secrets/collected.js';
 import { until } from '../../support/until.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'mpc-notify-'));

@@ -5,7 +5,8 @@ import { fromHex, randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-messages.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { policyFile } from '../../support/approvals.js';
+import { policyFile } from '../../support/approvals/approvals.js';
+import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import {
   assertAgreement,
   assertSigned,
@@ -16,9 +17,8 @@ import {
   recordsOf,
   settled,
   signContent,
-} from '../../support/daemons.js';
-import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/people.js';
-import { itemOf } from '../../support/stores.js';
+} from '../../support/daemons/daemons.js';
+import { itemOf } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);

@@ -10,8 +10,16 @@ import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-mes
 import { approvals } from '#src/party/operations/approvals.js';
 import type { Outcome } from '#src/party/operations/operation.js';
 import type { Request } from '#src/party/operations/table.js';
-import { Authenticator, policyFile } from '../../support/approvals.js';
-import { BODIES, REQUESTS } from '../../support/control-messages.js';
+import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
+import {
+  approveAt,
+  decisionAt,
+  firstUseAt,
+  policyWith,
+  TWO_PEOPLE,
+  waitingAt,
+} from '../../support/approvals/people.js';
+import { BODIES, REQUESTS } from '../../support/daemons/control-messages.js';
 import {
   assertAgreement,
   type Daemons,
@@ -21,16 +29,8 @@ import {
   recordsOf,
   settled,
   type TestDaemon,
-} from '../../support/daemons.js';
-import { onFaultyDisk } from '../../support/faulty-disk.js';
-import {
-  approveAt,
-  decisionAt,
-  firstUseAt,
-  policyWith,
-  TWO_PEOPLE,
-  waitingAt,
-} from '../../support/people.js';
+} from '../../support/daemons/daemons.js';
+import { onFaultyDisk } from '../../support/storage/faulty-disk.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);

@@ -4,10 +4,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
-import { type CONSOLES, type PEOPLE, policyFile } from '../../support/approvals.js';
-import { clusterFolders } from '../../support/cluster-folder.js';
-import { assertSigned, DaemonProcesses } from '../../support/daemon-processes.js';
-import { decideAtProcess, policyWith, TWO_PEOPLE } from '../../support/people.js';
+import { type CONSOLES, type PEOPLE, policyFile } from '../../support/approvals/approvals.js';
+import { decideAtProcess, policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';
+import { assertSigned, DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

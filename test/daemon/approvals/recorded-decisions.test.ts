@@ -5,7 +5,7 @@ import type { PersonalApproval } from '#src/approvals/assertion.js';
 import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import type { AuditEvent, AuditEventOf } from '#src/storage/audit/record.js';
-import { CONSOLES, PEOPLE, policyFile } from '../../support/approvals.js';
+import { CONSOLES, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 
 const ID = 'ab'.repeat(32);
 const NOW = Date.UTC(2026, 2, 2);

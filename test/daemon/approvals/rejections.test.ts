@@ -16,8 +16,16 @@ import { approvalRequest } from '#src/daemon/requests/validate-request.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { explain, giveApproval } from '#src/service/approvals.js';
-import { Authenticator, PEOPLE, policyFile } from '../../support/approvals.js';
-import { TestClock } from '../../support/clock.js';
+import { Authenticator, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
+import {
+  approveAt,
+  decisionAt,
+  originOf,
+  policyWith,
+  TWO_PEOPLE,
+  waitingAt,
+} from '../../support/approvals/people.js';
+import { TestClock } from '../../support/daemons/clock.js';
 import {
   assertAgreement,
   type DaemonSettings,
@@ -30,8 +38,7 @@ import {
   signContent,
   type TestDaemon,
   undecided,
-} from '../../support/daemons.js';
-import { approveAt, decisionAt, originOf, policyWith, TWO_PEOPLE, waitingAt } from '../../support/people.js';
+} from '../../support/daemons/daemons.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);

@@ -9,9 +9,9 @@ import { type OperationName, type OrderOf, operationOf, type Request } from '#sr
 import { explain } from '#src/service/approvals.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { isKeyName } from '#src/storage/keystore/terms.js';
-import { type Daemons, DaemonsWithKey, failure, nobody, recordsOf } from '../../support/daemons.js';
-import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../../support/named-keys.js';
-import { decisionAt, policyWith, waitingAt } from '../../support/people.js';
+import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../../support/approvals/named-keys.js';
+import { decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
+import { type Daemons, DaemonsWithKey, failure, nobody, recordsOf } from '../../support/daemons/daemons.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

@@ -8,12 +8,12 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
-import { PAYEE, policyFile } from '../../support/approvals.js';
-import { keyOn } from '../../support/content.js';
-import { Daemons, failure, nobody, recordsOf, signContent } from '../../support/daemons.js';
-import { valuesOf } from '../../support/memory-network.js';
-import { policyWith } from '../../support/people.js';
-import { Homes } from '../../support/stores.js';
+import { PAYEE, policyFile } from '../../support/approvals/approvals.js';
+import { policyWith } from '../../support/approvals/people.js';
+import { Daemons, failure, nobody, recordsOf, signContent } from '../../support/daemons/daemons.js';
+import { keyOn } from '../../support/input/content.js';
+import { valuesOf } from '../../support/protocol/memory-network.js';
+import { Homes } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob'];

@@ -7,9 +7,10 @@ import { fromHex } from '#src/core/bytes.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { describeApprovalPolicy, giveApproval, suspend } from '#src/service/approvals.js';
-import { Authenticator, policyFile } from '../../support/approvals.js';
-import { TestClock } from '../../support/clock.js';
-import { BODIES } from '../../support/control-messages.js';
+import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
+import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import { BODIES } from '../../support/daemons/control-messages.js';
 import {
   ask,
   assertAgreement,
@@ -20,8 +21,7 @@ import {
   recordsOf,
   settled,
   type TestDaemon,
-} from '../../support/daemons.js';
-import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/people.js';
+} from '../../support/daemons/daemons.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

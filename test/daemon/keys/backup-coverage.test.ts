@@ -13,10 +13,10 @@ import { createBackup } from '#src/service/create-backup.js';
 import type { ListedKey } from '#src/storage/keystore/keystore.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
 import { freePort } from '../../network/node.js';
-import { newRecoveryKey } from '../../support/backups.js';
-import { clusterFolders } from '../../support/cluster-folder.js';
-import { DaemonProcesses, resultIn } from '../../support/daemon-processes.js';
-import { type Daemons, DaemonsWithKey, nobody, refreshContent } from '../../support/daemons.js';
+import { DaemonProcesses, resultIn } from '../../support/daemons/daemon-processes.js';
+import { type Daemons, DaemonsWithKey, nobody, refreshContent } from '../../support/daemons/daemons.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { newRecoveryKey } from '../../support/protocol/backups.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

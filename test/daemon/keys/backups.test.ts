@@ -10,7 +10,6 @@ import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { createBackup } from '#src/service/create-backup.js';
 import { describeKey } from '#src/service/describe.js';
-import { newRecoveryKey } from '../../support/backups.js';
 import {
   ask,
   assertSigned,
@@ -21,7 +20,8 @@ import {
   recordsOf,
   refreshContent,
   type TestDaemon,
-} from '../../support/daemons.js';
+} from '../../support/daemons/daemons.js';
+import { newRecoveryKey } from '../../support/protocol/backups.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);

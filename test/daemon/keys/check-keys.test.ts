@@ -5,8 +5,8 @@ import { randomBytes, Secret } from '#src/core/bytes.js';
 import { checkKeys } from '#src/daemon/keys/check-keys.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { TestClock } from '../../support/clock.js';
-import { testKey } from '../../support/stored-keys.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import { testKey } from '../../support/storage/stored-keys.js';
 
 test('damaged manifests are told at once, damaged shares as they are read, until the daemon ends', async () => {
   const folder = folderInMemory();

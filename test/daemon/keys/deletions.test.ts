@@ -4,9 +4,9 @@ import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { ControlBody } from '#src/daemon/control-messages.js';
-import { TestClock } from '../../support/clock.js';
-import { assertAgreement, settled } from '../../support/daemons.js';
-import { HOLDERS, HONEST, type Holders, HoldersOfKey } from '../../support/holders.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import { assertAgreement, settled } from '../../support/daemons/daemons.js';
+import { HOLDERS, HONEST, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
 import { until } from '../../support/until.js';
 
 const DAY = 24 * 3_600_000;

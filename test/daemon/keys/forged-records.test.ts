@@ -14,9 +14,9 @@ import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
 import { verifyCertificate } from '#src/protocol/share-proof.js';
 import type { CertifiedSharing } from '#src/storage/keystore/keystore.js';
 import { manifestFile, shareFile } from '#src/storage/keystore/manifest.js';
-import { TestClock } from '../../support/clock.js';
-import { failure, settled } from '../../support/daemons.js';
-import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../../support/holders.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import { failure, settled } from '../../support/daemons/daemons.js';
+import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../../support/daemons/holders.js';
 import { until } from '../../support/until.js';
 
 const key = new HoldersOfKey();

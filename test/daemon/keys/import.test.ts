@@ -13,7 +13,7 @@ import type { Sharing } from '#src/protocol/key-share.js';
 import { handleCommand } from '#src/service/commands.js';
 import { describeKey } from '#src/service/describe.js';
 import type { Status } from '#src/service/schemas.js';
-import { policyFile } from '../../support/approvals.js';
+import { policyFile } from '../../support/approvals/approvals.js';
 import {
   assertAgreement,
   type DaemonSettings,
@@ -23,12 +23,12 @@ import {
   refreshContent,
   settled,
   signContent,
-} from '../../support/daemons.js';
-import { failing } from '../../support/failing-store.js';
-import { errorAt, type Intercept, valuesOf } from '../../support/memory-network.js';
-import { Searched, soughtOf } from '../../support/secret-search.js';
-import { assertSignature } from '../../support/signatures.js';
-import { type CommandOptions, type Home, Homes } from '../../support/stores.js';
+} from '../../support/daemons/daemons.js';
+import { errorAt, type Intercept, valuesOf } from '../../support/protocol/memory-network.js';
+import { assertSignature } from '../../support/protocol/signatures.js';
+import { Searched, soughtOf } from '../../support/secrets/secret-search.js';
+import { failing } from '../../support/storage/failing-store.js';
+import { type CommandOptions, type Home, Homes } from '../../support/storage/stores.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const policy = parsePolicy({ threshold: 2, of: PARTIES }, PARTIES);

@@ -10,8 +10,8 @@ import { terms } from '#src/party/operations/terms.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { printId } from '#src/protocol/key-share.js';
 import type { KeyTerms } from '#src/storage/keystore/terms.js';
-import { TestClock } from '../../support/clock.js';
-import { REQUESTS } from '../../support/control-messages.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import { REQUESTS } from '../../support/daemons/control-messages.js';
 import {
   ask,
   assertAgreement,
@@ -24,7 +24,7 @@ import {
   recordsOf,
   refreshContent,
   settled,
-} from '../../support/daemons.js';
+} from '../../support/daemons/daemons.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

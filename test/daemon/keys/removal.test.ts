@@ -7,9 +7,9 @@ import { MAX_CUT_OFF } from '#src/party/operations/refresh.js';
 import { operationOf, type Request } from '#src/party/operations/table.js';
 import { highestNumber } from '#src/party/operations/terms.js';
 import { makeSharing } from '#src/protocol/key-share.js';
-import { TestClock } from '../../support/clock.js';
-import { assertAgreement, failure, refreshContent } from '../../support/daemons.js';
-import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../../support/holders.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import { assertAgreement, failure, refreshContent } from '../../support/daemons/daemons.js';
+import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../../support/daemons/holders.js';
 
 const key = new HoldersOfKey();
 after(() => key[Symbol.dispose]());

@@ -20,9 +20,9 @@ import {
   nobody,
   refreshContent,
   settled,
-} from '../../support/daemons.js';
-import { type Intercept, valuesOf } from '../../support/memory-network.js';
-import { Homes } from '../../support/stores.js';
+} from '../../support/daemons/daemons.js';
+import { type Intercept, valuesOf } from '../../support/protocol/memory-network.js';
+import { Homes } from '../../support/storage/stores.js';
 import { TORTURE } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 

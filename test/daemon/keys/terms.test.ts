@@ -21,8 +21,8 @@ import {
   settled,
   signContent,
   type TestDaemon,
-} from '../../support/daemons.js';
-import { keygenContent } from '../../support/stores.js';
+} from '../../support/daemons/daemons.js';
+import { keygenContent } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);

@@ -7,7 +7,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { HelpedKinds, MAX_HELPED } from '#src/daemon/presignatures/helped-kinds.js';
 import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { Presignature, type PresignatureBinding } from '#src/protocol/presign.js';
-import { TestClock } from '../../support/clock.js';
+import { TestClock } from '../../support/daemons/clock.js';
 
 const curve = curveByName('P-256');
 const keyId = randomBytes(16);

@@ -4,9 +4,9 @@ import { after, test } from 'node:test';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { WorkAhead } from '#src/party/key-ring.js';
-import { Daemons, nobody, signContent } from '../../support/daemons.js';
-import { valuesOf } from '../../support/memory-network.js';
-import { Homes } from '../../support/stores.js';
+import { Daemons, nobody, signContent } from '../../support/daemons/daemons.js';
+import { valuesOf } from '../../support/protocol/memory-network.js';
+import { Homes } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob'];

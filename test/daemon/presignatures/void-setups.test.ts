@@ -6,9 +6,9 @@ import { MpcError } from '#src/core/errors.js';
 import { CommandLog } from '#src/party/key-log.js';
 import { printId } from '#src/protocol/key-share.js';
 import { AuditLog } from '#src/storage/audit/log.js';
-import { assertAgreement, failure, recordsOf, settled } from '../../support/daemons.js';
-import { type Holders, HoldersOfKey } from '../../support/holders.js';
-import { garbled } from '../../support/memory-network.js';
+import { assertAgreement, failure, recordsOf, settled } from '../../support/daemons/daemons.js';
+import { type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
+import { garbled } from '../../support/protocol/memory-network.js';
 
 const key = new HoldersOfKey();
 after(() => key[Symbol.dispose]());

@@ -21,8 +21,8 @@ import {
   settled,
   signContent,
   type TestDaemon,
-} from '../../support/daemons.js';
-import { itemOf } from '../../support/stores.js';
+} from '../../support/daemons/daemons.js';
+import { itemOf } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);

@@ -11,7 +11,7 @@ import {
   hasRequests,
   recordsOf,
   shareFacts,
-} from '../../support/daemons.js';
+} from '../../support/daemons/daemons.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { systemClock } from '#src/core/clock.js';
 import { BusyError, KeyLock, KeyLocks } from '#src/daemon/requests/key-lock.js';
-import { TestClock } from '../../support/clock.js';
+import { TestClock } from '../../support/daemons/clock.js';
 
 const never = new AbortController().signal;
 const options = { self: 'alice', clock: systemClock, maxMillis: 180_000 };

@@ -13,7 +13,7 @@ import {
 } from '#src/daemon/control-messages.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { TestClock } from '../../support/clock.js';
+import { TestClock } from '../../support/daemons/clock.js';
 import {
   always,
   ask,
@@ -32,8 +32,8 @@ import {
   signContent,
   type TestDaemon,
   undecided,
-} from '../../support/daemons.js';
-import type { Intercept } from '../../support/memory-network.js';
+} from '../../support/daemons/daemons.js';
+import type { Intercept } from '../../support/protocol/memory-network.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

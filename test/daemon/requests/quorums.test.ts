@@ -9,7 +9,7 @@ import type { RunContext } from '#src/party/operations/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
 import { handleCommand } from '#src/service/commands.js';
 import type { Status } from '#src/service/schemas.js';
-import { TestClock } from '../../support/clock.js';
+import { TestClock } from '../../support/daemons/clock.js';
 import {
   assertAgreement,
   type Daemons,
@@ -20,7 +20,7 @@ import {
   settled,
   shareFacts,
   undecided,
-} from '../../support/daemons.js';
+} from '../../support/daemons/daemons.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { newNonce } from '#src/party/operations/fields.js';
-import { DaemonsWithKey, failure, nobody, signContent } from '../../support/daemons.js';
+import { DaemonsWithKey, failure, nobody, signContent } from '../../support/daemons/daemons.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());

@@ -34,8 +34,8 @@ import {
   settled,
   signContent,
   undecided,
-} from '../../support/daemons.js';
-import { keygenContent } from '../../support/stores.js';
+} from '../../support/daemons/daemons.js';
+import { keygenContent } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);

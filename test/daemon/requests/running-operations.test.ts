@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
 import { RunningOperations } from '#src/daemon/requests/running-operations.js';
-import { TestClock } from '../../support/clock.js';
+import { TestClock } from '../../support/daemons/clock.js';
 
 const never = new AbortController().signal;
 

@@ -23,7 +23,7 @@ import { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { handleCommand } from '#src/service/commands.js';
 import type { Status } from '#src/service/schemas.js';
-import { TestClock } from '../../support/clock.js';
+import { TestClock } from '../../support/daemons/clock.js';
 import {
   always,
   ask,
@@ -39,9 +39,9 @@ import {
   signContent,
   type TestDaemon,
   undecided,
-} from '../../support/daemons.js';
-import { garbled, type Intercept } from '../../support/memory-network.js';
-import { itemOf } from '../../support/stores.js';
+} from '../../support/daemons/daemons.js';
+import { garbled, type Intercept } from '../../support/protocol/memory-network.js';
+import { itemOf } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);

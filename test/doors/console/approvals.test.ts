@@ -8,10 +8,10 @@ import type { PersonalApproval } from '#src/approvals/assertion.js';
 import { nextDraft } from '#src/approvals/draft.js';
 import { APPROVALS_FILE, parseApprovalPolicy } from '#src/approvals/policy.js';
 import { freePort, HOST } from '../../network/node.js';
-import { Approver } from '../../support/approvers.js';
-import { NO_BROWSER } from '../../support/browser.js';
-import { clusterFolders } from '../../support/cluster-folder.js';
-import { DaemonProcesses } from '../../support/daemon-processes.js';
+import { Approver } from '../../support/approvals/approvers.js';
+import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { NO_BROWSER } from '../../support/programs/browser.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

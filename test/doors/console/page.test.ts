@@ -4,9 +4,9 @@ import { before, test } from 'node:test';
 import type { BrowserContext, Page } from 'playwright-core';
 import { STYLE } from '#src/doors/console/style.js';
 import { freePort, HOST } from '../../network/node.js';
-import { NO_BROWSER, newBrowser, newPage } from '../../support/browser.js';
-import { clusterFolders } from '../../support/cluster-folder.js';
-import { DaemonProcesses } from '../../support/daemon-processes.js';
+import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { NO_BROWSER, newBrowser, newPage } from '../../support/programs/browser.js';
 
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();

@@ -11,8 +11,8 @@ import { before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { freePort, HOST } from '../../network/node.js';
-import { clusterFolders } from '../../support/cluster-folder.js';
-import { DaemonProcesses } from '../../support/daemon-processes.js';
+import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
 import { until } from '../../support/until.js';
 
 const makeFolder = clusterFolders();

@@ -32,7 +32,7 @@ import {
   MAX_PATH_BYTES,
   MAX_REQUEST_BYTES,
 } from '#src/doors/control/socket.js';
-import { start } from '../../support/command.js';
+import { start } from '../../support/processes/command.js';
 import { RawClient } from './raw-client.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'mpc-control-'));

@@ -4,7 +4,7 @@ import { randomBytes, Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { BackupMaker } from '#src/party/backups/recovery.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
-import { newRecoveryKey, sharedKey } from '../../support/backups.js';
+import { newRecoveryKey, sharedKey } from '../../support/protocol/backups.js';
 
 test('backups are not made or verified any more once the party gives up', async () => {
   const { subject, x } = sharedKey('P-256');

@@ -14,7 +14,7 @@ import type { KeyShare } from '#src/protocol/key-share.js';
 import { describeKey } from '#src/service/describe.js';
 import type { KeyDescription } from '#src/service/schemas.js';
 import type { Keystore, SharingInfo } from '#src/storage/keystore/keystore.js';
-import { openKeystore, PARTIES, testBackup, testKey } from '../../support/stored-keys.js';
+import { openKeystore, PARTIES, testBackup, testKey } from '../../support/storage/stored-keys.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-stored-'));
 after(() => rmSync(folder, { recursive: true }));

@@ -15,6 +15,7 @@ import { type Backup, backupToText, describeBackup, parseBackup } from '#src/pro
 import { privateKeyFromPem, SCHEMES, type Scheme } from '#src/protocol/backup/recipient.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { makeSharing } from '#src/protocol/key-share.js';
+import { savedForms, wrapped } from '../../support/input/saved-forms.js';
 import {
   backupOf,
   newRecoveryKey,
@@ -22,8 +23,7 @@ import {
   type RecoveryKey,
   type Shared,
   sharedKey,
-} from '../../support/backups.js';
-import { savedForms, wrapped } from '../../support/saved-forms.js';
+} from '../../support/protocol/backups.js';
 
 const compute = inlineCompute(randomBytes);
 

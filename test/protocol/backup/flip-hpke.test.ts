@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { flipEveryByte } from '../../support/backup-flips.js';
-import { backupOf, newRecoveryKey, sharedKey } from '../../support/backups.js';
+import { flipEveryByte } from '../../support/protocol/backup-flips.js';
+import { backupOf, newRecoveryKey, sharedKey } from '../../support/protocol/backups.js';
 
 test('hpke-p256: a backup altered in any byte is refused', async () => {
   const { recipient } = await newRecoveryKey('hpke-p256');

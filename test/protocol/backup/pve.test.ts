@@ -20,7 +20,13 @@ import {
   verify,
 } from '#src/protocol/backup/pve.js';
 import { type Recipient, SCHEMES, type Scheme } from '#src/protocol/backup/recipient.js';
-import { newRecoveryKey, PARTIES, type RecoveryKey, seededRandom, sharedKey } from '../../support/backups.js';
+import {
+  newRecoveryKey,
+  PARTIES,
+  type RecoveryKey,
+  seededRandom,
+  sharedKey,
+} from '../../support/protocol/backups.js';
 
 const { instances: INSTANCES, closed: CLOSED } = cutOf('rsa-oaep');
 const CURVES: readonly CurveName[] = ['P-256', 'secp256k1'];

@@ -22,7 +22,7 @@ import {
   SCHEMES,
   type Scheme,
 } from '#src/protocol/backup/recipient.js';
-import { newRecoveryKey, type RecoveryKey } from '../../support/backups.js';
+import { newRecoveryKey, type RecoveryKey } from '../../support/protocol/backups.js';
 
 const keys = new Map<Scheme, RecoveryKey>();
 before(async () => {

@@ -23,7 +23,13 @@ import { challenge, infoHash, verify } from '#src/protocol/backup/pve.js';
 import { type RecipientPrivateKey, shortForm } from '#src/protocol/backup/recipient.js';
 import { isTrustees, partOf, type Trustees } from '#src/protocol/backup/trustees.js';
 import { recipientFromBytes, recipientFromText } from '#src/protocol/backup/trustees-file.js';
-import { backupOf, newRecoveryKey, type RecoveryKey, type Shared, sharedKey } from '../../support/backups.js';
+import {
+  backupOf,
+  newRecoveryKey,
+  type RecoveryKey,
+  type Shared,
+  sharedKey,
+} from '../../support/protocol/backups.js';
 
 const NAMES = ['ann', 'ben', 'cleo', 'dan', 'eve'];
 const POLICY = { threshold: 3, of: NAMES };

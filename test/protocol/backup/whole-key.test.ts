@@ -5,7 +5,7 @@ import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import type { Backup, BackupSubject } from '#src/protocol/backup/backup-file.js';
 import { quorumOf, rebuildKey } from '#src/protocol/backup/whole-key.js';
-import { allShares, PARTIES, type Shared } from '../../support/backups.js';
+import { allShares, PARTIES, type Shared } from '../../support/protocol/backups.js';
 
 const THREE = parsePolicy({ threshold: 3, of: PARTIES }, PARTIES);
 const PAIRS = parsePolicy({ and: [{ or: ['alice', 'bob'] }, { or: ['charlie', 'dave'] }] }, PARTIES);

@@ -1,10 +1,10 @@
 /** Worker threads must start fast. Instead of the time, this checks which packages they load before their first job. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { start } from '../../support/command.js';
-import { packagesIn } from '../../support/loaded-packages.js';
+import { start } from '../../support/processes/command.js';
+import { packagesIn } from '../../support/processes/loaded-packages.js';
 
-const HOOKS = import.meta.resolve('../../support/loaded-modules.js');
+const HOOKS = import.meta.resolve('../../support/processes/loaded-modules.js');
 
 /** The packages that a process loads with the module at `path`, relative to src. */
 async function packagesOf(path: string): Promise<string[]> {

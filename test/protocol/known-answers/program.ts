@@ -16,10 +16,10 @@ import type { Run } from '#src/protocol/session/run.js';
 import type { SessionOptions } from '#src/protocol/session/session.js';
 import { setup, setupRounds } from '#src/protocol/setup.js';
 import { reserveItems, sign, signRounds } from '#src/protocol/sign.js';
-import { changed } from '../../support/cheating.js';
-import { type Intercept, runParties, valueAt } from '../../support/memory-network.js';
-import { pairKeys, receiverKept, senderKept } from '../../support/ot.js';
-import { Recording } from '../../support/recording.js';
+import { changed } from '../../support/cheats/cheating.js';
+import { Recording } from '../../support/cheats/recording.js';
+import { type Intercept, runParties, valueAt } from '../../support/protocol/memory-network.js';
+import { pairKeys, receiverKept, senderKept } from '../../support/protocol/ot.js';
 import { type Answers, type ByParty, byParty, type CurveName, type Drawn, type Inputs } from './vectors.js';
 
 /** AES-256-CTR under the SHA-256 of `seed`. */

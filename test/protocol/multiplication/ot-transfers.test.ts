@@ -26,7 +26,7 @@ import {
   pairKeys,
   receiverKept,
   senderKept,
-} from '../../support/ot.js';
+} from '../../support/protocol/ot.js';
 
 const CURVES = ['P-256', 'secp256k1'] as const;
 

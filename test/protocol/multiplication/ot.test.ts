@@ -33,10 +33,10 @@ import {
   type TestParty,
   testParty,
   valuesOf,
-} from '../../support/memory-network.js';
-import { bit, naiveOpen, naiveRespond, otSetups } from '../../support/ot.js';
-import { assertProducts } from '../../support/products.js';
-import { keygenAt, setUpAt } from '../../support/protocols.js';
+} from '../../support/protocol/memory-network.js';
+import { bit, naiveOpen, naiveRespond, otSetups } from '../../support/protocol/ot.js';
+import { assertProducts } from '../../support/protocol/products.js';
+import { keygenAt, setUpAt } from '../../support/protocol/protocols.js';
 import { until } from '../../support/until.js';
 
 const curve = curveByName('P-256');

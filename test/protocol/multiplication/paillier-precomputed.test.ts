@@ -17,9 +17,9 @@ import {
 import type { Message1, Message2 } from '#src/protocol/multiplication/paillier-jobs.js';
 import * as jobs from '#src/protocol/multiplication/paillier-jobs.js';
 import type { Compute, Run } from '#src/protocol/session/run.js';
-import { testRingPedersen } from '../../support/primes.js';
-import { assertProducts } from '../../support/products.js';
-import { quickSetups, testMultiplication } from '../../support/protocols.js';
+import { testRingPedersen } from '../../support/protocol/primes.js';
+import { assertProducts } from '../../support/protocol/products.js';
+import { quickSetups, testMultiplication } from '../../support/protocol/protocols.js';
 
 const curve = curveByName('P-256');
 const inline = inlineCompute(randomBytes);

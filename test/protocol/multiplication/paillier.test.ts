@@ -27,11 +27,11 @@ import {
   runParties,
   type TestParty,
   valuesOf,
-} from '../../support/memory-network.js';
-import { testPrivateKey, testRingPedersen } from '../../support/primes.js';
-import { assertProducts } from '../../support/products.js';
-import { CONTEXT, DRAWN_UNIT, LEVEL, leastDraws } from '../../support/proofs.js';
-import { quickSetups, setUpAt, testMultiplication } from '../../support/protocols.js';
+} from '../../support/protocol/memory-network.js';
+import { testPrivateKey, testRingPedersen } from '../../support/protocol/primes.js';
+import { assertProducts } from '../../support/protocol/products.js';
+import { CONTEXT, DRAWN_UNIT, LEVEL, leastDraws } from '../../support/protocol/proofs.js';
+import { quickSetups, setUpAt, testMultiplication } from '../../support/protocol/protocols.js';
 
 const curve = curveByName('P-256');
 const setups = quickSetups(curve, ['alice', 'bob', 'charlie']);

@@ -7,10 +7,16 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { defineJob } from '#src/protocol/compute/job.js';
 import { type AnyRound, ofPeer, type Run, toEach } from '#src/protocol/session/run.js';
-import { holdBack } from '../../support/held-back.js';
-import { errorAt, type Intercept, runParties, valueAt, valuesOf } from '../../support/memory-network.js';
-import { type Held, rehearse } from '../../support/rehearsed.js';
-import { flipBit, setField, type Target, tamper } from '../../support/tamper.js';
+import { holdBack } from '../../support/cheats/held-back.js';
+import { type Held, rehearse } from '../../support/cheats/rehearsed.js';
+import { flipBit, setField, type Target, tamper } from '../../support/cheats/tamper.js';
+import {
+  errorAt,
+  type Intercept,
+  runParties,
+  valueAt,
+  valuesOf,
+} from '../../support/protocol/memory-network.js';
 import { BRIEF, first, last, PARTIES, ROUNDS, second, summary, third } from './protocol.js';
 
 const ALL: Target = { from: 'charlie', to: 'alice' };

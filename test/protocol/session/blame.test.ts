@@ -7,8 +7,8 @@ import { ERROR_CODES, type ErrorCode, MpcError } from '#src/core/errors.js';
 import { abortFrame, abortReceived } from '#src/protocol/session/blame.js';
 import { type AbortFrame, decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
 import { broadcastRound, ofPeer } from '#src/protocol/session/run.js';
-import { errorAt, runParties } from '../../support/memory-network.js';
-import { flipBit, setField, tamper } from '../../support/tamper.js';
+import { flipBit, setField, tamper } from '../../support/cheats/tamper.js';
+import { errorAt, runParties } from '../../support/protocol/memory-network.js';
 import { converse, first, PARTIES, ROUNDS } from './protocol.js';
 
 /** Runs the test protocol with a cheat of bob. */

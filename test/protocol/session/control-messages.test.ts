@@ -14,8 +14,13 @@ import {
 } from '#src/protocol/session/frames.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { SessionRouter, type SessionRouterOptions } from '#src/protocol/session/session-router.js';
-import { MemoryCluster, outcomeOf, type TestParty, testParty } from '../../support/memory-network.js';
-import { putTogether } from '../../support/raw-frames.js';
+import { putTogether } from '../../support/cheats/raw-frames.js';
+import {
+  MemoryCluster,
+  outcomeOf,
+  type TestParty,
+  testParty,
+} from '../../support/protocol/memory-network.js';
 import { BRIEF, converse, first, last, ROUNDS, summary } from './protocol.js';
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);

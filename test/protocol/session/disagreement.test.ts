@@ -4,6 +4,7 @@ import { encode } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { encodeFrame, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
 import type { Descriptor, SessionOptions } from '#src/protocol/session/session.js';
+import { editFrame, firstOf, replaceBytes, setField, tamper } from '../../support/cheats/tamper.js';
 import {
   errorAt,
   type Intercept,
@@ -12,8 +13,7 @@ import {
   runParties,
   type TestOptions,
   testParty,
-} from '../../support/memory-network.js';
-import { editFrame, firstOf, replaceBytes, setField, tamper } from '../../support/tamper.js';
+} from '../../support/protocol/memory-network.js';
 import { converse, first, last, PARTIES, ROUNDS } from './protocol.js';
 
 const COMMON: Descriptor = { operation: 'sign', curve: 'P-256', message: '3f2a', quorum: 'alice, bob' };

@@ -11,6 +11,7 @@ import type { Run } from '#src/protocol/session/run.js';
 import { confirmRound } from '#src/protocol/session/run.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { SessionRouter } from '#src/protocol/session/session-router.js';
+import { drop, firstOf, tamper } from '../../support/cheats/tamper.js';
 import {
   errorAt,
   type Intercept,
@@ -21,8 +22,7 @@ import {
   type TestParty,
   testParty,
   valueAt,
-} from '../../support/memory-network.js';
-import { drop, firstOf, tamper } from '../../support/tamper.js';
+} from '../../support/protocol/memory-network.js';
 import { until } from '../../support/until.js';
 import { BRIEF, converse, first, last, PARTIES, ROUNDS, summary } from './protocol.js';
 

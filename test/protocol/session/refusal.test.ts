@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import { bytesField, decode, encode } from '#src/core/codec.js';
 import { decodeFrame, encodeFrame, type RoundFrame, type SentFrame } from '#src/protocol/session/frames.js';
 import { broadcastRound } from '#src/protocol/session/run.js';
-import { errorAt, MemoryCluster, runParties, testParty, valueAt } from '../../support/memory-network.js';
 import {
   type Action,
   delay,
@@ -16,7 +15,14 @@ import {
   type Tamper,
   type Target,
   tamper,
-} from '../../support/tamper.js';
+} from '../../support/cheats/tamper.js';
+import {
+  errorAt,
+  MemoryCluster,
+  runParties,
+  testParty,
+  valueAt,
+} from '../../support/protocol/memory-network.js';
 import { converse, PARTIES, ROUNDS } from './protocol.js';
 
 const FROM_BOB = { from: 'bob', to: 'alice' } as const;

@@ -10,7 +10,12 @@ import {
   type SentFrame,
 } from '#src/protocol/session/frames.js';
 import { SessionRouter } from '#src/protocol/session/session-router.js';
-import { MemoryCluster, outcomeOf, type TestParty, testParty } from '../../support/memory-network.js';
+import {
+  MemoryCluster,
+  outcomeOf,
+  type TestParty,
+  testParty,
+} from '../../support/protocol/memory-network.js';
 import { converse, ROUNDS } from './protocol.js';
 
 const hello = (operation: string, nonce = 1): HelloFrame => ({

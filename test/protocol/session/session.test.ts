@@ -15,7 +15,7 @@ import {
   testParty,
   valueAt,
   valuesOf,
-} from '../../support/memory-network.js';
+} from '../../support/protocol/memory-network.js';
 import { until } from '../../support/until.js';
 import { BRIEF, converse, first, last, PARTIES, ROUNDS, second, third } from './protocol.js';
 

@@ -17,7 +17,7 @@ import { planOf, type Step } from './plan.js';
 import { encodedIn, isFields, plainOf, Seen } from './seen.js';
 
 // Only now, when the simulation has replaced the curve: one message has the record of a key.
-const { MESSAGES } = await import('../../support/control-messages.js');
+const { MESSAGES } = await import('../../support/daemons/control-messages.js');
 
 const SEEDS = 40;
 

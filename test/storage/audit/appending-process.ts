@@ -1,7 +1,7 @@
 /** A process that appends to the log in `state/alice` below its working directory, and says so after each record. */
 import { join } from 'node:path';
 import { AuditLog } from '#src/storage/audit/log.js';
-import { opened, signature } from '../../support/audit-logs.js';
+import { opened, signature } from '../../support/storage/audit-logs.js';
 
 using log = AuditLog.open(join('state', 'alice'), 'alice');
 for (const event of [opened('alice'), ...signature(1, 'alice')]) {

@@ -7,8 +7,8 @@ import { fileURLToPath } from 'node:url';
 import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
 import { readRecord, recordLine, startOf } from '#src/storage/audit/record.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
-import { opened, requestId } from '../../support/audit-logs.js';
-import { temporaryFolder } from '../../support/stored-keys.js';
+import { opened, requestId } from '../../support/storage/audit-logs.js';
+import { temporaryFolder } from '../../support/storage/stored-keys.js';
 
 // Compiled tests run from dist/test/audit, the fixtures stay in test/.
 const fixture = (name: string): string =>

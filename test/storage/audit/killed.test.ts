@@ -6,15 +6,15 @@ import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
-import { linesIn, opened } from '../../support/audit-logs.js';
-import { start } from '../../support/command.js';
-import { KILLED_AT, type Moment } from '../../support/killed-at-call.js';
-import { temporaryFolder } from '../../support/stored-keys.js';
+import { start } from '../../support/processes/command.js';
+import { KILLED_AT, type Moment } from '../../support/processes/killed-at-call.js';
+import { linesIn, opened } from '../../support/storage/audit-logs.js';
+import { temporaryFolder } from '../../support/storage/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
 after(remove);
 
-const KILLED_AT_CALL = new URL('../../support/killed-at-call.js', import.meta.url).href;
+const KILLED_AT_CALL = new URL('../../support/processes/killed-at-call.js', import.meta.url).href;
 const APPENDING = fileURLToPath(new URL('./appending-process.js', import.meta.url));
 
 /** Calls that change the log: it is opened, its folder synced; then each record is written and synced. */

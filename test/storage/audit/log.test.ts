@@ -46,9 +46,9 @@ import {
   signing,
   textOf,
   writeLog,
-} from '../../support/audit-logs.js';
-import { onFaultyDisk } from '../../support/faulty-disk.js';
-import { temporaryFolder } from '../../support/stored-keys.js';
+} from '../../support/storage/audit-logs.js';
+import { onFaultyDisk } from '../../support/storage/faulty-disk.js';
+import { temporaryFolder } from '../../support/storage/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
 after(remove);

@@ -9,6 +9,7 @@ import { Chain } from '#src/storage/audit/chain.js';
 import { AUDIT_FILE, AuditLog, auditFiles } from '#src/storage/audit/log.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { MAX_FAULTS, verifyLogs } from '#src/storage/audit/verify.js';
+import { savedForms, wrapped } from '../../support/input/saved-forms.js';
 import {
   approved,
   asksToSign,
@@ -24,9 +25,8 @@ import {
   signing,
   textOf,
   writeLog,
-} from '../../support/audit-logs.js';
-import { savedForms, wrapped } from '../../support/saved-forms.js';
-import { temporaryFolder } from '../../support/stored-keys.js';
+} from '../../support/storage/audit-logs.js';
+import { temporaryFolder } from '../../support/storage/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
 after(remove);

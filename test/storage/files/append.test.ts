@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
 import { AppendedFile, readLines } from '#src/storage/files/append.js';
-import { allocatedBy } from '../../support/fuzz.js';
+import { allocatedBy } from '../../support/input/fuzz.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-append-'));
 after(() => rmSync(folder, { recursive: true }));

@@ -1,11 +1,17 @@
 /** Files are written with the same guarantees on a file system without hard links. */
-import '../../support/no-hard-links.js';
+import '../../support/storage/no-hard-links.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { moveInPlace, putInPlace, SECRET, setAside, writeNewFile } from '#src/storage/files/files.js';
-import { contents, openKeystore, temporaryFolder, testKey, testSetup } from '../../support/stored-keys.js';
+import {
+  contents,
+  openKeystore,
+  temporaryFolder,
+  testKey,
+  testSetup,
+} from '../../support/storage/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);

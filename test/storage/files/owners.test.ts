@@ -19,7 +19,7 @@ import {
   checkUnalterable,
   isOpenToOthers,
 } from '#src/storage/files/private.js';
-import { temporaryFolder } from '../../support/stored-keys.js';
+import { temporaryFolder } from '../../support/storage/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);

@@ -1,5 +1,5 @@
 /** Run as a process of its own: changes the keys of a folder, one refresh after the other, until it is killed. */
-import { openKeystore, testKey, testSetup } from '../../support/stored-keys.js';
+import { openKeystore, testKey, testSetup } from '../../support/storage/stored-keys.js';
 
 const [folder = ''] = process.argv.slice(2);
 const keystore = await openKeystore(folder);

@@ -7,14 +7,14 @@ import { after, test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
-import { copyFolder } from '../../support/copy-folder.js';
+import { copyFolder } from '../../support/storage/copy-folder.js';
 import {
   type Call,
   DiskFault,
   type Fault,
   interceptChanges,
   onFaultyDisk,
-} from '../../support/faulty-disk.js';
+} from '../../support/storage/faulty-disk.js';
 import {
   contents,
   openKeystore,
@@ -22,7 +22,7 @@ import {
   testBackup,
   testKey,
   testSetup,
-} from '../../support/stored-keys.js';
+} from '../../support/storage/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
 after(remove);

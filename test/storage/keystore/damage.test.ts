@@ -22,7 +22,7 @@ import { chooseKey } from '#src/party/choose-key.js';
 import { headerText, newHeader, parseHeader } from '#src/storage/keystore/header.js';
 import type { Keystore, SharingInfo } from '#src/storage/keystore/keystore.js';
 import { FILE_VERSION, open, seal } from '#src/storage/keystore/sealed.js';
-import { copyFolder } from '../../support/copy-folder.js';
+import { copyFolder } from '../../support/storage/copy-folder.js';
 import {
   COST,
   contents,
@@ -33,7 +33,7 @@ import {
   testBackup,
   testKey,
   testSetup,
-} from '../../support/stored-keys.js';
+} from '../../support/storage/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
 after(remove);

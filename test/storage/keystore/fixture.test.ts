@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { fromHex, Secret } from '#src/core/bytes.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { contents, secretOf, temporaryFolder } from '../../support/stored-keys.js';
+import { contents, secretOf, temporaryFolder } from '../../support/storage/stored-keys.js';
 
 // Compiled tests run from dist/test/keystore, the fixtures stay in test/.
 const fixture = fileURLToPath(new URL('../../../../test/fixtures/keystore-1', import.meta.url));

@@ -16,7 +16,7 @@ import {
   testBackup,
   testKey,
   testSetup,
-} from '../../support/stored-keys.js';
+} from '../../support/storage/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
 after(remove);

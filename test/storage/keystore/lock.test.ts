@@ -16,7 +16,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { takeLock } from '#src/storage/keystore/lock.js';
-import { temporaryFolder } from '../../support/stored-keys.js';
+import { temporaryFolder } from '../../support/storage/stored-keys.js';
 import { until } from '../../support/until.js';
 import type { Order, Report } from './lock-taker.js';
 
@@ -228,7 +228,10 @@ test('names that only look like locks mean nothing', async () => {
 
 const FILE_SYSTEMS: readonly (readonly [where: string, options: readonly string[]])[] = [
   ['with hard links', []],
-  ['without hard links', ['--import', new URL('../../support/no-hard-links.js', import.meta.url).href]],
+  [
+    'without hard links',
+    ['--import', new URL('../../support/storage/no-hard-links.js', import.meta.url).href],
+  ],
 ];
 
 for (const [where, options] of FILE_SYSTEMS)

@@ -11,7 +11,7 @@ import {
   shareFile,
 } from '#src/storage/keystore/manifest.js';
 import { FILE_VERSION } from '#src/storage/keystore/sealed.js';
-import { testBackup, testKey, testSetup } from '../../support/stored-keys.js';
+import { testBackup, testKey, testSetup } from '../../support/storage/stored-keys.js';
 
 const share = testKey().share(1);
 const setup = testSetup();

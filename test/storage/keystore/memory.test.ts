@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { PARTIES, testKey, testSetup } from '../../support/stored-keys.js';
+import { PARTIES, testKey, testSetup } from '../../support/storage/stored-keys.js';
 
 test('a store in memory keeps keys as one on disk does, and leaves no secret behind', () => {
   const before = Secret.live;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { after, afterEach, beforeEach, test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
 import { CREDENTIAL, PASSPHRASE_VARIABLE, readPassphrase } from '#src/storage/keystore/passphrase.js';
-import { secretOf, temporaryFolder } from '../../support/stored-keys.js';
+import { secretOf, temporaryFolder } from '../../support/storage/stored-keys.js';
 
 const { folder, remove } = temporaryFolder();
 after(remove);

@@ -8,8 +8,8 @@ import { Secret } from '#src/core/bytes.js';
 import { HEADER_FILE, headerText, newHeader, parseHeader, unlock } from '#src/storage/keystore/header.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { readPassphrase } from '#src/storage/keystore/passphrase.js';
-import { encodedForms, savedForms } from '../../support/saved-forms.js';
-import { COST, secretOf, temporaryFolder } from '../../support/stored-keys.js';
+import { encodedForms, savedForms } from '../../support/input/saved-forms.js';
+import { COST, secretOf, temporaryFolder } from '../../support/storage/stored-keys.js';
 
 const { folder: root, remove } = temporaryFolder();
 after(remove);

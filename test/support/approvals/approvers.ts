@@ -1,0 +1,66 @@
+/** People who decide at consoles, with passkeys in a virtual authenticator of their browser. */
+import type { Page } from 'playwright-core';
+import { newBrowser, newPage } from '../programs/browser.js';
+
+export class Approver {
+  readonly name: string;
+  readonly page: Page;
+
+  private constructor(name: string, page: Page) {
+    this.name = name;
+    this.page = page;
+  }
+
+  /** `faults` gets what the browser complains about. */
+  static async arrive(name: string, faults: string[]): Promise<Approver> {
+    const context = await newBrowser();
+    const page = await newPage(context, faults);
+    // It stays with the window, whichever console that shows.
+    const devTools = await context.newCDPSession(page);
+    await devTools.send('WebAuthn.enable');
+    await devTools.send('WebAuthn.addVirtualAuthenticator', {
+      options: {
+        protocol: 'ctap2',
+        transport: 'internal',
+        hasResidentKey: true,
+        hasUserVerification: true,
+        isUserVerified: true,
+      },
+    });
+    return new Approver(name, page);
+  }
+
+  /** Opens a console by a link that `ecdsa-mpc console` has printed. */
+  async open(link: string): Promise<void> {
+    await this.page.goto(link);
+    await this.page.getByRole('heading', { name: 'Requests' }).waitFor();
+  }
+
+  /** Makes a passkey at the console that is open. */
+  async makePasskey(): Promise<void> {
+    const { page, name } = this;
+    await page.getByLabel('New passkey for').fill(name);
+    await page.getByRole('button', { name: 'Make a passkey' }).click();
+    await page.getByRole('button', { name: 'Make the passkey' }).click();
+    await page.getByText('Now confirm it at the console of another party.').first().waitFor();
+  }
+
+  /** Confirms it at the console that is open, which is another one. */
+  async confirmPasskey(): Promise<void> {
+    const { page, name } = this;
+    await page.getByRole('button', { name: `Confirm as ${name}` }).click();
+    await page.getByRole('button', { name: 'Confirm with passkey' }).click();
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+  }
+
+  /** Decides on the request with this title, at the console that is open. */
+  async decide(verb: 'Approve' | 'Reject', title: RegExp): Promise<void> {
+    const { page } = this;
+    const request = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: title }) });
+    await request.getByRole('button', { name: verb }).click();
+    const dialogue = page.getByRole('dialog', { name: `${verb} this?` });
+    await dialogue.getByRole('heading', { name: title }).waitFor();
+    await dialogue.getByRole('button', { name: `${verb} with passkey` }).click();
+    await dialogue.waitFor({ state: 'detached' });
+  }
+}

@@ -1,0 +1,92 @@
+/** People who approve requests at the consoles of daemons, in memory and as processes. */
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import { enrolmentId, type FirstUse } from '#src/approvals/people.js';
+import type { DaemonProcesses } from '../daemons/daemon-processes.js';
+import type { TestDaemon } from '../daemons/daemons.js';
+import { until } from '../until.js';
+import { type Authenticator, CONSOLES, PEOPLE, policyFile } from './approvals.js';
+
+const HOUR = 3_600_000;
+
+/** The text of an approval policy with these rules. */
+export const policyWith = (...rules: readonly Record<string, unknown>[]): string =>
+  JSON.stringify({ ...policyFile(), rules });
+
+export const TWO_PEOPLE = { name: 'two people', operation: 'sign', kind: 'bytes', approvals: 2, consoles: 2 };
+
+export const originOf = ({ self }: Pick<TestDaemon, 'self'>): string =>
+  CONSOLES[self as keyof typeof CONSOLES];
+
+/** What `person` decides at the console of this daemon. */
+export function decisionAt(
+  daemon: TestDaemon,
+  person: keyof typeof PEOPLE,
+  id: string,
+  decided: Partial<PersonalApproval> = {},
+): PersonalApproval {
+  const policy = daemon.context.policyApprovals.file.policy!.hash;
+  const decision = { person, decision: 'approved', until: Date.now() + HOUR, policy, ...decided } as const;
+  return PEOPLE[person].approve(id, decision, { origin: originOf(daemon) });
+}
+
+/** Waits for a request that needs people at this daemon, and returns its id. */
+export const waitingAt = ({ self, context }: TestDaemon): Promise<string> =>
+  until(() => context.policyApprovals.waiting[0], `a request that waits for people at ${self}`);
+
+/** ann approves at the first of two daemons, bea at the second. */
+export async function approveAt(first: TestDaemon, second: TestDaemon): Promise<void> {
+  const id = await waitingAt(second);
+  first.daemon.exchange.decide(id, decisionAt(first, 'ann', id));
+  second.daemon.exchange.decide(id, decisionAt(second, 'bea', id));
+}
+
+/** What proves that `person` uses a new passkey at the console with this origin. */
+function firstUse(person: string, authenticator: Authenticator, policy: string, origin: string): FirstUse {
+  const { passkey } = authenticator;
+  const decided = { person, decision: 'approved', until: Date.now() + HOUR, policy } as const;
+  const proof = authenticator.approve(enrolmentId(person, passkey), decided, { origin });
+  return { person, passkey, proof };
+}
+
+/** `person` uses a new passkey at the console of this daemon. */
+export const firstUseAt = (daemon: TestDaemon, person: string, authenticator: Authenticator): FirstUse =>
+  firstUse(person, authenticator, daemon.context.policyApprovals.file.policy!.hash, originOf(daemon));
+
+type Party = keyof typeof CONSOLES;
+
+const policyAt = async (daemons: DaemonProcesses, party: Party): Promise<string> =>
+  (await daemons.order(party, 'approval-policy', {})).hash!;
+
+/** The same at the console of a daemon that is a process. */
+export const firstUseAtProcess = async (
+  daemons: DaemonProcesses,
+  party: Party,
+  person: string,
+  authenticator: Authenticator,
+): Promise<FirstUse> => firstUse(person, authenticator, await policyAt(daemons, party), CONSOLES[party]);
+
+/** `person` approves what waits at `party`, a process, at the console there. Returns the id of the request. */
+export async function decideAtProcess(
+  daemons: DaemonProcesses,
+  party: Party,
+  person: keyof typeof PEOPLE,
+): Promise<string> {
+  const id = await until(
+    async () => (await daemons.requests(party)).find(({ state }) => state === 'waiting')?.id,
+    `a request waits at ${party}`,
+  );
+  const policy = await policyAt(daemons, party);
+  const decision = { person, decision: 'approved', until: Date.now() + HOUR, policy } as const;
+  const approval = PEOPLE[person].approve(id, decision, { origin: CONSOLES[party] });
+  // The request is listed a moment before its party takes decisions on it.
+  const isTaken = () =>
+    daemons.order(party, 'give-approval', { id, approval }).then(
+      () => true,
+      (error) => {
+        if (error.message === 'there is no open request of that id') return false;
+        throw error;
+      },
+    );
+  await until(isTaken, `${party} takes the decision of ${person}`);
+  return id;
+}

@@ -1,0 +1,14 @@
+/** Randomness that no party alone can bring about. */
+import type { PartyName } from '#src/core/errors.js';
+import type { Curve } from '#src/crypto/curve/curve.js';
+import type { TestParty } from '../protocol/memory-network.js';
+import { withRun } from './cheating.js';
+
+/** The first scalars that `parties` draw in a session, after the hello, add up to 0. */
+export const cancelling =
+  (curve: Curve, parties: readonly PartyName[]) =>
+  (party: TestParty): TestParty =>
+    withRun(party, (run) => {
+      const first = [curve.scalarBytes(party.self === parties[0] ? BigInt(1 - parties.length) : 1n)];
+      return { random: (length) => first.pop() ?? run.random(length) };
+    });

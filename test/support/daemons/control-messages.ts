@@ -1,0 +1,111 @@
+/** A control message of every subject, and a request for every operation. The compiler finds those that are missing. */
+
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { Passkey } from '#src/approvals/policy.js';
+import { randomBytes } from '#src/core/bytes.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
+import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import type { OperationName, Request } from '#src/party/operations/table.js';
+import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
+import { testKey } from '../storage/stored-keys.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const id = randomBytes(32);
+const { sharing } = testKey().share(1);
+const common = { nonce: randomBytes(16), client: null, key: randomBytes(16) };
+
+export const REQUESTS: { readonly [N in OperationName]: Extract<Request, { readonly operation: N }> } = {
+  approvals: { operation: 'approvals', nonce: common.nonce, client: null, parties: PARTIES, text: '{}' },
+  sign: {
+    operation: 'sign',
+    ...common,
+    quorum: ['alice', 'bob'],
+    receivers: ['alice'],
+    items: [{ kind: 'bytes', path: [0, 5], message: randomBytes(100) }],
+  },
+  keygen: {
+    operation: 'keygen',
+    nonce: common.nonce,
+    client: null,
+    name: null,
+    curve: 'P-256',
+    policy: parsePolicy({ threshold: 2, of: PARTIES }, PARTIES),
+    kinds: ['bytes'],
+  },
+  import: {
+    operation: 'import',
+    nonce: common.nonce,
+    client: null,
+    importer: 'alice',
+    curve: sharing.curve.name,
+    publicKey: sharing.publicKey.toBytes(),
+    policy: parsePolicy({ threshold: 2, of: PARTIES }, PARTIES),
+    name: 'treasury',
+    kinds: ['bytes'],
+    chainCode: null,
+  },
+  refresh: { operation: 'refresh', ...common, epoch: 0 },
+  reshare: {
+    operation: 'reshare',
+    nonce: common.nonce,
+    client: null,
+    sharing,
+    terms: { ...DEFAULT_TERMS, state: 'enabled', deletedAt: null },
+    policy: parsePolicy({ threshold: 2, of: PARTIES }, PARTIES),
+    holders: ['alice', 'bob'],
+    lost: [],
+    parties: PARTIES,
+    newcomers: [{ party: 'charlie', fingerprint: 'ab'.repeat(32) }],
+  },
+  terms: {
+    operation: 'terms',
+    ...common,
+    number: 2,
+    name: 'treasury',
+    kinds: ['ethereum'],
+    state: 'disabled',
+  },
+  delete: { operation: 'delete', ...common, number: 2, days: 30 },
+};
+
+/** It proves nothing. */
+const approval: PersonalApproval = {
+  person: 'ann',
+  decision: 'approved',
+  until: 1_800_000_000_000,
+  policy: 'ab'.repeat(32),
+  credential: 'AQID',
+  authenticatorData: 'AQID',
+  clientData: 'e30',
+  signature: 'AQID',
+};
+const passkey: Passkey = { id: 'AQID', algorithm: -7, key: 'AQID' };
+
+export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
+  greeting: { version: '0.2.0', policy: null, console: null, suspended: [] },
+  request: { content: REQUESTS.sign },
+  answer: { id, approved: true, reason: '' },
+  approvals: { id, approvals: [approval] },
+  enrolment: { person: 'ann', passkey, proof: approval },
+  'policy-change': { from: 'alice', request: randomBytes(20), approvals: [approval] },
+  begin: { requests: [{ id, attempt: 1 }], exclusive: false, presignatures: [randomBytes(32)] },
+  failed: { id, attempt: 0, code: 'BUSY', reason: 'busy' },
+  reserve: { id, turn: 1, on: true },
+  reserved: { id, turn: 1, answer: 'reserved' },
+  end: { id, done: true, code: '', reason: '' },
+  ended: { id },
+  'backed-up': { anew: true, shares: [{ key: common.key, shid: id }] },
+  unconfirmed: { key: common.key, above: 1 },
+  certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },
+  deletion: { id, key: common.key, at: 1_800_000_000_000 },
+  'deletion-answer': { id, key: common.key, answer: 'agreed' },
+  presign: { id, key: common.key, quorum: ['alice', 'bob'], count: 8 },
+};
+
+export const SUBJECTS = Object.keys(BODIES) as Subject[];
+
+/** All of them, encoded. */
+export const MESSAGES: readonly (readonly [subject: Subject, bytes: Uint8Array])[] = [
+  ...SUBJECTS.map((subject) => [subject, encodeControl(subject, BODIES[subject] as never)] as const),
+  ...Object.values(REQUESTS).map((content) => ['request', encodeControl('request', { content })] as const),
+];

@@ -1,0 +1,155 @@
+/** Daemons that hold a key of any two of alice, bob and charlie, for tests in which bob is dishonest. Dave has no share. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { randomBytes } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import type { Outcome } from '#src/party/operations/operation.js';
+import { type OperationName, type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
+import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
+import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
+import type { AuditRecord } from '#src/storage/audit/record.js';
+import type { StoredKey } from '#src/storage/keystore/keystore.js';
+import { valuesOf } from '../protocol/memory-network.js';
+import { Homes } from '../storage/stores.js';
+import { until } from '../until.js';
+import { ask, assertSigned, type DaemonSettings, Daemons, nobody, type TestDaemon } from './daemons.js';
+
+export const HOLDERS = ['alice', 'bob', 'charlie'];
+export const HONEST = ['alice', 'charlie'];
+export const WITHOUT_BOB = { lost: ['bob'], policy: { and: HONEST } };
+
+export class Holders {
+  readonly daemons: Daemons;
+  /** Frames that arrive in the place of one. Undefined: it arrives as it is. */
+  rule: (from: PartyName, to: PartyName, frame: Frame) => readonly Uint8Array[] | undefined = () => undefined;
+
+  constructor(
+    homes: Homes,
+    /** The first of the key. */
+    readonly sharing: Sharing,
+  ) {
+    this.daemons = new Daemons(homes, (from, to, bytes) => this.rule(from, to, decodeFrame(bytes)));
+  }
+
+  at(self: PartyName): TestDaemon {
+    return this.daemons.at(self);
+  }
+
+  key(self: PartyName): StoredKey | undefined {
+    return this.at(self).keystore.key(this.sharing.keyId);
+  }
+
+  /** The epochs of the shares of `self`; `?` marks those that it has not seen confirmed. */
+  epochs(self: PartyName): string {
+    const sharings = this.key(self)?.sharings ?? [];
+    return sharings.map(({ sharing, confirmed }) => `${sharing.epoch}${confirmed ? '' : '?'}`).join(' ');
+  }
+
+  /** The records of erased shares in the log of `self`. */
+  erasures(self: PartyName): Extract<AuditRecord, { event: 'erased' | 'share-erased' }>[] {
+    const records = this.daemons.linesOf(self).map((line): AuditRecord => JSON.parse(line));
+    return records.filter((record) => record.event === 'erased' || record.event === 'share-erased');
+  }
+
+  request<N extends OperationName>(self: PartyName, name: N, order: OrderOf<N>): Request {
+    return operationOf(name).requestOf(order, { ...this.at(self).context, client: undefined });
+  }
+
+  /** Carries out a request, and waits until it is over at all who run. */
+  async run(self: PartyName, content: Request, signal?: AbortSignal): Promise<Outcome> {
+    try {
+      return await this.at(self).daemon.ask(content, nobody(signal));
+    } finally {
+      await this.#atRest(self);
+    }
+  }
+
+  async #atRest(self: PartyName): Promise<void> {
+    const running = this.daemons.homes.parties.filter((name) => this.at(self).context.isUp(name));
+    await until(
+      () => running.every((name) => this.at(name).daemon.participant.list().length === 0),
+      'the end of all requests',
+    );
+    await sleep(20);
+  }
+
+  async order<N extends OperationName>(self: PartyName, name: N, order: OrderOf<N>): Promise<Outcome> {
+    return await this.run(self, this.request(self, name, order));
+  }
+
+  /** Bob keeps his message of a round from some parties, and goes away when his request has got far enough. */
+  async cutOff(
+    content: Request,
+    { round, from = HONEST }: { readonly round: string; readonly from?: readonly PartyName[] },
+    isFarEnough: () => boolean,
+  ): Promise<void> {
+    this.rule = (sender, to, frame) =>
+      sender === 'bob' &&
+      from.includes(to) &&
+      frame.kind === 'round' &&
+      `${frame.step}/${frame.round}` === round
+        ? []
+        : undefined;
+    void this.at('bob')
+      .daemon.ask(content, nobody())
+      .catch(() => {});
+    await until(isFarEnough, `the round ${round}`);
+    await this.loseBob();
+    this.rule = () => undefined;
+  }
+
+  /** Bob answers no question for a certificate. */
+  keepCertificates(): void {
+    this.at('bob').daemon.certificates.asked = () => {};
+  }
+
+  /** What an attempt leaves at `parties` that was cut off when they had stored their shares. */
+  attempt(epoch: number, parties: readonly PartyName[] = HOLDERS): Sharing {
+    const { keyId, shid, history } = this.sharing;
+    const sharing = makeSharing({ ...this.sharing, epoch }, { ...history!, sid: randomBytes(32) });
+    for (const self of parties) {
+      const { keystore } = this.at(self);
+      using share = keystore.loadShare(keyId, shid);
+      keystore.addSharing({ ...share, sharing }, 'refresh');
+    }
+    return sharing;
+  }
+
+  async loseBob(): Promise<void> {
+    if (!this.at('alice').context.isUp('bob')) return;
+    this.daemons.kill('bob');
+    await this.daemons.lose('bob');
+    await this.#atRest('alice');
+  }
+
+  async assertSigns(quorum: readonly PartyName[] = HONEST): Promise<void> {
+    assertSigned(this.sharing, await ask(this.daemons, quorum[0]!, this.sharing, { quorum: [...quorum] }));
+  }
+}
+
+/** As many sets of holders as a test file wants, each with copies of the shares of one key. */
+export class HoldersOfKey implements Disposable {
+  readonly #homes = new Homes([...HOLDERS, 'dave'], {
+    curve: curveByName('P-256'),
+    policy: parsePolicy({ threshold: 2, of: HOLDERS }, HOLDERS),
+    by: 'ot',
+  });
+  readonly #generated = this.#homes
+    .command(({ keys, work }) => keys.generate(work, 'keygen'), { parties: HOLDERS })
+    .then((outcomes) => valuesOf(outcomes)[0]!);
+  readonly #made: Holders[] = [];
+
+  async start(settings: DaemonSettings = {}, running: readonly PartyName[] = HOLDERS): Promise<Holders> {
+    const sharing = await this.#generated;
+    const holders = new Holders(this.#homes.copy(), sharing);
+    this.#made.push(holders);
+    for (const self of running) await holders.daemons.start(self, settings);
+    return holders;
+  }
+
+  [Symbol.dispose](): void {
+    for (const { daemons } of this.#made) daemons.dispose();
+    this.#homes.dispose();
+  }
+}

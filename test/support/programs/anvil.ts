@@ -1,0 +1,72 @@
+/** A local Ethereum node: anvil, of Foundry. The node mines a block for each transaction. */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { REPOSITORY } from '../processes/command.js';
+
+export interface Anvil {
+  /** Such as `http://127.0.0.1:40123`. */
+  readonly url: string;
+  readonly chainId: number;
+  /** The result of a JSON-RPC call. Throws the node's error. */
+  call<Result = unknown>(method: string, ...params: unknown[]): Promise<Result>;
+  /** Sets the balance of an account, by default to 100 ether. */
+  fund(address: string, wei?: bigint): Promise<void>;
+  /** Resolves when the process has ended. */
+  stop(): Promise<void>;
+}
+
+const PROGRAMS = join(REPOSITORY, 'test/programs');
+
+/** The path of the native program, which the first caller installs. Those who only build the project need not fetch it. */
+function program(): string {
+  const system = `${process.platform}-${process.arch === 'x64' ? 'amd64' : process.arch}`;
+  const path = `node_modules/@foundry-rs/anvil-${system}/bin/anvil`;
+  // Test files run at the same time: one installs, and the others wait and find the stamp.
+  const install = `test -x ${path} -a node_modules/.stamp -nt package-lock.json ||
+    { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && touch node_modules/.stamp; }`;
+  execFileSync(process.execPath, [join(REPOSITORY, 'scripts/alone.js'), 'sh', '-c', install], {
+    cwd: PROGRAMS,
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
+  return join(PROGRAMS, path);
+}
+
+/** Starts a node on a free port of the loopback interface. */
+export async function startAnvil(chainId = 31337): Promise<Anvil> {
+  const options = ['--host=127.0.0.1', '--port=0', `--chain-id=${chainId}`, '--accounts=1'];
+  const child = spawn(program(), options, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const kill = (): boolean => child.kill('SIGKILL');
+  process.once('exit', kill);
+  const ended = once(child, 'close').finally(() => process.off('exit', kill));
+  const url = await new Promise<string>((resolve, reject) => {
+    createInterface(child.stdout).on('line', (line) => {
+      const address = /^Listening on (127\.0\.0\.1:\d+)/.exec(line)?.[1];
+      if (address !== undefined) resolve(`http://${address}`);
+    });
+    ended.then(() => reject(new Error('anvil ended before it listened')), reject);
+  });
+
+  async function call<Result>(method: string, ...params: unknown[]): Promise<Result> {
+    const response = await fetch(url, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }),
+    });
+    const { result, error } = (await response.json()) as { result: Result; error?: { message: string } };
+    if (error !== undefined) throw new Error(`${method}: ${error.message}`);
+    return result;
+  }
+
+  return {
+    url,
+    chainId,
+    call,
+    fund: (address, wei = 10n ** 20n) => call('anvil_setBalance', address, `0x${wei.toString(16)}`),
+    async stop() {
+      kill();
+      await ended;
+    },
+  };
+}

@@ -1,0 +1,175 @@
+/**
+ * What a release leaves behind for all later ones to read: the state folders of three parties in which everything has
+ * happened that leaves traces there, and backups of every kind. test/fixtures/release-VERSION has it.
+ */
+import { chmodSync, cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { hexToBytes, parseEther, serializeTransaction } from 'viem';
+import { SETTINGS_FILE } from '#src/config/settings.js';
+import { fromHex, randomBytes, Secret, toHex } from '#src/core/bytes.js';
+import { hash } from '#src/core/transcript.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { readRecipientText } from '#src/party/backups/recipient-text.js';
+import { generateRecipientKey } from '#src/protocol/backup/recipient.js';
+import type { Keystore } from '#src/storage/keystore/keystore.js';
+import { Authenticator, PAYEE, policyFile } from '../approvals/approvals.js';
+import { decideAtProcess, firstUseAtProcess } from '../approvals/people.js';
+import type { DaemonProcesses } from '../daemons/daemon-processes.js';
+import { allShares } from '../protocol/backups.js';
+import { contents, openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
+import { RELEASE } from './released-formats.js';
+
+export const PARTIES = ['alice', 'bob', 'charlie'] as const;
+export const TRUSTEES = ['ann', 'ben'];
+const LEFT = ['alice', 'bob'];
+
+const free = (...operations: string[]) =>
+  operations.map((operation) => ({ name: operation, operation, approvals: 0 }));
+const policy = {
+  ...policyFile(),
+  rules: [
+    {
+      ...{
+        name: 'payments',
+        operation: 'sign',
+        kind: 'ethereum',
+        chain: 1,
+        asset: 'ETH',
+        function: 'transfer',
+      },
+      ...{ to: '@payees', perDay: '1', fee: '0.01', approvals: 2 },
+    },
+    { name: 'bytes', operation: 'sign', kind: 'bytes', approvals: 0 },
+    { name: 'changes of this file', operation: 'approvals', approvals: 2 },
+    ...free('keygen', 'import', 'refresh', 'reshare', 'delete'),
+  ],
+};
+
+const payment = hexToBytes(
+  serializeTransaction({
+    ...{ type: 'eip1559', chainId: 1, nonce: 0, to: PAYEE, value: parseEther('0.25'), gas: 21_000n },
+    maxFeePerGas: 30_000_000_000n,
+  }),
+);
+
+/** Makes recovery keys and trustees, `NAME.to` for each party. Returns the settings of its daemon. */
+async function makeRecoveryKeys(folder: string): Promise<(self: string) => object> {
+  const types = { alice: 'rsa-3072', bob: 'p256', ann: 'p256', ben: 'rsa-3072' } as const;
+  for (const [name, type] of Object.entries(types)) {
+    const { publicPem, privatePem } = await generateRecipientKey(type);
+    using pem = privatePem;
+    writeFileSync(join(folder, `${name}.to`), publicPem);
+    writeFileSync(join(folder, `${name}.key.pem`), pem.bytes);
+  }
+  const keys = Object.fromEntries(TRUSTEES.map((name) => [name, `${name}.to`]));
+  writeFileSync(join(folder, 'charlie.to'), JSON.stringify({ policy: { and: TRUSTEES }, keys }));
+  return (self) => ({
+    ...{ approval: 'policy', presignatures: 0 },
+    backup: { to: join(folder, `${self}.to`) },
+  });
+}
+
+const README = `State folders of three parties and their backups, as version ${RELEASE} wrote them, and what they hold, in NAME.json.
+Every later version must read them: never make them anew. The passphrase is "${PASSPHRASE}". It and the recovery
+keys protect nothing else.
+`;
+
+/** Has the daemons do everything that leaves traces, and writes what they leave to `folder`. */
+export async function recordRelease(daemons: DaemonProcesses, folder: string): Promise<void> {
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'README.md'), README);
+  const settings = await makeRecoveryKeys(folder);
+  for (const self of PARTIES) daemons.configure(self, settings(self));
+  await daemons.startAll();
+  for (const self of PARTIES)
+    await daemons.order(self, 'install-approvals', { text: JSON.stringify(policy) });
+
+  await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
+  await daemons.request('bob', 'refresh', { key: 'treasury' });
+  // What people decide on is then the only request.
+  await daemons.atRest();
+  const items = [{ message: payment }];
+  const paid = daemons.request('alice', 'sign', { key: 'treasury', items, quorum: LEFT });
+  await decideAtProcess(daemons, 'alice', 'ann');
+  await decideAtProcess(daemons, 'bob', 'bea');
+  await paid;
+  for (const self of PARTIES) {
+    const backup = {
+      to: readRecipientText(join(folder, `${self}.to`)),
+      file: join(folder, `${self}.backup`),
+    };
+    await daemons.order(self, 'backup', { key: 'treasury', backup });
+  }
+
+  const secret = curveByName('P-256').randomScalar(randomBytes);
+  using privateKey = Secret.fromBigint(secret, 32);
+  await daemons.request('alice', 'import', { privateKey, curve: 'P-256', name: 'wallet' });
+  await daemons.request('alice', 'sign', { key: 'wallet', items: [{ message: Buffer.from('hello') }] });
+
+  await daemons.request('alice', 'keygen', { name: 'moved' });
+  await daemons.request('alice', 'reshare', { key: 'moved', policy: { and: LEFT } });
+  await daemons.request('alice', 'delete', { key: 'moved', days: 365 });
+
+  await daemons.atRest();
+  const { hash: previous } = await daemons.order('alice', 'approval-policy', {});
+  const changed = daemons.request('charlie', 'approvals', { text: JSON.stringify({ ...policy, previous }) });
+  await decideAtProcess(daemons, 'alice', 'ann');
+  await decideAtProcess(daemons, 'bob', 'bea');
+  await changed;
+  await daemons.order(
+    'alice',
+    'enrol',
+    await firstUseAtProcess(daemons, 'alice', 'dora', new Authenticator()),
+  );
+  await daemons.order('alice', 'suspend', { person: 'cleo', on: true });
+  await daemons.order('alice', 'add-client', { name: 'shop', keys: ['wallet'], may: ['sign'] });
+  await daemons.atRest();
+  await daemons.stopAll();
+
+  for (const self of PARTIES) {
+    const state = daemons.stateOf(self);
+    {
+      using keystore = await openKeystore(state, { party: self });
+      // As after a change of the holders that was cut off.
+      const [others] = allShares('P-256', parsePolicy({ and: LEFT }, LEFT), { secret, epoch: 2 });
+      if (self === 'charlie') keystore.addSuccessor(others!.subject);
+      writeFileSync(join(folder, `${self}.json`), `${JSON.stringify(everythingIn(keystore), null, 2)}\n`);
+    }
+    cpSync(state, join(folder, self), {
+      recursive: true,
+      filter: (path) => !/\/lock[^/]*$|\.sock$/.test(path) && !path.endsWith(SETTINGS_FILE),
+    });
+  }
+}
+
+/** Puts the state folder that `self` had at the release in place of the present one. */
+export function restoreState(daemons: DaemonProcesses, folder: string, self: string): void {
+  const state = daemons.stateOf(self);
+  rmSync(state, { recursive: true });
+  cpSync(join(folder, self), state, { recursive: true });
+  // Git keeps no modes that matter here.
+  chmodSync(state, 0o700);
+  for (const file of readdirSync(state)) chmodSync(join(state, file), 0o600);
+  daemons.configure(self, { approval: 'policy', presignatures: 0 });
+}
+
+/** All that a state folder holds of keys, secrets included, as JSON. */
+export function everythingIn(keystore: Keystore): object {
+  const keys = keystore.keys().map(({ keyId: _keyId, backups: _backups, sharings, ...facts }) => ({
+    ...facts,
+    sharings: sharings.map(({ sharing: { history }, certificate }) => ({ history, certificate })),
+  }));
+  const certified = readdirSync(keystore.folder).flatMap((file) => {
+    const found = file.endsWith('.key') && keystore.certified(fromHex(file.slice(0, -'.key'.length))!);
+    return found ? [{ shid: found.sharing.shid, certificate: found.certificate }] : [];
+  });
+  return JSON.parse(JSON.stringify({ contents: contents(keystore), keys, certified }, asText));
+}
+
+/** Long values by their hashes. */
+function asText(_: string, value: unknown): unknown {
+  const text = value instanceof Uint8Array ? toHex(value) : value;
+  return typeof text === 'string' && text.length > 500 ? toHex(hash('test', [text])) : text;
+}

@@ -1,0 +1,250 @@
+/** Parties in memory with key stores on disk: their commands run one after another, as processes would. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ClusterConfig } from '#src/config/cluster.js';
+import { randomBytes, Secret } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import type { PartyName } from '#src/core/errors.js';
+import type { Policy } from '#src/crypto/access/policy.js';
+import type { Curve } from '#src/crypto/curve/curve.js';
+import { type KeyLog, NO_LOG } from '#src/party/key-log.js';
+import { KeyRing, type KeyUse, newestOf, type WorkAhead } from '#src/party/key-ring.js';
+import { newNonce } from '#src/party/operations/fields.js';
+import { type KeygenRequest, keygen } from '#src/party/operations/keygen.js';
+import type { RunContext } from '#src/party/operations/operation.js';
+import { makePresignatures } from '#src/party/operations/presign.js';
+import { refresh } from '#src/party/operations/refresh.js';
+import { type Item, type SignRequest, sign } from '#src/party/operations/sign.js';
+import type { SessionContext } from '#src/party/session.js';
+import type { Sharing } from '#src/protocol/key-share.js';
+import type { Presignature } from '#src/protocol/presign.js';
+import { withSession } from '#src/protocol/session/session.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import {
+  MemoryCluster,
+  type Outcome,
+  outcomeOf,
+  type TestOptions,
+  testParty,
+} from '../protocol/memory-network.js';
+import { type MultiplicationName, testMultiplication } from '../protocol/protocols.js';
+import { copyFolder } from './copy-folder.js';
+
+/** The least that is accepted; only for tests. */
+const SCRYPT = { N: 2 ** 14, r: 8, p: 1 };
+
+export interface KeyKind {
+  readonly curve: Curve;
+  readonly policy: Policy;
+  /** Default: `paillier`. */
+  readonly by?: MultiplicationName;
+}
+
+/** What the operations of one command have in common. */
+export type Work = Pick<RunContext, 'session' | 'emit' | 'beforeShares' | 'backupTarget'>;
+
+/** What is signed, by whom and for whom. */
+export interface SigningRequest {
+  readonly message: Uint8Array;
+  readonly quorum: readonly PartyName[];
+  readonly receivers: readonly PartyName[];
+}
+
+/** The operations on the keys of one store. The sessions of each begin with its `name`. */
+export class TestKeys {
+  readonly ring: KeyRing;
+
+  constructor(keystore: Keystore, log: KeyLog = NO_LOG) {
+    this.ring = new KeyRing(keystore, log);
+  }
+
+  async generate(work: Work, name: string): Promise<Sharing> {
+    const request = keygenContent(work.session.cluster);
+    return (await keygen.run(this.#context(work, name), request)).sharing;
+  }
+
+  async refresh(work: Work, name: string, key: Uint8Array): Promise<Sharing> {
+    const { epoch } = newestOf(this.ring.stored(key)).sharing;
+    const asked = { nonce: new Uint8Array(16), client: null };
+    const request = { operation: 'refresh', ...asked, key, epoch } as const;
+    return (await refresh.run(this.#context(work, name), request)).sharing;
+  }
+
+  /** The DER of the signature, on receivers. */
+  async sign(
+    work: Work,
+    name: string,
+    keyId: Uint8Array,
+    request: SigningRequest,
+    { shared }: Pick<KeyUse, 'shared'> = {},
+  ): Promise<Uint8Array | undefined> {
+    const context = { ...this.#context(work, name), shared };
+    return (await sign.run(context, signRequestOf(keyId, request))).signatures?.[0]?.der;
+  }
+
+  async signPrepared(
+    work: Work,
+    name: string,
+    presignature: Presignature,
+    request: SigningRequest,
+  ): Promise<Uint8Array | undefined> {
+    const context = { ...this.#context(work, name), presignatures: [presignature] };
+    const { signatures } = await sign.run(context, signRequestOf(presignature.binding.keyId, request));
+    return signatures?.[0]?.der;
+  }
+
+  async presign(
+    work: Work,
+    name: string,
+    keyId: Uint8Array,
+    quorum: readonly PartyName[],
+    count: number,
+    { shared }: Pick<KeyUse, 'shared'> = {},
+  ): Promise<readonly Presignature[]> {
+    const context = { ...this.#context(work, name), shared };
+    return (await makePresignatures(context, { keyId, quorum }, count)).presignatures;
+  }
+
+  ahead({ session }: Work, keyId: Uint8Array, parties: readonly PartyName[]): WorkAhead | undefined {
+    return this.ring.ahead(session, keyId, parties);
+  }
+
+  #context(work: Work, name: string): RunContext {
+    return { ...work, name, keys: this.ring, clock: systemClock };
+  }
+}
+
+/** A message that the key itself signs as it is. */
+export const itemOf = (message: Uint8Array): Item => ({ kind: 'bytes', path: [], message });
+
+/** A request for a key of the kind that the cluster file names. */
+export const keygenContent = ({ curve, policy }: ClusterConfig): KeygenRequest => ({
+  operation: 'keygen',
+  nonce: newNonce({ clock: systemClock, random: randomBytes }),
+  client: null,
+  name: null,
+  curve,
+  policy,
+  kinds: ['bytes'],
+});
+
+export const signRequestOf = (
+  key: Uint8Array,
+  { message, quorum, receivers }: SigningRequest,
+): SignRequest => ({
+  operation: 'sign',
+  nonce: new Uint8Array(16),
+  client: null,
+  key,
+  quorum: [...quorum],
+  receivers: [...receivers],
+  items: [itemOf(message)],
+});
+
+/** What one party's command works with. */
+export interface Home {
+  readonly self: PartyName;
+  readonly keystore: Keystore;
+  readonly keys: TestKeys;
+  readonly work: Work;
+}
+
+export interface CommandOptions extends TestOptions {
+  /** Who runs the command; default: all. */
+  readonly parties?: readonly PartyName[];
+  /** The store that a party's command sees, instead of its own: one that fails. */
+  readonly store?: (self: PartyName, keystore: Keystore) => Keystore;
+}
+
+export class Homes {
+  readonly parties: readonly PartyName[];
+  readonly #folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-test-'));
+  #kind: KeyKind;
+
+  constructor(parties: readonly PartyName[], kind: KeyKind) {
+    this.parties = parties;
+    this.#kind = kind;
+  }
+
+  /** The same parties once more, with a copy of all that these have stored. */
+  copy(): Homes {
+    const copy = new Homes(this.parties, this.#kind);
+    copyFolder(this.#folder, copy.#folder);
+    return copy;
+  }
+
+  /** From now on the cluster files say so. */
+  multiplyBy(by: MultiplicationName): void {
+    this.#kind = { ...this.#kind, by };
+  }
+
+  folderOf(self: PartyName): string {
+    return join(this.#folder, self);
+  }
+
+  async open(self: PartyName): Promise<Keystore> {
+    using passphrase = Secret.own(new TextEncoder().encode('a passphrase of tests'));
+    return await Keystore.open({
+      folder: this.folderOf(self),
+      party: self,
+      passphrase,
+      create: true,
+      scrypt: SCRYPT,
+    });
+  }
+
+  /** Runs one command at every party, each with its store opened for it and closed after it. */
+  async command<T>(
+    act: (home: Home) => Promise<T>,
+    options: CommandOptions = {},
+  ): Promise<ReadonlyMap<PartyName, Outcome<T>>> {
+    const cluster = new MemoryCluster(this.parties, options.intercept);
+    const running = options.parties ?? this.parties;
+    const parties = running.map((self) => testParty(cluster, self, options));
+    const outcomes = await Promise.all(
+      parties.map(async (party) => {
+        using keystore = await this.open(party.self);
+        const seen = options.store?.(party.self, keystore) ?? keystore;
+        const outcome = await outcomeOf(
+          act({
+            ...{ self: party.self, keystore: seen, keys: new TestKeys(seen) },
+            work: { session: this.session(party.self, party), emit: () => {} },
+          }),
+        );
+        if ('error' in outcome) {
+          // Its process ends here. The others learn of it after all that it has sent.
+          await new Promise(setImmediate);
+          cluster.lose(party.self, { forGood: true });
+        }
+        return outcome;
+      }),
+    );
+    return new Map(running.map((self, at) => [self, outcomes[at]!]));
+  }
+
+  /** What the sessions of `self` work with. */
+  session(self: PartyName, { router, compute, random }: ReturnType<typeof testParty>): SessionContext {
+    const cluster = {
+      parties: this.parties.map((name) => ({ name })),
+      security: 112,
+      curve: this.#kind.curve.name,
+      policy: this.#kind.policy,
+    } as unknown as ClusterConfig;
+    return {
+      cluster,
+      authority: 'the authority of tests',
+      ...this.#kind,
+      multiplication: testMultiplication(this.#kind.curve, this.parties.indexOf(self), this.#kind.by),
+      withSession: (options, body) => withSession(router, options, body),
+      compute,
+      random,
+      signal: new AbortController().signal,
+      progress: () => {},
+    };
+  }
+
+  dispose(): void {
+    rmSync(this.#folder, { recursive: true });
+  }
+}
