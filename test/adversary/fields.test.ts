@@ -92,7 +92,7 @@ test('every file that declares rounds has its place in the table', () => {
       /\b(broadcast|direct|mixed|confirm)Round\(/.test(readFileSync(join(src, name), 'utf8')),
     );
   assert.deepEqual(declaring.sort(), [
-    'party/ceremony.ts',
+    'cli/ceremony/ceremony.ts',
     'party/operations/terms.ts',
     'protocol/agree-on-sharing.ts',
     'protocol/dealing.ts',

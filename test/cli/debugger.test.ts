@@ -51,7 +51,7 @@ test('a party does not, and goes on', async () => {
 });
 
 test('nor does the process that makes a recovery key', async () => {
-  const maker = fork(join(REPOSITORY, 'dist', 'party', 'recovery-key-process.js'), ['p256'], {
+  const maker = fork(join(REPOSITORY, 'dist', 'party', 'backups', 'recovery-key-process.js'), ['p256'], {
     ...{ env, execArgv: [], stdio: ['ignore', 'ignore', 'pipe', 'ipc'] },
   });
   try {

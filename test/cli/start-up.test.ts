@@ -23,8 +23,8 @@ test('help loads nothing but the command line', async () => {
   assert.deepEqual(packagesIn(stdout), ['commander']);
   const others = modulesIn(stdout).filter((name) => !name.startsWith('cli/'));
   assert.deepEqual(others.sort(), [
-    'config/duration',
     'core/bytes',
+    'core/duration',
     'core/errors',
     'core/json',
     'core/saved-text',
@@ -53,7 +53,7 @@ test('a party loads no protocol before its peers can connect, and all of it whil
       modulesIn(before).some((name) => name.startsWith(`${folder}/`));
     for (const folder of ['crypto/access', 'protocol/session', 'network', 'party'])
       assert.ok(loads(folder), folder);
-    for (const folder of ['crypto/paillier', 'crypto/zk', 'storage/keystore', 'daemon', 'api'])
+    for (const folder of ['crypto/paillier', 'crypto/zk', 'storage/keystore', 'daemon', 'service', 'doors'])
       assert.ok(!loads(folder), `loads ${folder}`);
     assert.deepEqual(
       modulesIn(before).filter((name) => /^protocol\/[^/]+$/.test(name)),
@@ -63,7 +63,7 @@ test('a party loads no protocol before its peers can connect, and all of it whil
     const multiplication = modulesIn(before).filter((name) => name.startsWith('protocol/multiplication/'));
     assert.deepEqual(multiplication, ['protocol/multiplication/prime-jobs']);
 
-    await party.prints(/^loads .*\/dist\/party\/ceremony\.js$/m);
+    await party.prints(/^loads .*\/dist\/cli\/ceremony\/ceremony\.js$/m);
     await party.prints(/^loads .*\/dist\/protocol\/multiplication\/paillier\.js$/m);
   } finally {
     party.child.kill('SIGKILL');

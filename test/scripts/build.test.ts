@@ -62,7 +62,7 @@ class Clone {
       },
       references: [{ path: '../../../..' }],
     });
-    write(this.at('src/api/console/page/page.ts'), 'export {};');
+    write(this.at('src/doors/console/page/page.ts'), 'export {};');
     this.pullSource("'first'");
     this.pullLibrary('1.0.0');
   }

@@ -1,6 +1,6 @@
 /**
  * The door for applications: HTTPS with commands in JSON, and the protocol of AWS's Key Management Service at `/` (kms.ts).
- * Every client proves who it is (authenticate.ts), and does what it was given the right to do (api/clients).
+ * Every client proves who it is (authenticate.ts), and does what it was given the right to do (service/clients).
  */
 
 import { isUtf8 } from 'node:buffer';

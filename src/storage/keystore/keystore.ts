@@ -6,7 +6,7 @@
  *     KEY.key                   what is stored of a key: manifest.ts
  *     KEY.SHARING.share         this party's share x_i
  *     KEY.SHARING.SETUP.setup   a set-up: the zero seeds of its peers in its order of parties, then the multiplication's state
- *     clients                   who may use the daemon over the network: api/clients
+ *     clients                   who may use the daemon over the network: service/clients
  *     lock.N                    which process uses the folder: lock.ts
  *
  * Nothing shows that somebody has put back an earlier state of the folder, or of one key in it. An erased share then

@@ -10,7 +10,7 @@ import { verifyLogs } from '#src/storage/audit/verify.js';
 import { opened, requestId } from '../../support/storage/audit-logs.js';
 import { temporaryFolder } from '../../support/storage/stored-keys.js';
 
-// Compiled tests run from dist/test/audit, the fixtures stay in test/.
+// Compiled tests run from dist/test, the fixtures stay in test/.
 const fixture = (name: string): string =>
   fileURLToPath(new URL(`../../../../test/fixtures/audit-1/${name}.log`, import.meta.url));
 const { folder, remove } = temporaryFolder();

@@ -8,7 +8,7 @@ import { fromHex, Secret } from '#src/core/bytes.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { contents, secretOf, temporaryFolder } from '../../support/storage/stored-keys.js';
 
-// Compiled tests run from dist/test/keystore, the fixtures stay in test/.
+// Compiled tests run from dist/test, the fixtures stay in test/.
 const fixture = fileURLToPath(new URL('../../../../test/fixtures/keystore-1', import.meta.url));
 const { folder: root, remove } = temporaryFolder();
 after(remove);
