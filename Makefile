@@ -35,7 +35,7 @@ help:
 	@echo 'make simulate      try 100,000 histories of daemons with faults of every kind; SEEDS=1000 for fewer'
 	@echo 'make forge         try 10,000 histories in which one party forges messages; SEEDS=1000 for fewer'
 	@echo 'make mutate        take out each security check in turn: a test must fail; ARGS=presign for some'
-	@echo 'make torture       let machines, networks and parties fail in every way, for up to half an hour'
+	@echo 'make torture       run the long form of all tests: every fault, cheat and installation; an hour or more'
 	@echo 'make timing        measure whether the time of an answer depends on a secret, for some minutes'
 	@echo 'make check         check types, style and format'
 	@echo 'make bench         measure; ARGS="service growth memory" what takes many minutes'
@@ -87,7 +87,7 @@ mutate: build
 
 torture: build
 	@node_modules/.bin/tsc -b test
-	@TORTURE=1 exec node scripts/test.js faults/ adversary/fields adversary/frames
+	@TORTURE=1 exec node scripts/test.js
 
 timing: build
 	@node_modules/.bin/tsc -b test
