@@ -203,7 +203,7 @@ const PAGES = {
   'reference.md': {
     commands,
     cluster: () => fieldTable(clusterSchema),
-    settings: () => fieldTable(settingsSchema),
+    settings: () => fieldTable(settingsSchema(root)),
     events,
     'exit-status': exitStatus,
   },

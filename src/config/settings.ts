@@ -1,8 +1,9 @@
 /**
- * `settings.json`: how the daemon of one party works on its machine, and which requests of others it approves. Other
- * machines do not need it. The file is optional, because every field has a default.
+ * `settings.json`: how the daemon of one party works on its machine, and which requests of other parties it approves. The
+ * file is optional, because every field has a default. Each setting is declared once: its schema checks the field,
+ * describes it for docs/reference.md, and makes the value and the type that the daemon uses.
  *
- * Who can change this file, or the program that it names, decides what gets signed. So the daemon uses them only if nobody
+ * Whoever can change this file, or a program that it names, decides what gets signed. So the daemon uses them only if nobody
  * but this user and root can change them: see {@link checkUnalterable}.
  */
 import { dirname, join, resolve } from 'node:path';
@@ -11,88 +12,35 @@ import { MAX_DURATION_MILLIS, parseDuration } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { checkProgram, displayPath, exists, isPlainFile, readText } from '../storage/files/files.js';
 import { checkUnalterable } from '../storage/files/private.js';
-import { type Address, parseListenAddress } from './cluster.js';
+import { parseListenAddress } from './cluster.js';
 import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
+
+/** The output of the schema that a function makes for a folder. Paths in the output are absolute. */
+type Output<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
+
+/** A settings file, read and checked. `path` names the file, if there is one. */
+export type Settings = ReturnType<typeof settingsOf> & { readonly path?: string };
+
+/**
+ * Who decides on requests: the user (`manual`), nobody (`auto`), a program, or the approval policy. Only the policy decides on
+ * this party's own requests.
+ */
+export type ApprovalRule = Readonly<z.output<typeof ruleField>> | ApprovalCommand;
+export type ApprovalCommand = Output<typeof commandSchema>;
+export type BackupPlace = Output<typeof backupSchema>;
+export type MonitorAddress = Output<typeof monitorSchema>;
+export type ApiAddress = Readonly<z.output<typeof apiSchema>>;
+export type ConsoleAddress = Output<typeof consoleSchema>;
+export type SshAgentPlace = Output<typeof sshAgentSchema>;
 
 /** A program of the user that the daemon runs: see daemon/approvals/program.ts. */
 export interface UserProgram {
   /** Absolute path. */
   readonly program: string;
   readonly args: readonly string[];
-  /** Where it runs: the folder of the settings. */
+  /** The working folder of the program: the folder of the settings. */
   readonly folder: string;
   readonly timeoutMillis: number;
-}
-
-/** A program that decides on each request. */
-export interface ApprovalCommand extends UserProgram {
-  readonly by: 'command';
-}
-
-/**
- * Who decides on requests: the user, nobody (all are approved), a program, or the approval policy. Requests of this party
- * itself are decided on by the policy only.
- */
-export type ApprovalRule = { readonly by: 'user' | 'rule' | 'policy' } | ApprovalCommand;
-
-/** Where `/healthz` and `/metrics` are served. */
-export interface MonitorAddress extends Address {
-  /** Path of the file with the token that requests show, over TLS. Without it, plain HTTP on a loopback address. */
-  readonly token?: string | undefined;
-}
-
-/** Where applications are served. */
-export interface ApiAddress extends Address {
-  /** Whether to speak TLS. Without it, clients on the same machine only. */
-  readonly tls: boolean;
-}
-
-/** Where the console is served: the web page on which people see and approve requests. */
-export interface ConsoleAddress extends Address {
-  /** What browsers know it by, such as `https://alice.example.com`. */
-  readonly origin: string;
-  /** Paths of a certificate and its key, PEM. Without them it speaks plain HTTP, on a loopback address. */
-  readonly tls?: { readonly cert: string; readonly key: string } | undefined;
-}
-
-/** The socket of the ssh-agent. */
-export interface SshAgentPlace {
-  readonly socket: string;
-  /** The group of the system whose members may use it, too. */
-  readonly group?: string | undefined;
-}
-
-/** Where backups go. */
-export interface BackupPlace {
-  /** The public recovery key, PEM, or the list of trustees. */
-  readonly to: string;
-  /** An existing folder, into which each refreshed share is backed up. */
-  readonly folder?: string | undefined;
-}
-
-/** A settings file, read and checked. Paths are absolute. */
-export interface Settings {
-  /** The file, if there is one. */
-  readonly path?: string | undefined;
-  readonly approval: ApprovalRule;
-  /** What rules and programs may approve, too. */
-  readonly approveAlso: readonly Grave[];
-  /** Is given each request that begins to wait for people here. */
-  readonly notify?: UserProgram | undefined;
-  /** How long a request waits for approvals. */
-  readonly requestTimeoutMillis: number;
-  /** How many presignatures are kept for each key and quorum. */
-  readonly presignatures: number;
-  /** The only recovery key that shares are backed up to. */
-  readonly backup?: BackupPlace | undefined;
-  readonly monitor?: MonitorAddress | undefined;
-  readonly api?: ApiAddress | undefined;
-  readonly console?: ConsoleAddress | undefined;
-  readonly sshAgent?: SshAgentPlace | undefined;
-  /** The control socket. */
-  readonly control: string;
-  /** How long operations may still run after the daemon was told to stop. */
-  readonly stopTimeoutMillis: number;
 }
 
 export interface SettingsSource {
@@ -127,43 +75,48 @@ const systemText = z
   .string()
   .refine((text) => !text.includes('\0'), rule('holds a zero character', 'remove it'));
 
-/** The approval rules that are a word. */
-const RULES = { manual: 'user', auto: 'rule', policy: 'policy' } as const;
-const isRule = (text: string): text is keyof typeof RULES => Object.hasOwn(RULES, text);
+/** A path, relative to `folder`. */
+const pathField = (folder: string) => systemText.min(1).transform((path) => resolve(folder, path));
 
 const ruleField = z
   .string()
   .refine(
-    isRule,
-    rule(
-      'is not a rule of approval',
-      'use "policy", "manual", "auto" or {"command": ["/path/of/a/program"]}',
-    ),
+    (text) => text === 'manual' || text === 'auto' || text === 'policy',
+    rule('is not an approval mode', 'use "policy", "manual", "auto" or {"command": ["/path/of/a/program"]}'),
   )
-  .transform((text) => ({ by: RULES[text as keyof typeof RULES] }));
+  .transform((by) => ({ by }));
 
 /** A program and its arguments. */
 const programField = z
   .tuple([systemText.min(1)], systemText)
   .refine(
     ({ length }) => length <= MAX_ARGUMENTS,
-    rule('is too long', `give at most ${MAX_ARGUMENTS} texts, or write a program that needs fewer`),
+    rule('is too long', `give at most ${MAX_ARGUMENTS} strings, or write a program that needs fewer`),
   );
 
-const commandSchema = z.strictObject({
-  command: programField,
-  timeout: durationField.prefault('30s'),
-});
+const programOf = (
+  [program, ...args]: z.output<typeof programField>,
+  folder: string,
+  timeoutMillis: number,
+): UserProgram => ({ program: resolve(folder, program), args, folder, timeoutMillis });
 
-const backupSchema = z.strictObject({
-  to: systemText.min(1).describe('the public recovery key, PEM, or the list of trustees'),
-  folder: systemText
-    .min(1)
-    .optional()
-    .describe(
-      'where each refresh backs up the new share, in a new file, and where the backups go that clients ask for',
-    ),
-});
+const commandSchema = (folder: string) =>
+  z
+    .strictObject({ command: programField, timeout: durationField.prefault('30s') })
+    .transform(({ command, timeout }) => ({
+      by: 'command' as const,
+      ...programOf(command, folder, timeout),
+    }));
+
+const backupSchema = (folder: string) =>
+  z.strictObject({
+    to: pathField(folder).describe('the public recovery key, PEM, or the list of trustees'),
+    folder: pathField(folder)
+      .optional()
+      .describe(
+        'an existing folder for the backup of each refreshed share, and for backups that clients ask for',
+      ),
+  });
 
 const listenField = (example: string) =>
   z
@@ -175,173 +128,180 @@ const listenField = (example: string) =>
     .describe(`\`HOST:PORT\` to listen on, such as \`${example}\``);
 
 const isLoopback = (address: string): boolean =>
-  // A faulty address is reported as such.
+  // A faulty address has its own error.
   ['127.0.0.1', '::1'].includes(parseListenAddress(address)?.host ?? '::1');
 
-const monitorFields = z.strictObject({
-  address: listenField('127.0.0.1:9561'),
-  token: systemText
-    .min(1)
-    .optional()
-    .describe(
-      'a file of mode 0600 with the token that every request has to show; then other machines can be served, over TLS ' +
-        'with the certificate of this party',
-    ),
-});
-/** A text is an address without a token. */
-const monitorSchema = z.preprocess(
-  (value) => (typeof value === 'string' ? { address: value } : value),
-  monitorFields.refine(
-    ({ address, token }) => token !== undefined || isLoopback(address),
-    rule(
-      'would be served without TLS to other machines',
-      'use a loopback address, or {"address": "HOST:PORT", "token": "FILE"}',
-    ),
-  ),
-);
+const needsTls = (otherwise: string) =>
+  rule('would be served without TLS to other machines', `use a loopback address, or ${otherwise}`);
 
-const apiFields = z.strictObject({
-  address: listenField('127.0.0.1:8443'),
-  tls: z.boolean().default(true).describe('`false`: plain HTTP, on a loopback address only'),
+/** Replaces the text of a checked `address` by its host and port. */
+const withAddress = <T extends { address: string }>(fields: T) => ({
+  ...fields,
+  ...parseListenAddress(fields.address)!,
 });
-const apiSchema = apiFields
-  .refine(
-    ({ address, tls }) => tls || isLoopback(address),
-    rule('would be served without TLS to other machines', 'use a loopback address, or leave out "tls"'),
-  )
-  .transform(({ address, tls }): ApiAddress => ({ ...parseListenAddress(address)!, tls }));
 
-/** Whether browsers let people use passkeys there: over HTTPS, or on their own machine. */
+const monitorSchema = (folder: string) =>
+  z
+    .strictObject({
+      address: listenField('127.0.0.1:9561'),
+      token: pathField(folder)
+        .optional()
+        .describe(
+          'a file of mode 0600 with the token that every request must show. With a token, the daemon can serve other ' +
+            'machines, over TLS with the certificate of this party',
+        ),
+    })
+    .refine(
+      ({ address, token }) => token !== undefined || isLoopback(address),
+      needsTls('{"address": "HOST:PORT", "token": "FILE"}'),
+    )
+    .transform(withAddress);
+
+const apiSchema = z
+  .strictObject({
+    address: listenField('127.0.0.1:8443'),
+    tls: z.boolean().default(true).describe('`false`: plain HTTP, on a loopback address only'),
+  })
+  .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))
+  .transform(withAddress);
+
+/** Whether browsers allow passkeys at an origin: over HTTPS, or on their own machine. */
 function isConsoleOrigin(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { origin, protocol, hostname } = new URL(text);
   return origin === text && (protocol === 'https:' || (protocol === 'http:' && hostname === 'localhost'));
 }
 
-const consoleFields = z.strictObject({
-  address: listenField('127.0.0.1:9001'),
-  origin: z
-    .string()
+const consoleSchema = (folder: string) =>
+  z
+    .strictObject({
+      address: listenField('127.0.0.1:9001'),
+      origin: z
+        .string()
+        .refine(
+          isConsoleOrigin,
+          rule('is not where a browser can use passkeys', 'write for example "https://alice.example.com"'),
+        )
+        .optional()
+        .describe(
+          'the URL that people open, without a path; by default `localhost` with the port of `address`',
+        ),
+      cert: systemText
+        .min(1)
+        .optional()
+        .describe("the console's certificate, PEM, which browsers must trust"),
+      key: systemText.min(1).optional().describe('the private key of `cert`, PEM, mode 0600'),
+    })
     .refine(
-      isConsoleOrigin,
-      rule('is not where a browser can use passkeys', 'write for example "https://alice.example.com"'),
+      ({ cert, key }) => (cert === undefined) === (key === undefined),
+      rule(
+        'has a certificate without its key, or the other way round',
+        'give both "cert" and "key", or none',
+      ),
     )
-    .optional()
-    .describe('what people type into their browser, without a path; by default `localhost` with that port'),
-  cert: systemText.min(1).optional().describe('its certificate, PEM, which the browsers of people trust'),
-  key: systemText.min(1).optional().describe('the private key of `cert`, PEM, mode 0600'),
-});
-const consoleSchema = consoleFields
-  .refine(
-    ({ cert, key }) => (cert === undefined) === (key === undefined),
-    rule('has a certificate without its key, or the other way round', 'give both "cert" and "key", or none'),
-  )
-  .refine(
-    ({ address, cert }) => cert !== undefined || isLoopback(address),
-    rule('would be served without TLS to other machines', 'use a loopback address, or give "cert" and "key"'),
-  );
+    .refine(
+      ({ address, cert }) => cert !== undefined || isLoopback(address),
+      needsTls('give "cert" and "key"'),
+    )
+    .transform(withAddress)
+    .transform(({ origin, cert, key, ...address }) => {
+      const tls = cert && key ? { cert: resolve(folder, cert), key: resolve(folder, key) } : undefined;
+      return { ...address, origin: origin ?? `${tls ? 'https' : 'http'}://localhost:${address.port}`, tls };
+    });
 
-const sshAgentSchema = z.strictObject({
-  socket: systemText.min(1).describe('path of its socket'),
-  group: systemText
-    .min(1)
-    .optional()
-    .describe(
-      'a group of the system whose members may use it, too; the socket then stands in a folder that they can enter, ' +
-        'and the user of the daemon is one of them',
-    ),
-});
+const sshAgentSchema = (folder: string) =>
+  z.strictObject({
+    socket: pathField(folder).describe("path of the agent's socket"),
+    group: systemText
+      .min(1)
+      .optional()
+      .describe(
+        "a system group whose members may use the agent, too. The daemon's user must be a member, and the members " +
+          "must be able to enter the socket's folder",
+      ),
+  });
 
 /** What a person has to approve, unless the settings say otherwise: bare digests, and these operations. */
 export const GRAVE = ['digests', 'reshare', 'import', 'delete'] as const;
 export type Grave = (typeof GRAVE)[number];
 
-const shape = {
-  approveAlso: z
-    .array(z.enum(GRAVE))
-    .default([])
-    .describe(
-      `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, and what changes who has a key; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
-    ),
-  notify: programField
-    .optional()
-    .describe(
-      'a program that is given each request that begins to wait for people here, as JSON on its standard input: ' +
-        '`["/path/of/a/program", "argument", …]`; see docs/deciding.md',
-    ),
-  requestTimeout: durationField
-    .prefault('24h')
-    .describe('how long a request waits for approval, here and at other parties'),
-  presignatures: z
-    .number()
-    .refine(
-      (count) => Number.isInteger(count) && count >= 0 && count <= MAX_PRESIGNATURES,
-      rule('is not possible', `use a whole number from 0 to ${MAX_PRESIGNATURES}`),
-    )
-    .default(4)
-    .describe(
-      'how many presignatures are kept ready for each key and quorum with which this party has asked for a ' +
-        `signature; 0 to ${MAX_PRESIGNATURES}`,
-    ),
-  backup: backupSchema
-    .optional()
-    .describe(
-      'the recovery key to which the daemon backs up shares; it refuses every other one. With `folder`, each refresh ' +
-        'backs up the new share before it is stored, also if another party asked for it; a backup that fails ends ' +
-        'the refresh',
-    ),
-  monitor: monitorSchema
-    .optional()
-    .describe(
-      'where `/healthz` and `/metrics` are served; `"127.0.0.1:9561"` is short for `{"address": "127.0.0.1:9561"}`',
-    ),
-  api: apiSchema.optional().describe('where applications are served; see docs/api.md'),
-  console: consoleSchema
-    .optional()
-    .describe('where the console is served, the web page on which people see and approve requests'),
-  sshAgent: sshAgentSchema.optional().describe('an ssh-agent for the keys that sign `ssh`; see docs/api.md'),
-  control: systemText
-    .min(1)
-    .optional()
-    .describe(
-      'path of the control socket, of at most 107 bytes, in a folder of mode 0700; without it `control.sock` in the ' +
-        'state folder',
-    ),
-  stopTimeout: durationField
-    .prefault('20s')
-    .describe('how long running operations may take once the daemon has been told to stop'),
-};
+/** The schema of a settings file in `folder`. A file whose `approval` is an object has {@link commandSchema} for that field. */
+export const settingsSchema = (folder: string) =>
+  z.strictObject({
+    approval: ruleField
+      .prefault('manual')
+      .describe(
+        'the approval mode: who decides on requests of other parties. `"manual"`: the user, with `approve` and `reject`. ' +
+          '`"auto"`: nobody; the daemon approves everything except what `approveAlso` can name. ' +
+          '`{"command": ["/path/of/a/program", "argument", …], "timeout": "30s"}`: a program. ' +
+          '`"policy"`: the rules and people of the approval policy, who also decide on the requests of this party',
+      ),
+    approveAlso: z
+      .array(z.enum(GRAVE))
+      .default([])
+      .describe(
+        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, and what changes who has a key; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
+      ),
+    notify: programField
+      .transform((command) => programOf(command, folder, NOTIFY_MILLIS))
+      .optional()
+      .describe(
+        'a program that gets each request that begins to wait for people here, as JSON on its standard input: ' +
+          '`["/path/of/a/program", "argument", …]`; see docs/deciding.md',
+      ),
+    requestTimeout: durationField
+      .prefault('24h')
+      .describe('how long a request waits for approval, here and at other parties'),
+    presignatures: z
+      .number()
+      .refine(
+        (count) => Number.isInteger(count) && count >= 0 && count <= MAX_PRESIGNATURES,
+        rule('is not possible', `use a whole number from 0 to ${MAX_PRESIGNATURES}`),
+      )
+      .default(4)
+      .describe(
+        'how many presignatures are kept ready for each key and quorum with which this party has asked for a ' +
+          `signature; 0 to ${MAX_PRESIGNATURES}`,
+      ),
+    backup: backupSchema(folder)
+      .optional()
+      .describe(
+        'the only recovery key to which the daemon backs up shares. With `folder`, each refresh backs up the new share ' +
+          'before storing it, also if another party asked for the refresh; a failed backup ends the refresh',
+      ),
+    monitor: z
+      .preprocess((value) => (typeof value === 'string' ? { address: value } : value), monitorSchema(folder))
+      .optional()
+      .describe(
+        'where `/healthz` and `/metrics` are served; `"127.0.0.1:9561"` is short for `{"address": "127.0.0.1:9561"}`',
+      ),
+    api: apiSchema.optional().describe('where applications are served; see docs/api.md'),
+    console: consoleSchema(folder)
+      .optional()
+      .describe('where the console is served, the web page on which people see and approve requests'),
+    sshAgent: sshAgentSchema(folder)
+      .optional()
+      .describe('an ssh-agent for the keys that sign `ssh`; see docs/api.md'),
+    control: pathField(folder)
+      .optional()
+      .describe(
+        'path of the control socket, of at most 107 bytes, in a folder of mode 0700; by default `control.sock` in the ' +
+          'state folder',
+      ),
+    stopTimeout: durationField
+      .prefault('20s')
+      .describe('how long running operations may take once the daemon has been told to stop'),
+  });
 
-/** The file, where a user or a rule decides. Its descriptions are those of docs/reference.md. */
-export const settingsSchema = z.strictObject({
-  approval: ruleField
-    .prefault('manual')
-    .describe(
-      'who decides on requests of other parties: `"manual"`, the user, by `approve` and `reject`; `"auto"`, nobody: ' +
-        'everything is approved but what `approveAlso` can name; a program: `{"command": ["/path/of/a/program", "argument", …], "timeout": "30s"}`; or ' +
-        '`"policy"`, the rules and people of the approval policy, also on requests of this party itself',
-    ),
-  ...shape,
-});
-const commandedSchema = z.strictObject({ approval: commandSchema, ...shape });
-
-/** Fields that are objects, but for `approval`. */
-const OBJECTS = {
-  api: apiFields,
-  backup: backupSchema,
-  console: consoleFields,
-  monitor: monitorFields,
-  sshAgent: sshAgentSchema,
-};
-
-const words: FileWords = {
-  fieldsAt: ([first]) => {
-    if (first === undefined) return Object.keys(settingsSchema.shape);
-    return Object.keys((OBJECTS[first as keyof typeof OBJECTS] ?? commandSchema).shape);
-  },
-  size: (field) => ({ what: `${field} is empty`, hint: 'name one' }),
-  documentation: 'docs/reference.md',
-};
+/** The names of the fields that a user may write in the object at `path`. */
+function fieldsAt(schema: z.ZodType, path: readonly PropertyKey[]): string[] {
+  let object = z.toJSONSchema(schema, {
+    io: 'input',
+    unrepresentable: 'any',
+  }) as z.core.JSONSchema.JSONSchema;
+  for (const name of path) object = object.properties?.[String(name)] as typeof object;
+  return Object.keys(object.properties ?? {});
+}
 
 /** Whether `approval` is an object. Errors then speak of a command. */
 function isCommanded(json: unknown): boolean {
@@ -356,52 +316,40 @@ function isCommanded(json: unknown): boolean {
  */
 export function loadSettings({ stateFolder, file }: SettingsSource): Settings {
   const path = resolve(file ?? join(stateFolder, SETTINGS_FILE));
-  const control = resolve(stateFolder, CONTROL_SOCKET);
-  if (file === undefined && !exists(path)) return settingsOf({}, { path, control });
+  if (file === undefined && !exists(path)) return settingsOf({}, path, stateFolder);
   checkUnalterable(path);
   const text = readText(path, { hint: 'name the settings file with --settings' });
-  return { path, ...settingsOf(parseJson(text, displayPath(path)), { path, control }) };
+  return { path, ...settingsOf(parseJson(text, displayPath(path)), path, stateFolder) };
 }
 
-function settingsOf(json: unknown, { path, control }: { path: string; control: string }): Settings {
-  const shown = displayPath(path);
-  const folder = dirname(path);
-  const file = isCommanded(json)
-    ? parseFields(commandedSchema, json, shown, words)
-    : parseFields(settingsSchema, json, shown, words);
-  const approval = 'by' in file.approval ? file.approval : commandOf(file.approval, folder);
-  if ('program' in approval) checkNamedProgram(approval, `${shown}: approval.command`);
-  const notify = file.notify && programOf(file.notify, folder, NOTIFY_MILLIS);
-  if (notify !== undefined) checkNamedProgram(notify, `${shown}: notify`);
-  return {
-    approval,
-    approveAlso: file.approveAlso,
-    notify,
-    requestTimeoutMillis: file.requestTimeout,
-    presignatures: file.presignatures,
-    backup: file.backup && backupPlaceOf(file.backup, folder),
-    monitor: file.monitor && monitorAddressOf(file.monitor, folder),
-    api: file.api,
-    console: file.console && consoleAddressOf(file.console, folder),
-    sshAgent: file.sshAgent && { ...file.sshAgent, socket: resolve(folder, file.sshAgent.socket) },
-    control: file.control === undefined ? control : resolve(folder, file.control),
-    stopTimeoutMillis: file.stopTimeout,
+/** Parses the JSON of the file at `path`, and checks the files that decide what gets signed or who gets the shares. */
+function settingsOf(json: unknown, path: string, stateFolder: string) {
+  const [shown, folder] = [displayPath(path), dirname(path)];
+  const plain = settingsSchema(folder);
+  const schema = isCommanded(json) ? plain.extend({ approval: commandSchema(folder) }) : plain;
+  const words: FileWords = {
+    fieldsAt: (at) => fieldsAt(schema, at),
+    size: (field) => ({ what: `${field} is empty`, hint: 'name one' }),
+    documentation: 'docs/reference.md',
   };
+  const { requestTimeout, stopTimeout, ...fields } = parseFields<z.output<typeof schema>>(
+    schema,
+    json,
+    shown,
+    words,
+  );
+  if (fields.approval.by === 'command') checkNamedProgram(fields.approval, `${shown}: approval.command`);
+  if (fields.notify !== undefined) checkNamedProgram(fields.notify, `${shown}: notify`);
+  if (fields.backup !== undefined) checkUnalterable(fields.backup.to);
+  return {
+    ...fields,
+    requestTimeoutMillis: requestTimeout,
+    stopTimeoutMillis: stopTimeout,
+    control: fields.control ?? resolve(stateFolder, CONTROL_SOCKET),
+  } as const;
 }
 
-/** Checks the recovery key, too: who can change it gets the shares. */
-function backupPlaceOf({ to, folder }: BackupPlace, base: string): BackupPlace {
-  const place = { to: resolve(base, to), folder: folder && resolve(base, folder) };
-  checkUnalterable(place.to);
-  return place;
-}
-
-const monitorAddressOf = (
-  { address, token }: z.output<typeof monitorFields>,
-  folder: string,
-): MonitorAddress => ({ ...parseListenAddress(address)!, token: token && resolve(folder, token) });
-
-/** Where the console of a party is, unless its settings say otherwise: on a port of its own, for people who use several. */
+/** The default address of a party's console. Each party has its own port, for people who use several consoles. */
 export function usualConsole(
   parties: readonly PartyName[],
   self: PartyName,
@@ -409,30 +357,6 @@ export function usualConsole(
   const port = 9001 + parties.indexOf(self);
   return { address: `127.0.0.1:${port}`, origin: `http://localhost:${port}` };
 }
-
-function consoleAddressOf(
-  { address: text, origin, cert, key }: z.output<typeof consoleSchema>,
-  folder: string,
-): ConsoleAddress {
-  const address = parseListenAddress(text)!;
-  const tls =
-    cert === undefined || key === undefined
-      ? undefined
-      : { cert: resolve(folder, cert), key: resolve(folder, key) };
-  const scheme = tls === undefined ? 'http' : 'https';
-  return { ...address, origin: origin ?? `${scheme}://localhost:${address.port}`, tls };
-}
-
-const programOf = (
-  [program, ...args]: z.output<typeof programField>,
-  folder: string,
-  timeoutMillis: number,
-): UserProgram => ({ program: resolve(folder, program), args, folder, timeoutMillis });
-
-const commandOf = (
-  { command, timeout }: z.output<typeof commandSchema>,
-  folder: string,
-): ApprovalCommand => ({ by: 'command', ...programOf(command, folder, timeout) });
 
 /** Throws `CONFIG` for a program that {@link checkUserProgram} refuses. */
 function checkNamedProgram(program: UserProgram, shown: string): void {
@@ -446,7 +370,7 @@ function checkNamedProgram(program: UserProgram, shown: string): void {
 
 /**
  * Throws `FILE` unless the program can be run and nobody else can change it. The same holds for each argument that is a
- * file, such as a script for an interpreter. The program itself must check what else it reads.
+ * file, such as a script for an interpreter. The program must check the other files that it reads.
  */
 export function checkUserProgram({ program, args, folder }: UserProgram): void {
   checkUnalterable(program);

@@ -301,7 +301,7 @@ class Service implements ServiceControl {
     const { settings, emit, self } = this.#context;
     const reason =
       error && printable(error.hint === undefined ? error.message : `${error.message}: ${error.hint}`);
-    emit({ event: 'reloaded', party: self, approval: APPROVAL_NAMES[settings.approval.by], reason });
+    emit({ event: 'reloaded', party: self, approval: settings.approval.by, reason });
   }
 
   /** Serves until the user ends it and all running operations have ended, or their time is over. */
@@ -344,7 +344,7 @@ class Service implements ServiceControl {
       party: self,
       version,
       control,
-      approval: APPROVAL_NAMES[settings.approval.by],
+      approval: settings.approval.by,
       monitor: monitor && `${monitor.token === undefined ? 'http' : 'https'}://${monitor.address}`,
       api: api?.address,
       console: page?.origin,
@@ -417,7 +417,7 @@ class Service implements ServiceControl {
       party: this.#party,
       version,
       since: this.#since,
-      approval: APPROVAL_NAMES[this.#context.settings.approval.by],
+      approval: this.#context.settings.approval.by,
     });
   }
 
@@ -494,9 +494,6 @@ const CLOSING_MILLIS = 5_000;
 
 /** How long operations may take to end once they have been aborted, milliseconds. */
 const ABORTED_MILLIS = 2_000;
-
-/** The approval rules, as the settings call them. */
-const APPROVAL_NAMES = { user: 'manual', rule: 'auto', command: 'command', policy: 'policy' } as const;
 
 const isDaemon = (self: PartyName): MpcError =>
   // Peers are told the message, and no hint.

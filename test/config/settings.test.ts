@@ -47,16 +47,10 @@ function program(name: string, mode = 0o700): string {
 }
 
 const DEFAULTS = {
-  approval: { by: 'user' },
+  approval: { by: 'manual' },
   requestTimeoutMillis: 86_400_000,
   approveAlso: [],
-  notify: undefined,
   presignatures: 4,
-  backup: undefined,
-  monitor: undefined,
-  api: undefined,
-  console: undefined,
-  sshAgent: undefined,
   control: join(folder, 'control.sock'),
   stopTimeoutMillis: 20_000,
 };
@@ -103,8 +97,7 @@ test('every field is read, and paths are relative to the file', () => {
     approveAlso: [],
     notify: { program: approve, args: ['ann'], folder: elsewhere, timeoutMillis: 30_000 },
     presignatures: 0,
-    backup: undefined,
-    monitor: { host: '127.0.0.1', port: 9464, address: '127.0.0.1:9464', token: undefined },
+    monitor: { host: '127.0.0.1', port: 9464, address: '127.0.0.1:9464' },
     api: { host: '::1', port: 8443, address: '[::1]:8443', tls: true },
     console: {
       host: '127.0.0.1',
@@ -117,7 +110,7 @@ test('every field is read, and paths are relative to the file', () => {
     control: join(folder, 'run', 'alice.sock'),
     stopTimeoutMillis: 5_000,
   });
-  assert.deepEqual(load({ approval: 'auto', presignatures: 64 }).approval, { by: 'rule' });
+  assert.deepEqual(load({ approval: 'auto', presignatures: 64 }).approval, { by: 'auto' });
   assert.equal(load({ presignatures: 64 }).presignatures, 64);
   assert.deepEqual(load({ approval: { command: [approve] } }).approval, {
     by: 'command',
@@ -141,8 +134,8 @@ test('what is not JSON, or no object, is told of', () => {
 test('approval is one of four rules', () => {
   assert.deepEqual(load({ approval: 'policy' }).approval, { by: 'policy' });
   const hint = /"manual", "auto" or \{"command"/;
-  refused({ approval: 'yes' }, 'approval "yes" is not a rule of approval', hint);
-  refused({ approval: 'toString' }, 'approval "toString" is not a rule of approval', hint);
+  refused({ approval: 'yes' }, 'approval "yes" is not an approval mode', hint);
+  refused({ approval: 'toString' }, 'approval "toString" is not an approval mode', hint);
   for (const approval of [true, 1, null, ['auto']])
     refused({ approval }, `approval is ${JSON.stringify(approval)}`, /JSON string/);
   refused({ approval: {} }, 'approval.command is missing', /add it/);
@@ -264,7 +257,7 @@ test('a file that others can change is not obeyed', () => {
     });
   }
   chmodSync(path, 0o644);
-  assert.deepEqual(loadSettings({ stateFolder: folder }).approval, { by: 'rule' });
+  assert.deepEqual(loadSettings({ stateFolder: folder }).approval, { by: 'auto' });
 });
 
 test('nor a program, or a script of its, that others can change or nobody can run', () => {
@@ -356,7 +349,7 @@ test('a place for backups, relative to the file, whose key nobody else can chang
   writeFileSync(key, 'a key', { mode: 0o644 });
   const backup = { to: 'recovery.pub.pem', folder: 'backups' };
   assert.deepEqual(load({ backup }).backup, { to: key, folder: join(folder, 'backups') });
-  assert.deepEqual(load({ backup: { to: backup.to } }).backup, { to: key, folder: undefined });
+  assert.deepEqual(load({ backup: { to: backup.to } }).backup, { to: key });
   chmodSync(key, 0o666);
   assert.throws(() => load({ backup }), { code: 'FILE', message: /can be changed by other users/ });
   chmodSync(key, 0o644);

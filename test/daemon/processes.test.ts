@@ -300,7 +300,7 @@ test('SIGHUP has a daemon read its settings and fingerprints again; faulty ones 
   };
   await reload({ approval: 'auto' }, /"event":"reloaded","party":"dave","approval":"auto"}/);
   assert.equal((await daemons.status('dave')).approval, 'auto');
-  await reload({ approval: 'never' }, /"approval":"auto","reason":".*is not a rule of approval/);
+  await reload({ approval: 'never' }, /"approval":"auto","reason":".*is not an approval mode/);
   await reload({ approval: 'auto', monitor: '127.0.0.1:9' }, /"reason":".*monitor.*restart the daemon/);
   await reload({ approval: 'auto' }, /("reloaded"[^}]*"approval":"auto"}.*){2}/s);
 

@@ -35,7 +35,7 @@ export interface ApprovalOptions {
  */
 export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approval {
   const decide = deciderOf(rule, options);
-  if (rule.by === 'user' || rule.by === 'policy') return decide;
+  if (rule.by === 'manual' || rule.by === 'policy') return decide;
   const { also = [] } = options;
   return async (request, signal) => {
     const grave = GRAVE.find((name) => !also.includes(name) && isOf(name, request));
@@ -53,12 +53,12 @@ function deciderOf(
   { manualApprovals, policyApprovals, environment, maxCommands }: ApprovalOptions,
 ): Approval {
   switch (rule.by) {
-    case 'user':
+    case 'manual':
       return (request, signal) => manualApprovals.wait(request, signal);
     case 'policy':
       invariant(policyApprovals, 'there is nothing that reads the approval policy');
       return (request, signal) => policyApprovals.wait(request, signal);
-    case 'rule':
+    case 'auto':
       return async (_request, signal) => {
         throwIfAborted(signal);
         return { decision: 'approved', by: 'rule' };

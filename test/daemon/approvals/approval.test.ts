@@ -82,12 +82,12 @@ function pipe(command: ApprovalCommand): { readonly begun: Promise<void>; readon
 }
 
 test('a request is approved by rule, or by the user', async () => {
-  assert.deepEqual(await approvalOf({ by: 'rule' }, { manualApprovals: manualApprovals() })(REQUEST, quiet), {
+  assert.deepEqual(await approvalOf({ by: 'auto' }, { manualApprovals: manualApprovals() })(REQUEST, quiet), {
     decision: 'approved',
     by: 'rule',
   });
   const before = manualApprovals();
-  const waiting = approvalOf({ by: 'user' }, { manualApprovals: before })(REQUEST, quiet);
+  const waiting = approvalOf({ by: 'manual' }, { manualApprovals: before })(REQUEST, quiet);
   before.approve(REQUEST.id);
   assert.deepEqual(await waiting, { decision: 'approved', by: 'user' });
 });
@@ -101,7 +101,7 @@ test('some things need a person, unless the settings name them', async () => {
     ['import', { ...REQUEST, operation: 'import' }, 'import needs'],
     ['delete', { ...REQUEST, operation: 'delete' }, 'delete needs'],
   ] as const) {
-    for (const rule of [{ by: 'rule' } as const, script(`touch ${marker}`)]) {
+    for (const rule of [{ by: 'auto' } as const, script(`touch ${marker}`)]) {
       const by = (...also: Grave[]) => approvalOf(rule, { manualApprovals: manualApprovals(), also });
       const { decision, reason } = await by()(request, quiet);
       assert.deepEqual([decision, reason], ['rejected', `${what} the approval of a person here`]);
@@ -110,7 +110,7 @@ test('some things need a person, unless the settings name them', async () => {
       rmSync(marker, { force: true });
     }
     const byHand = manualApprovals();
-    const waiting = approvalOf({ by: 'user' }, { manualApprovals: byHand })(request, quiet);
+    const waiting = approvalOf({ by: 'manual' }, { manualApprovals: byHand })(request, quiet);
     byHand.approve(request.id);
     assert.equal((await waiting).decision, 'approved');
   }
@@ -119,7 +119,7 @@ test('some things need a person, unless the settings name them', async () => {
 test('a request that was withdrawn is not decided', async () => {
   const gone = new MpcError('PEER_LEFT', 'bob has gone');
   const marker = join(folder, 'was-run');
-  for (const rule of [{ by: 'rule' } as const, { by: 'user' } as const, script(`touch ${marker}`)])
+  for (const rule of [{ by: 'auto' } as const, { by: 'manual' } as const, script(`touch ${marker}`)])
     await assert.rejects(
       approvalOf(rule, { manualApprovals: manualApprovals() })(REQUEST, AbortSignal.abort(gone)),
       gone,

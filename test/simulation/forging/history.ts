@@ -125,7 +125,7 @@ export class Cluster {
 
   /** Approves as `auto` does, and what people would approve. */
   #approval(self: PartyName, clock: Clock): Approval {
-    const auto = approvalOf({ by: 'rule' }, { manualApprovals: new ManualApprovals(clock, REQUEST_MILLIS) });
+    const auto = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals(clock, REQUEST_MILLIS) });
     return async (request, signal) => {
       const open = this.machines.get(self)!.life!.daemon.participant.list();
       const { content } = open.find((each) => each.request.id === request.id)!.request;
