@@ -16,7 +16,7 @@ import { keyIdField, partiesField } from '../party/operations/fields.js';
 import { operationOf, type Request, requestSchema } from '../party/operations/table.js';
 import { MAX_PRESIGNATURES } from '../protocol/presign.js';
 import { toldOf } from '../protocol/session/blame.js';
-import { certificateSchema } from '../protocol/share-proof.js';
+import { confirmationSchema } from '../protocol/share-proof.js';
 import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
 import { BusyError } from './requests/key-lock.js';
@@ -127,8 +127,8 @@ export const CONTROL_SCHEMAS = {
   }),
   /** The sender asks who can prove that a sharing of this key has been confirmed, of the epoch `above` or a higher one. */
   unconfirmed: z.strictObject({ key: keyIdField, above: epochField }),
-  /** All parties of the sharing have proved that they have stored their shares. */
-  certificate: z.strictObject({ sharing: recordField, certificate: certificateSchema }),
+  /** The confirmation of a sharing: all of its parties have stored their shares. Its name on the wire is `certificate`. */
+  certificate: z.strictObject({ sharing: recordField, certificate: confirmationSchema }),
   /** The days of a deleted key ended `at` this time, milliseconds since 1970, by the sender's clock. Does the receiver agree? */
   deletion: z.strictObject({ id, key: keyIdField, at: z.int().min(0) }),
   /** It does. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */

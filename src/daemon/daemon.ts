@@ -13,7 +13,7 @@ import { ApprovalExchange } from './approvals/exchange.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, type ControlMessage, decodeControl } from './control-messages.js';
 import { BackupCoverage } from './keys/backup-coverage.js';
-import { Certificates } from './keys/confirmations.js';
+import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import { Initiator } from './requests/initiator.js';
@@ -36,7 +36,7 @@ export class Daemon implements Disposable {
   readonly participant: Participant;
   readonly exchange: ApprovalExchange;
   readonly coverage: BackupCoverage;
-  readonly certificates: Certificates;
+  readonly confirmations: Confirmations;
   readonly deletions: Deletions;
   readonly #options: DaemonOptions;
   readonly #refiller: PoolRefiller;
@@ -50,7 +50,7 @@ export class Daemon implements Disposable {
     this.participant = new Participant(context, approval, failed);
     const { initiator, participant } = this;
     this.exchange = new ApprovalExchange({ context, initiator, participant, version, console, logger });
-    this.certificates = new Certificates(context, logger);
+    this.confirmations = new Confirmations(context, logger);
     this.deletions = new Deletions(context, (error) =>
       logger.warn({ reason: withHint(error) }, 'the share of a deleted key is not erased yet'),
     );
@@ -67,9 +67,9 @@ export class Daemon implements Disposable {
       isDone = true;
       return outcome;
     } finally {
-      // A request may have failed because a peer has got a certificate that this party lacks.
+      // A request may have failed because a peer has got a confirmation that this party lacks.
       const { exclusive, facts } = operationOf(content.operation);
-      if (exclusive || !isDone) this.certificates.ended(facts(content).key);
+      if (exclusive || !isDone) this.confirmations.ended(facts(content).key);
       this.#refiller.look();
     }
   }
@@ -79,7 +79,7 @@ export class Daemon implements Disposable {
     const { pool, store } = this.#options.context;
     pool.keyChanged(keyId, store.key(keyId));
     this.coverage.changed(keyId);
-    this.certificates.changed(keyId);
+    this.confirmations.changed(keyId);
     this.deletions.changed(keyId);
   }
 
@@ -87,7 +87,7 @@ export class Daemon implements Disposable {
   linkUp(peer: PartyName): void {
     this.exchange.linkUp(peer);
     this.coverage.linkUp(peer);
-    this.certificates.linkUp(peer);
+    this.confirmations.linkUp(peer);
     this.deletions.linkUp(peer);
     this.initiator.linkUp(peer);
     this.#refiller.look();
@@ -166,7 +166,7 @@ export class Daemon implements Disposable {
         if (!this.#options.context.pool.holds(from, body.presignatures)) await this.#refiller.made(from);
         return await this.#takePart(from, body);
       case 'end':
-        return this.certificates.ended(this.participant.end(from, toHex(body.id), body));
+        return this.confirmations.ended(this.participant.end(from, toHex(body.id), body));
       case 'ended':
         return this.initiator.ended(from, toHex(body.id));
       case 'answer':
@@ -179,9 +179,9 @@ export class Daemon implements Disposable {
       case 'reserve':
         return await this.participant.reserve(from, toHex(body.id), body);
       case 'unconfirmed':
-        return this.certificates.asked(from, body);
+        return this.confirmations.asked(from, body);
       case 'certificate':
-        return await this.certificates.received(from, body);
+        return await this.confirmations.received(from, body);
       case 'deletion':
         return this.deletions.asked(from, body);
       case 'deletion-answer':
@@ -199,7 +199,7 @@ export class Daemon implements Disposable {
       : undefined;
     await this.participant.begin(from, begin);
     // Its initiator may have cut off this party alone, and need not ever end the request.
-    if (open?.isApproved) this.certificates.ended(open.request.facts.key);
+    if (open?.isApproved) this.confirmations.ended(open.request.facts.key);
     this.#refiller.look();
   }
 

@@ -8,9 +8,9 @@
  */
 import { invariant, type PartyName } from '../core/errors.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
-import type { Certificate } from '../protocol/share-proof.js';
+import type { Confirmation } from '../protocol/share-proof.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
-import type { CertifiedSharing, Keystore, SharingInfo } from '../storage/keystore/keystore.js';
+import type { ConfirmedSharing, Keystore, SharingInfo } from '../storage/keystore/keystore.js';
 import type { KeyLog } from './key-log.js';
 
 /** Why shares are erased, and on whose word. */
@@ -26,15 +26,15 @@ export class ShareEraser {
   }
 
   /** All parties of `sharing` have proved their shares: erases what it replaces. This party has a share of it, or has noted it. */
-  replaced(sharing: Sharing, certificate: Certificate | undefined): void {
+  replaced(sharing: Sharing, confirmation: Confirmation | undefined): void {
     const why = sharing.parties.includes(this.#store.party) ? 'replaced' : 'left';
-    this.#confirm(sharing, certificate, { why, by: 'parties' });
+    this.#confirm(sharing, confirmation, { why, by: 'parties' });
   }
 
   /** The operator gives up a key that is proved to have other holders. */
-  forgotten({ sharing, certificate }: CertifiedSharing): void {
+  forgotten({ sharing, confirmation }: ConfirmedSharing): void {
     this.#store.addSuccessor(sharing);
-    this.#confirm(sharing, certificate, { why: 'left', by: 'operator' });
+    this.#confirm(sharing, confirmation, { why: 'left', by: 'operator' });
   }
 
   /** The days of a deleted key are over, as these peers say, or the operator. */
@@ -48,11 +48,11 @@ export class ShareEraser {
 
   #confirm(
     { keyId, shid, parties }: Sharing,
-    certificate: Certificate | undefined,
+    confirmation: Confirmation | undefined,
     { why, by }: Pick<Cause, 'why' | 'by'>,
   ): void {
     const cause = { why, by, successor: printId(shid), parties: [...parties] };
-    this.#store.confirmSharing(keyId, shid, certificate, (replaced, isAll) =>
+    this.#store.confirmSharing(keyId, shid, confirmation, (replaced, isAll) =>
       this.#record(replaced, isAll, cause),
     );
   }

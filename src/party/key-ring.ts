@@ -25,9 +25,9 @@ import {
   type PairwiseSetup,
   pairwiseSetup,
 } from '../protocol/setup.js';
-import type { Certificate } from '../protocol/share-proof.js';
+import type { Confirmation } from '../protocol/share-proof.js';
 import type {
-  CertifiedSharing,
+  ConfirmedSharing,
   Keystore,
   ListedSharing,
   NewSetup,
@@ -105,8 +105,8 @@ export class KeyRing {
   }
 
   /** All parties have confirmed this sharing, which this party has stored or noted: what it replaces is erased. */
-  confirm(sharing: Sharing, certificate?: Certificate): void {
-    this.#eraser.replaced(sharing, certificate);
+  confirm(sharing: Sharing, confirmation?: Confirmation): void {
+    this.#eraser.replaced(sharing, confirmation);
     this.#changed(sharing.keyId);
   }
 
@@ -116,9 +116,9 @@ export class KeyRing {
   }
 
   /** Erases this party's shares of a key that has other holders, on the command of its operator. */
-  forget(certified: CertifiedSharing): void {
-    this.#eraser.forgotten(certified);
-    this.#changed(certified.sharing.keyId);
+  forget(proved: ConfirmedSharing): void {
+    this.#eraser.forgotten(proved);
+    this.#changed(proved.sharing.keyId);
   }
 
   /** Erases this party's shares of a deleted key, which nothing may be using. `by`: who says that its days are over. */
@@ -161,7 +161,7 @@ export class KeyRing {
     );
     if (shared && (agreed.outstanding || agreed.setup === undefined)) throw notAlone(keyId);
     const { sharing } = sharingOf(key, agreed.shid);
-    if (agreed.confirmed) this.confirm(sharing, agreed.certificate);
+    if (agreed.confirmed) this.confirm(sharing, agreed.confirmation);
     return { ...agreed, sharing };
   }
 

@@ -12,7 +12,7 @@ import type { Curve } from '../crypto/curve/curve.js';
 import type { KeyShare } from './key-share.js';
 import type { AnyRound, HeldSharing, Run } from './session/run.js';
 import { broadcastRound } from './session/run.js';
-import { type Certificate, confirmShare, shareProofRound } from './share-proof.js';
+import { type Confirmation, confirmShare, shareProofRound } from './share-proof.js';
 
 /** A sharing that this party has stored. */
 export interface StoredSharing extends HeldSharing {
@@ -32,8 +32,8 @@ export interface AgreedSharing {
   readonly shid: Uint8Array;
   /** Whether all n parties have confirmed the sharing: older ones may be erased. */
   readonly confirmed: boolean;
-  /** Their confirmations, if they have just given them. */
-  readonly certificate: Certificate | undefined;
+  /** The confirmation, if the parties have just given their proofs. */
+  readonly confirmation: Confirmation | undefined;
   /** A set-up that all participants hold; `undefined`: they must make one. */
   readonly setup: Uint8Array | undefined;
   /** Whether the sharing still has to be confirmed, by an operation that runs alone on the key. */
@@ -89,10 +89,10 @@ export async function agreeOnSharing(
 
   const all = [own, ...states.values()];
   const repeated = everyone && all.some(({ confirmed }) => !confirmed);
-  let certificate: Certificate | undefined;
+  let confirmation: Confirmation | undefined;
   if (repeated && !shared) {
     using share = chosen.loadShare();
-    certificate = await confirmShare(run, rounds.confirm, 'holding', share);
+    confirmation = await confirmShare(run, rounds.confirm, 'holding', share);
   }
 
   const outstanding = repeated && shared;
@@ -101,7 +101,7 @@ export async function agreeOnSharing(
   return {
     shid,
     confirmed: own.confirmed || (everyone && !outstanding),
-    certificate,
+    confirmation,
     outstanding,
     setup: listed.find((id) => all.every(({ setups }) => includes(setups, id))),
   };

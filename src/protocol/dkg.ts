@@ -13,11 +13,11 @@ import { shareProofRound, storeAndConfirm } from './share-proof.js';
 
 type DkgParams = Omit<DealingParams, 'step'>;
 
-const confirmation = (curve: Curve) => shareProofRound(curve, 'keygen');
+const proofRound = (curve: Curve) => shareProofRound(curve, 'keygen');
 
 export const dkgRounds = (params: DkgParams): readonly AnyRound[] => [
   ...Object.values(dealingRounds({ ...params, step: 'keygen' })),
-  confirmation(params.curve),
+  proofRound(params.curve),
 ];
 
 /**
@@ -41,6 +41,6 @@ export async function dkg(
     },
   );
   const share = makeKeyShare(sharing, run.self, Secret.fromBigint(x, 32));
-  const certificate = await storeAndConfirm(run, confirmation(curve), 'holding', share, share, store);
-  return { ...share, certificate };
+  const confirmation = await storeAndConfirm(run, proofRound(curve), 'holding', share, share, store);
+  return { ...share, confirmation };
 }

@@ -80,6 +80,6 @@ export async function importKey(
     { sid: run.sid, chainCode: params.chainCode ?? chainCodeOf(publicKey, rid), onceWhole: true },
   );
   const share = makeKeyShare(sharing, run.self, Secret.fromBigint(x, 32));
-  const certificate = await storeAndConfirm(run, confirm, 'holding', share, share, store);
-  return { ...share, certificate };
+  const confirmation = await storeAndConfirm(run, confirm, 'holding', share, share, store);
+  return { ...share, confirmation };
 }

@@ -12,7 +12,7 @@ import type { Policy } from '../crypto/access/policy.js';
 import { leaves, policyBytes } from '../crypto/access/policy.js';
 import type { Curve, Point } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
-import type { Certificate } from './share-proof.js';
+import type { Confirmation } from './share-proof.js';
 import type { SharingHistory } from './stored-sharing.js';
 
 /** The public data of a sharing, the same at every party: its record (docs/protocol.md §9). */
@@ -45,7 +45,7 @@ export interface KeyShare extends Disposable {
   /** x_i, 32 bytes big-endian. */
   readonly x: Secret;
   /** That all parties have stored their shares, where this is known. */
-  readonly certificate?: Certificate | undefined;
+  readonly confirmation?: Confirmation | undefined;
 }
 
 /** A new sharing, with its identifiers. */

@@ -11,7 +11,7 @@ import type { Curve } from '../crypto/curve/curve.js';
 import type { KeyShare } from './key-share.js';
 import type { AnyRound, Run } from './session/run.js';
 import { broadcastRound } from './session/run.js';
-import { type Certificate, confirmShare, shareProofRound } from './share-proof.js';
+import { type Confirmation, confirmShare, shareProofRound } from './share-proof.js';
 
 /** Maximum number of sharings that a party lists in each round. */
 const MAX_PENDING = 16;
@@ -47,7 +47,7 @@ export interface StoredSharings {
 /** A sharing that all parties have confirmed. */
 export interface Completed {
   readonly shid: Uint8Array;
-  readonly certificate: Certificate;
+  readonly confirmation: Confirmation;
 }
 
 /**
@@ -70,5 +70,5 @@ export async function completePending(
   );
   if (common === undefined) return undefined;
   using share = stored.loadShare(common);
-  return { shid: common, certificate: await confirmShare(run, rounds.confirm, 'holding', share) };
+  return { shid: common, confirmation: await confirmShare(run, rounds.confirm, 'holding', share) };
 }

@@ -23,12 +23,12 @@ export interface SharingState extends Disposable {
   readonly setup: PairwiseSetup;
 }
 
-const confirmation = (curve: Curve) => shareProofRound(curve, 'refresh');
+const proofRound = (curve: Curve) => shareProofRound(curve, 'refresh');
 
 export const refreshRounds = (sharing: Sharing, multiplication: Multiplication): readonly AnyRound[] => [
   ...Object.values(dealingRounds({ ...sharing, step: 'refresh' })),
   ...setupRounds(multiplication),
-  confirmation(sharing.curve),
+  proofRound(sharing.curve),
 ];
 
 /** Combines a share and its set-up. Disposing the result disposes both. */
@@ -55,8 +55,8 @@ export async function refresh(
   const share = await refreshShare(run, old);
   const pairwise = await disposeOnFailure(share, () => setup(run, multiplication));
   const state = sharingState(share, pairwise);
-  const certificate = await storeAndConfirm(run, confirmation(curve), 'holding', share, state, store);
-  return sharingState({ ...share, certificate }, pairwise);
+  const confirmation = await storeAndConfirm(run, proofRound(curve), 'holding', share, state, store);
+  return sharingState({ ...share, confirmation }, pairwise);
 }
 
 /** x'_i = x_i + Σ (shares of 0), and X'_j likewise. The public key does not change. */

@@ -16,7 +16,7 @@ import { deal, dealingRounds } from './dealing.js';
 import { type KeyShare, makeKeyShare, makeSharing, type Sharing } from './key-share.js';
 import type { AnyRound, Run } from './session/run.js';
 import { broadcastRound, confirmRound, ofPeer, peerMap } from './session/run.js';
-import { type Certificate, confirmShare, shareProofRound } from './share-proof.js';
+import { type Confirmation, confirmShare, shareProofRound } from './share-proof.js';
 import { RECORD_MAX_BYTES, recordField } from './stored-sharing.js';
 import { checkSuccession, type KnownSharing, nextEpoch, type Succession } from './succession.js';
 
@@ -27,7 +27,7 @@ export interface ReshareSteps {
   /** The new share. */
   readonly store: (share: KeyShare) => Promise<void>;
   /** All new shares are stored and proved: older ones are erased. */
-  readonly confirm: (sharing: Sharing, certificate: Certificate) => void;
+  readonly confirm: (sharing: Sharing, confirmation: Confirmation) => void;
 }
 
 /** Most sharings of one key that a participant tells of. */
@@ -122,17 +122,17 @@ export async function reshare(
   steps.note(sharing);
   await run.confirm(rounds.noted, sharing.shid);
 
-  // The new shares are stored, proved, and certified at all new holders. Only then the others erase theirs.
+  // The new shares are stored, proved, and confirmed at all new holders. Only then the others erase theirs.
   const isHolder = leaves(policy).includes(run.self);
-  const certificate = isHolder
+  const confirmation = isHolder
     ? await storeShare(Secret.fromBigint(dealt.share, 32))
     : await confirmShare(run, rounds.confirm, 'holding', { sharing }, sharing.parties);
-  if (isHolder) steps.confirm(sharing, certificate);
+  if (isHolder) steps.confirm(sharing, confirmation);
   await run.confirm(rounds.confirmed, sharing.shid);
-  if (!isHolder) steps.confirm(sharing, certificate);
+  if (!isHolder) steps.confirm(sharing, confirmation);
   return sharing;
 
-  async function storeShare(x: Secret): Promise<Certificate> {
+  async function storeShare(x: Secret): Promise<Confirmation> {
     using share = await disposeOnFailure(x, async () => makeKeyShare(sharing, run.self, x));
     await steps.store(share);
     return await confirmShare(run, rounds.confirm, 'holding', share, sharing.parties);

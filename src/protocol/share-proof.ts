@@ -1,9 +1,9 @@
 /**
- * Confirmations that prove the share (docs/protocol.md §9): a party confirms a sharing by a proof that it knows its own
+ * Proofs of shares (docs/protocol.md §9): a party confirms a sharing by a proof that it knows its own
  * share of it. A hash would not do: whoever has stolen a party's TLS key, but not its share, could send that, too, and
  * make the others erase what still works.
  *
- * The proofs of all parties are the certificate of a sharing. It convinces anybody, so whoever has it can hand it on.
+ * The proofs of all parties are the confirmation of a sharing. It convinces anybody, so whoever has it can hand it on.
  */
 import { z } from 'zod';
 import { bytesToBigint, concatBytes, disposeOnFailure } from '../core/bytes.js';
@@ -23,14 +23,14 @@ import { DIGEST_BYTES, directRound, ofPeer, toEach } from './session/run.js';
 export type Confirmed = 'holding' | 'setup';
 
 /** Proofs of all parties of a sharing, made in one session, that each has stored its share. */
-export const certificateSchema = z.strictObject({
+export const confirmationSchema = z.strictObject({
   /** The session. */
   sid: bytesField(32),
   /** In the order of the sharing's parties: A and z of Π^dlog, 65 bytes. */
   proofs: z.array(bytesField(POINT_BYTES + SCALAR_BYTES)).max(MAX_PARTIES),
 });
 
-export type Certificate = Readonly<z.output<typeof certificateSchema>>;
+export type Confirmation = Readonly<z.output<typeof confirmationSchema>>;
 
 /**
  * The round `confirm` of a step, for {@link confirmShare}: H("holding"; shid), and Π^dlog for the sender's public share
@@ -54,7 +54,7 @@ const contextOf = (
 
 /**
  * Exchanges proofs of the shares of `provers`, by default all participants. This party's `share` must be stored already.
- * Returns the certificate, which is complete if all parties of the sharing have proved. Throws `EQUIVOCATION`, naming nobody,
+ * Returns the confirmation, which is complete if all parties of the sharing have proved. Throws `EQUIVOCATION`, naming nobody,
  * if a peer confirms another sharing, and `PROTOCOL` naming the peers that do not prove their share.
  */
 export async function confirmShare(
@@ -63,7 +63,7 @@ export async function confirmShare(
   confirmed: Confirmed,
   { sharing, x }: Pick<KeyShare, 'sharing'> & Partial<KeyShare>,
   provers: readonly PartyName[] = run.parties,
-): Promise<Certificate> {
+): Promise<Confirmation> {
   const { shid, publicShares, parties, curve } = sharing;
   const statementOf = (party: PartyName) => ({ X: ofPeer(publicShares, party) });
   const digest = hash('holding', [shid]);
@@ -91,7 +91,7 @@ export async function confirmShare(
 }
 
 /** Whether all parties of the sharing have proved their shares. */
-export function verifyCertificate(sharing: Sharing, { sid, proofs }: Certificate): boolean {
+export function verifyConfirmation(sharing: Sharing, { sid, proofs }: Confirmation): boolean {
   const { curve, parties, publicShares } = sharing;
   return (
     proofs.length === parties.length &&
@@ -106,7 +106,7 @@ export function verifyCertificate(sharing: Sharing, { sid, proofs }: Certificate
 
 /**
  * Stores `made`, which belongs to `share`, and then confirms it: peers may erase what it replaces as soon as they have
- * all confirmations. `store` must resolve only when everything is on disk and has been read back; without it, nothing is
+ * all proofs. `store` must resolve only when everything is on disk and has been read back; without it, nothing is
  * stored. Disposes `made` if it fails.
  */
 export async function storeAndConfirm<T extends Disposable>(
@@ -116,7 +116,7 @@ export async function storeAndConfirm<T extends Disposable>(
   share: KeyShare,
   made: T,
   store: ((made: T) => Promise<void>) | undefined,
-): Promise<Certificate> {
+): Promise<Confirmation> {
   return await disposeOnFailure(made, async () => {
     await store?.(made);
     return await confirmShare(run, round, confirmed, share);

@@ -85,7 +85,7 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   request: ({ context: { self }, daemon }, { id }) => describeWholeRequest(daemon, self, id),
   async forget({ context: { self, store }, daemon }, { key }, { signal }) {
     const stored = chooseKey(store, key);
-    await daemon.certificates.forget(stored, signal);
+    await daemon.confirmations.forget(stored, signal);
     return { event: 'forgotten', party: self, keyId: printId(stored.keyId) };
   },
   async erase({ context: { self, store }, daemon }, { key }, { signal }) {

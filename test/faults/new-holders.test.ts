@@ -107,7 +107,7 @@ describe('processes are killed while the holders change', () => {
           await daemons.startAll();
           await asked;
           await daemons.atRest();
-          // Certificates are handed on now.
+          // Confirmations are handed on now.
           await sleep(500);
         }
         await assertPays(daemons, parties[1]!, address);

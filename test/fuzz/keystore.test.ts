@@ -30,7 +30,7 @@ const { sharing } = share;
 const info = {
   sharing,
   confirmed: true,
-  certificate: null,
+  confirmation: null,
   origin: 'refresh',
   setups: [setup.info],
 } as const;

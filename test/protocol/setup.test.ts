@@ -7,7 +7,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { OtSetup, otMultiplication } from '#src/protocol/multiplication/ot.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { confirmedSetup, confirmedSetupRounds } from '#src/protocol/setup.js';
-import { verifyCertificate } from '#src/protocol/share-proof.js';
+import { verifyConfirmation } from '#src/protocol/share-proof.js';
 import { assertNamed, CHEAT } from '../support/cheats/cheating.js';
 import { Recording } from '../support/cheats/recording.js';
 import { garbled, type Intercept, runParties, valueAt } from '../support/protocol/memory-network.js';
@@ -43,7 +43,7 @@ test('a party is named that opens another seed than committed to', async () => {
   assertNamed(outcomes, /the check of zero seed commitment fails/);
 });
 
-test('the proofs that confirm a set-up are no certificate of the sharing', async () => {
+test('the proofs that confirm a set-up are no confirmation of the sharing', async () => {
   const recording = new Recording();
   const { sid } = valueAt(await setUp(recording.intercept), 'alice');
   const proofs = parties.map((from, at) => {
@@ -51,5 +51,5 @@ test('the proofs that confirm a set-up are no certificate of the sharing', async
     const { A, z } = (sent as { proof: Record<'A' | 'z', Uint8Array> }).proof;
     return concatBytes(A, z);
   });
-  assert.equal(verifyCertificate(valueAt(shares, 'alice').sharing, { sid, proofs }), false);
+  assert.equal(verifyConfirmation(valueAt(shares, 'alice').sharing, { sid, proofs }), false);
 });

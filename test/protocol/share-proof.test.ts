@@ -1,4 +1,4 @@
-// Confirmations that prove a share, certificates, and the completion of a pending key.
+// Proofs of shares, confirmations, and the completion of a pending key.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { equalBytes, Secret } from '#src/core/bytes.js';
@@ -8,7 +8,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { dkg, dkgRounds } from '#src/protocol/dkg.js';
 import { makeKeyShare } from '#src/protocol/key-share.js';
 import { completePending, pendingRounds } from '#src/protocol/pending.js';
-import { confirmShare, shareProofRound, verifyCertificate } from '#src/protocol/share-proof.js';
+import { confirmShare, shareProofRound, verifyConfirmation } from '#src/protocol/share-proof.js';
 import { assertNamed, CHEAT } from '../support/cheats/cheating.js';
 import { Recording } from '../support/cheats/recording.js';
 import { errorAt, runParties, valueAt, valuesOf } from '../support/protocol/memory-network.js';
@@ -18,7 +18,7 @@ const parties = ['alice', 'bob', CHEAT];
 const curve = curveByName('P-256');
 const policy = parsePolicy({ threshold: 2, of: parties }, parties);
 const shares = await runParties(parties, (party) => keygenAt(party, curve, policy));
-const { sharing, certificate } = valueAt(shares, 'alice');
+const { sharing, confirmation } = valueAt(shares, 'alice');
 const round = shareProofRound(curve, 'test');
 
 /** The honest parties expect proofs of `provers`. Mallory proves with `x`, if she has one. */
@@ -36,7 +36,7 @@ test('a party is named that confirms with another share than its own, or with no
     assertNamed(await confirm(x), /the check of proof of the share fails/);
 });
 
-// Nobody verifies that proof, and it would stand in the certificate.
+// Nobody verifies that proof, and it would stand in the confirmation.
 test('a party who is not asked for a proof is named if it sends one', async () => {
   assertNamed(
     await confirm(valueAt(shares, CHEAT).x, ['alice', 'bob']),
@@ -44,16 +44,16 @@ test('a party who is not asked for a proof is named if it sends one', async () =
   );
 });
 
-test('a certificate needs a good proof of every party, in their order, and nothing more', () => {
-  const { sid, proofs } = certificate!;
-  assert.equal(verifyCertificate(sharing, { sid, proofs }), true);
+test('a confirmation needs a good proof of every party, in their order, and nothing more', () => {
+  const { sid, proofs } = confirmation!;
+  assert.equal(verifyConfirmation(sharing, { sid, proofs }), true);
   const wrong = [
     ...proofs.map((_, at) => proofs.with(at, proofs.at(at - 1)!)),
     proofs.with(1, new Uint8Array(65)),
     proofs.slice(0, -1),
     [...proofs, proofs[0]!],
   ];
-  for (const each of wrong) assert.equal(verifyCertificate(sharing, { sid, proofs: each }), false);
+  for (const each of wrong) assert.equal(verifyConfirmation(sharing, { sid, proofs: each }), false);
 });
 
 test('a party that cannot store its share confirms nothing', async () => {

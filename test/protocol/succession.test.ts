@@ -1,4 +1,4 @@
-// Each rule about which sharing of a key may follow which, and about its certificate, refuses what breaks it.
+// Each rule about which sharing of a key may follow which, and about its confirmation, refuses what breaks it.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { MpcError } from '#src/core/errors.js';
@@ -6,7 +6,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { type KeyShare, makeSharing } from '#src/protocol/key-share.js';
 import { type ReshareSteps, reshare, reshareRounds } from '#src/protocol/reshare.js';
-import { type Certificate, verifyCertificate } from '#src/protocol/share-proof.js';
+import { type Confirmation, verifyConfirmation } from '#src/protocol/share-proof.js';
 import { isSameSharing, recordOf, sharingOfRecord } from '#src/protocol/stored-sharing.js';
 import { checkSuccession, type KnownSharing, nextEpoch } from '#src/protocol/succession.js';
 import {
@@ -39,15 +39,15 @@ const reshareAt = (
   runParties(PARTIES, (party) =>
     outcomeOf(
       party.session({ operation: 'reshare', rounds: reshareRounds(succession) }, async (run) => {
-        let certificate: Certificate | undefined;
+        let confirmation: Confirmation | undefined;
         const sharing = await reshare(run, succession, held(party), known(party), {
           note: () => {},
           store: async () => {},
           confirm: (_sharing, made) => {
-            certificate = made;
+            confirmation = made;
           },
         });
-        return { sharing, certificate: certificate! };
+        return { sharing, confirmation: confirmation! };
       }),
     ),
   );
@@ -55,19 +55,19 @@ const reshareAt = (
 const shareOf = ({ self }: TestParty, all: readonly KeyShare[]): KeyShare =>
   all.find((share) => share.self === self)!;
 
-test('a certificate holds for its sharing only, with the proofs of all parties', async () => {
+test('a confirmation holds for its sharing only, with the proofs of all parties', async () => {
   const made = valueAt(await reshareAt(() => [{ sharing: old, confirmed: true }]), 'alice');
   assert.ok('value' in made);
-  const { sharing, certificate } = made.value;
-  assert.ok(verifyCertificate(sharing, certificate));
-  const { sid, proofs } = certificate;
+  const { sharing, confirmation } = made.value;
+  assert.ok(verifyConfirmation(sharing, confirmation));
+  const { sid, proofs } = confirmation;
   for (const [altered, of] of [
-    [certificate, old],
+    [confirmation, old],
     [{ sid: sid.with(0, sid[0]! ^ 1), proofs }, sharing],
     [{ sid, proofs: proofs.slice(1) }, sharing],
     [{ sid, proofs: proofs.toReversed() }, sharing],
   ] as const)
-    assert.equal(verifyCertificate(of, altered), false);
+    assert.equal(verifyConfirmation(of, altered), false);
 });
 
 test('a party that tells of sharings of another key is named', async () => {
@@ -123,7 +123,7 @@ test('the chain code and the past of a key outlast a resharing', async () => {
   assert.deepEqual([chainCode, onceWhole], [whole.history!.chainCode, true]);
 });
 
-test('no share is stored before all have noted the sharing, and a party leaves only when all have the certificate', async () => {
+test('no share is stored before all have noted the sharing, and a party leaves only when all have the confirmation', async () => {
   const two = parsePolicy({ and: ['alice', 'bob'] }, PARTIES, true);
   const to = { ...succession, policy: two };
   /** What alice and charlie have done when bob fails in this step. */

@@ -27,8 +27,8 @@ test('a party that has left, and comes back, tells of the sharing that has repla
 // Lives in which it shows what a rule is for.
 for (const [rule, seed] of [
   ['noted first', 247],
-  ['certificate first', 2],
-  ['leavers keep the certificate', 200_567],
+  ['confirmation first', 2],
+  ['leavers keep the confirmation', 200_567],
 ] as const)
   test(`a life that ends badly only without the rule: ${rule}`, () => {
     assert.equal(faultOf(seed), undefined);

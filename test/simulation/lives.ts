@@ -30,16 +30,16 @@ export type Rule =
   /** Those who are absent must not be able to use the key. */
   | 'the absent do not suffice'
   /** Shares are erased only once all new ones are stored. */
-  | 'certificate first'
-  /** A party that leaves keeps the certificate of the sharing that has replaced its own. */
-  | 'leavers keep the certificate';
+  | 'confirmation first'
+  /** A party that leaves keeps the confirmation of the sharing that has replaced its own. */
+  | 'leavers keep the confirmation';
 
 const curve = curveByName('P-256');
 const x = curve.randomScalar(randomBytes);
 /** The same point in a form that is encoded many times faster. */
 const affine = (point: Point): Point => curve.point(point.toBytes())!;
 const publicKey = affine(curve.multiplyBase(x));
-const certificate = { sid: new Uint8Array(32), proofs: [] };
+const confirmation = { sid: new Uint8Array(32), proofs: [] };
 const NAMES = ['alice', 'bob', 'charlie', 'dave', 'erin', 'frank'];
 
 /** The shares of the key for each policy. They are dealt once: lives differ in who has which, and when. */
@@ -153,7 +153,7 @@ export class Life {
     this.#made.set(first, new Set());
     for (const machine of this.#at(first.parties)) {
       machine.keep(first);
-      machine.store.confirmSharing(first.keyId, first.shid, certificate);
+      machine.store.confirmSharing(first.keyId, first.shid, confirmation);
     }
     for (const [self, change] of plan?.changes ?? []) this.#try(this.#at([self])[0]!, change);
     if (plan !== undefined) return this.#settle();
@@ -311,12 +311,12 @@ export class Life {
         if (machine.key !== undefined) machine.store.addSuccessor(next);
       });
     const confirm = (machine: Machine): void => {
-      if (machine.key !== undefined) machine.store.confirmSharing(next.keyId, next.shid, certificate);
+      if (machine.key !== undefined) machine.store.confirmSharing(next.keyId, next.shid, confirmation);
     };
     const keep = (): void =>
       each(then, (machine) => {
         machine.keep(next);
-        if (this.#without === 'certificate first') confirm(machine);
+        if (this.#without === 'confirmation first') confirm(machine);
       });
     for (const step of this.#without === 'noted first' ? [keep, note] : [note, keep]) step();
     each(then, confirm);
@@ -329,15 +329,15 @@ export class Life {
   /** What src/daemon/keys/confirmations.ts does when `to` asks `from`. */
   #handOn(from: Machine, to: Machine): void {
     const own = to.isUp ? to.key : undefined;
-    const found = from.isUp && own ? from.store.certified(own.keyId) : undefined;
+    const found = from.isUp && own ? from.store.lastConfirmed(own.keyId) : undefined;
     if (found === undefined || own === undefined || from === to) return;
-    if (this.#without === 'leavers keep the certificate' && from.key === undefined) return;
+    if (this.#without === 'leavers keep the confirmation' && from.key === undefined) return;
     if (expectedAs(own, found.sharing, to.self)) this.#confirm(to, found.sharing);
   }
 
   #confirm({ store, self }: Machine, sharing: Sharing): void {
     if (!sharing.parties.includes(self)) store.addSuccessor(sharing);
-    store.confirmSharing(sharing.keyId, sharing.shid, certificate);
+    store.confirmSharing(sharing.keyId, sharing.shid, confirmation);
   }
 
   /** In the end all machines that live are on, and their users tidy up. One sharing must be left. */
@@ -349,7 +349,7 @@ export class Life {
     // Those whose key others hold now forget it, as `keys forget` does.
     const forget = (from: Machine, to: Machine): void => {
       const own = to.key;
-      const newest = own && from.store.certified(own.keyId)?.sharing;
+      const newest = own && from.store.lastConfirmed(own.keyId)?.sharing;
       if (from === to || newest === undefined || own === undefined || newest.parties.includes(to.self))
         return;
       if (inForce(own).sharing.epoch < newest.epoch) this.#confirm(to, newest);

@@ -1,5 +1,5 @@
 /**
- * Hands on the certificates of sharings (docs/protocol.md §9): a party that was cut off while the shares of a key were replaced
+ * Hands on the confirmations of sharings (docs/protocol.md §9): a party that was cut off while the shares of a key were replaced
  * learns from any other that all new ones are stored, and erases its old one.
  */
 import { partiesOf } from '../../config/cluster.js';
@@ -10,18 +10,18 @@ import type { TransportLogger } from '../../network/log.js';
 import { inForce } from '../../party/key-ring.js';
 import { expectedAs } from '../../party/operations/reshare.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
-import { verifyCertificate } from '../../protocol/share-proof.js';
-import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import { verifyConfirmation } from '../../protocol/share-proof.js';
+import type { ConfirmedSharing, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { BusyError } from '../requests/key-lock.js';
 
-type CertificatesContext = Pick<
+type ConfirmationsContext = Pick<
   DaemonContext,
   'self' | 'store' | 'keys' | 'locks' | 'isUp' | 'post' | 'cluster' | 'signal' | 'clock'
 >;
 
-/** How long {@link Certificates.forget} waits for a certificate. */
+/** How long {@link Confirmations.forget} waits for a confirmation. */
 const ANSWER_MILLIS = 10_000;
 
 /** Whether something of the key waits for its confirmation. */
@@ -37,18 +37,18 @@ const hasLeft = ({ sharings }: StoredKey, { history, parties, epoch }: Sharing, 
   !parties.includes(self) &&
   sharings.every(({ confirmed, sharing }) => !confirmed || sharing.epoch < epoch);
 
-export class Certificates {
-  readonly #context: CertificatesContext;
+export class Confirmations {
+  readonly #context: ConfirmationsContext;
   readonly #logger: TransportLogger;
   /** Questions that are open: key ids in hex, after the name of the peer. Nobody else can make this party verify anything. */
   readonly #asked = new Set<string>();
-  /** By key id in hex: peers that have asked about a key of this party, and the shid that was certified here then. */
+  /** By key id in hex: peers that have asked about a key of this party, and the shid that was confirmed here then. */
   readonly #askers = new Map<string, Map<PartyName, string | undefined>>();
   /** Keys whose user agrees that others hold them now. */
   readonly #forgotten = new Set<string>();
   readonly #condition = new Condition();
 
-  constructor(context: CertificatesContext, logger: TransportLogger) {
+  constructor(context: ConfirmationsContext, logger: TransportLogger) {
     this.#context = context;
     this.#logger = logger;
   }
@@ -64,29 +64,29 @@ export class Certificates {
     if (stored !== undefined && isOpen(stored)) for (const peer of this.#peersUp()) this.#ask(peer, stored);
   }
 
-  /** `from` asks for the certificate of a sharing of the epoch `above`, or a higher one. */
+  /** `from` asks for the confirmation of a sharing of the epoch `above`, or a higher one. */
   asked(from: PartyName, { key, above }: ControlBody<'unconfirmed'>): void {
-    const { store, post } = this.#context;
+    const { store } = this.#context;
     try {
-      const certified = store.certified(key);
-      if (certified !== undefined && certified.sharing.epoch >= above) post(from, 'certificate', certified);
+      const proved = store.lastConfirmed(key);
+      if (proved !== undefined && proved.sharing.epoch >= above) this.#tell(from, proved);
       if (store.key(key) === undefined) return;
       const askers = this.#askers.get(toHex(key)) ?? new Map();
-      this.#askers.set(toHex(key), askers.set(from, certified && printId(certified.sharing.shid)));
+      this.#askers.set(toHex(key), askers.set(from, proved && printId(proved.sharing.shid)));
     } catch (error) {
       this.#tellDamage(from, error);
     }
   }
 
-  /** Another sharing of the key may be in force. A peer that was cut off may have asked for its certificate too early. */
+  /** Another sharing of the key may be in force. A peer that was cut off may have asked for its confirmation too early. */
   changed(keyId: Uint8Array): void {
     const askers = this.#askers.get(toHex(keyId));
-    const certified = askers && this.#context.store.certified(keyId);
-    if (askers === undefined || certified === undefined) return;
+    const proved = askers && this.#context.store.lastConfirmed(keyId);
+    if (askers === undefined || proved === undefined) return;
     for (const [peer, known] of askers) {
-      if (known === printId(certified.sharing.shid)) continue;
+      if (known === printId(proved.sharing.shid)) continue;
       askers.delete(peer);
-      this.#context.post(peer, 'certificate', certified);
+      this.#tell(peer, proved);
     }
   }
 
@@ -104,23 +104,24 @@ export class Certificates {
     }
   }
 
-  /** What this party does because of a certificate. Undefined: it is no news here, or it is false. */
+  /** What this party does because of a confirmation. Undefined: it is no news here, or it is false. */
   #actionFor(
     from: PartyName,
-    { sharing: told, certificate }: ControlBody<'certificate'>,
+    { sharing: told, certificate: confirmation }: ControlBody<'certificate'>,
   ): (() => void) | undefined {
     const { store, self, keys } = this.#context;
     const stored = store.key(told.keyId);
     if (stored === undefined) return undefined;
     const isForgotten = this.#forgotten.has(toHex(told.keyId)) && hasLeft(stored, told, self);
     const sharing = isForgotten ? told : expectedAs(stored, told, self);
-    if (sharing === undefined || sharing === store.certified(told.keyId)?.sharing) return undefined;
+    if (sharing === undefined || sharing === store.lastConfirmed(told.keyId)?.sharing) return undefined;
     this.#asked.delete(questionOf(from, told.keyId));
-    if (verifyCertificate(sharing, certificate))
-      return () => (isForgotten ? keys.forget({ sharing, certificate }) : keys.confirm(sharing, certificate));
+    if (verifyConfirmation(sharing, confirmation))
+      return () =>
+        isForgotten ? keys.forget({ sharing, confirmation }) : keys.confirm(sharing, confirmation);
     this.#logger.warn(
       { peer: from, reason: 'not all parties have proved their shares' },
-      'a false certificate',
+      'a peer sent a false confirmation',
     );
     return undefined;
   }
@@ -173,11 +174,15 @@ export class Certificates {
     this.#context.post(peer, 'unconfirmed', { key: keyId, above });
   }
 
+  #tell(peer: PartyName, { sharing, confirmation }: ConfirmedSharing): void {
+    this.#context.post(peer, 'certificate', { sharing, certificate: confirmation });
+  }
+
   /** Runs `act` when nothing else uses the key. If others want it alone, this party asks again when they have ended. */
   async #alone(keyId: Uint8Array, act: () => void): Promise<void> {
     const { locks, self, signal } = this.#context;
     const lock = locks.of(printId(keyId));
-    const id = `certificate ${printId(keyId)}`;
+    const id = `confirmation ${printId(keyId)}`;
     try {
       await lock.reserve(id, self, signal);
       using _lock = await lock.exclusive(id, signal);

@@ -219,7 +219,7 @@ async function share(context: RunContext, asked: ImportRequest, terms: KeyTerms)
       store.addSharing(pending, 'import', undefined, terms);
     });
   });
-  keys.confirm(made.sharing, made.certificate);
+  keys.confirm(made.sharing, made.confirmation);
   return made.sharing;
 }
 

@@ -152,7 +152,7 @@ export async function complete(
   );
   if (done === undefined) return undefined;
   const { sharing } = find(done.shid)!;
-  keys.confirm(sharing, done.certificate);
+  keys.confirm(sharing, done.confirmation);
   return sharing;
 }
 
@@ -171,7 +171,7 @@ async function generate({ keys, session, name, maker }: RunContext, terms: KeyTe
       keys.store.addSharing(pending, 'keygen', undefined, terms);
     }),
   );
-  keys.confirm(share.sharing, share.certificate);
+  keys.confirm(share.sharing, share.confirmation);
   return share.sharing;
 }
 

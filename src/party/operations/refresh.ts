@@ -131,6 +131,6 @@ async function renewShares(
   };
   using state = await openSession(session, plan, (run) => refreshSession(run, old, multiplication, store));
   const refreshed = state.share.sharing;
-  keys.confirm(refreshed, state.share.certificate);
+  keys.confirm(refreshed, state.share.confirmation);
   return { refreshed, backup };
 }

@@ -228,12 +228,12 @@ export function outsidersOf(key: StoredKey | undefined, parties: readonly PartyN
 
 /** What a party tells the others of a key's sharings. If it has left the key, it knows the one that has replaced its own. */
 export function toldOfKey(
-  store: Pick<Keystore, 'key' | 'certified'>,
+  store: Pick<Keystore, 'key' | 'lastConfirmed'>,
   keyId: Uint8Array,
 ): readonly KnownSharing[] {
   const key = store.key(keyId);
   const known = key === undefined ? [] : knownOf(key);
-  const left = known.some(({ confirmed }) => confirmed) ? undefined : store.certified(keyId);
+  const left = known.some(({ confirmed }) => confirmed) ? undefined : store.lastConfirmed(keyId);
   return left === undefined ? known : [{ sharing: left.sharing, confirmed: true }, ...known];
 }
 
@@ -287,8 +287,8 @@ async function change(context: RunContext, asked: ReshareRequest): Promise<KeyOu
         const target = backupTarget(share);
         backup = await backUpStored(share, target, { ...session, store, emit, clock, beforeBackup });
       },
-      confirm: (successor, certificate) => {
-        if (store.key(keyId) !== undefined) keys.confirm(successor, certificate);
+      confirm: (successor, confirmation) => {
+        if (store.key(keyId) !== undefined) keys.confirm(successor, confirmation);
       },
     }),
   );

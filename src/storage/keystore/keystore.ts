@@ -18,7 +18,7 @@ import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { MAX_PARTIES } from '../../crypto/access/policy.js';
 import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import type { PeerMap } from '../../protocol/session/run.js';
-import type { Certificate } from '../../protocol/share-proof.js';
+import type { Confirmation } from '../../protocol/share-proof.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../files/files.js';
 import { folderInMemory, folderOnDisk } from '../files/folder.js';
@@ -62,9 +62,9 @@ export interface ListedKey extends Omit<StoredKey, 'sharings'> {
 }
 
 /** A sharing with the proofs of all of its parties that they have stored their shares. */
-export interface CertifiedSharing {
+export interface ConfirmedSharing {
   readonly sharing: Sharing;
-  readonly certificate: Certificate;
+  readonly confirmation: Confirmation;
 }
 
 /** Told which shares are about to go, and whether none is left then. If it throws, nothing is changed. */
@@ -186,7 +186,7 @@ export class Keystore implements Disposable {
     if (before.sharings.some((each) => equalBytes(each.sharing.shid, shid)))
       throw this.#storedAlready('sharing', shid);
     const setups = setup ? [setup.info] : [];
-    const info: SharingInfo = { sharing, confirmed: false, certificate: null, origin, setups };
+    const info: SharingInfo = { sharing, confirmed: false, confirmation: null, origin, setups };
     using content = setup && this.#setupContent(info, setup);
     const secrets = new Map([[shareFile(keyId, shid), x]]);
     if (setup && content) secrets.set(setupFile(keyId, shid, setup.info.id), content);
@@ -226,7 +226,7 @@ export class Keystore implements Disposable {
   confirmSharing(
     keyId: Uint8Array,
     shid: Uint8Array,
-    certificate: Certificate | null = null,
+    confirmation: Confirmation | null = null,
     beforeErasing?: BeforeErasing,
   ): void {
     const manifest = this.#manifest(keyId);
@@ -238,7 +238,7 @@ export class Keystore implements Disposable {
     const obsolete = replacedBy(sharing, manifest.sharings, known);
     const successors = manifest.successors.filter((_, at) => mayFollow(known[at]!, sharing, known));
     const isNew =
-      info !== undefined && (!info.confirmed || (certificate !== null && info.certificate === null));
+      info !== undefined && (!info.confirmed || (confirmation !== null && info.confirmation === null));
     if (!isNew && obsolete.length === 0 && successors.length === known.length) {
       this.#files.eraseCondemned(manifest);
       return;
@@ -251,9 +251,9 @@ export class Keystore implements Disposable {
     const sharings = manifest.sharings
       .filter((each) => !obsolete.includes(each))
       .map((each) =>
-        each === info ? { ...info, confirmed: true, certificate: certificate ?? info.certificate } : each,
+        each === info ? { ...info, confirmed: true, confirmation: confirmation ?? info.confirmation } : each,
       );
-    const departure = info === undefined && certificate ? { record: recordOf(sharing), certificate } : null;
+    const departure = info === undefined && confirmation ? { record: recordOf(sharing), confirmation } : null;
     this.#files.drop({ ...manifest, sharings, successors, departure }, obsolete.flatMap(filesOf));
   }
 
@@ -261,12 +261,12 @@ export class Keystore implements Disposable {
    * The newest sharing of a key that all of its parties have confirmed, with what proves it to the others. This party need not be
    * one of them: then it holds nothing else of the key.
    */
-  certified(keyId: Uint8Array): CertifiedSharing | undefined {
+  lastConfirmed(keyId: Uint8Array): ConfirmedSharing | undefined {
     const { sharings = [], departure = null } = this.#files.manifest(keyId) ?? {};
-    for (const { sharing, confirmed, certificate } of sharings)
-      if (confirmed && certificate !== null) return { sharing, certificate };
+    for (const { sharing, confirmed, confirmation } of sharings)
+      if (confirmed && confirmation !== null) return { sharing, confirmation };
     if (departure === null) return undefined;
-    return { sharing: sharingOfRecord(departure.record), certificate: departure.certificate };
+    return { sharing: sharingOfRecord(departure.record), confirmation: departure.confirmation };
   }
 
   /** Replaces the terms of a key. Throws `FILE` when another key has that name. */

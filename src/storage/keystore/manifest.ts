@@ -20,7 +20,7 @@ import { type Curve, curveByName, POINT_BYTES, type Point } from '../../crypto/c
 import { keyIdOf } from '../../crypto/curve/key-id.js';
 import { CURVE_NAMES } from '../../crypto/curve/parameters.js';
 import type { Sharing } from '../../protocol/key-share.js';
-import { type Certificate, certificateSchema } from '../../protocol/share-proof.js';
+import { type Confirmation, confirmationSchema } from '../../protocol/share-proof.js';
 import {
   epochField,
   historySchema,
@@ -46,10 +46,10 @@ const ORIGINS = ['keygen', 'import', 'refresh', 'reshare', 'backup'] as const;
 /** A sharing of which this party holds its share. */
 export interface SharingInfo {
   readonly sharing: Sharing;
-  /** Whether this party once had the confirmations of all parties. */
+  /** Whether this party once had the proofs of all parties. */
   readonly confirmed: boolean;
-  /** They, to be handed on. Null where version 0.1.0 has seen them, or nobody has. */
-  readonly certificate: Certificate | null;
+  /** Those proofs, to be handed on. Null if version 0.1.0 has seen them, or nobody has. */
+  readonly confirmation: Confirmation | null;
   readonly origin: (typeof ORIGINS)[number];
   /** Newest first. */
   readonly setups: readonly SetupInfo[];
@@ -59,7 +59,7 @@ export interface SharingInfo {
 export interface Departure {
   /** Of the new sharing. */
   readonly record: Uint8Array;
-  readonly certificate: Certificate;
+  readonly confirmation: Confirmation;
 }
 
 /** The most backup records that are kept: the newest. */
@@ -181,9 +181,10 @@ export const manifestSchema1 = z.strictObject({
   condemned: z.array(z.string().regex(SECRET_FILE)),
 });
 
+/** The file calls a confirmation `certificate`, here and in `departure`. */
 const sharingSchema = sharingSchema1.extend({
   origin: z.enum(ORIGINS),
-  certificate: certificateSchema.nullable(),
+  certificate: confirmationSchema.nullable(),
   history: historySchema.nullable(),
 });
 
@@ -198,7 +199,7 @@ export const manifestSchema = manifestSchema1.extend({
   terms: termsSchema,
   sharings: z.array(sharingSchema),
   successors: z.array(recordField).max(MAX_SUCCESSORS),
-  departure: z.strictObject({ record: recordField, certificate: certificateSchema }).nullable(),
+  departure: z.strictObject({ record: recordField, certificate: confirmationSchema }).nullable(),
 });
 
 /** The encoding of a manifest in the newest version; throws when it breaks a rule of its schema. */
@@ -207,20 +208,23 @@ export const encodeManifest = (manifest: Manifest): Uint8Array =>
     curve: manifest.curve.name,
     publicKey: manifest.publicKey.toBytes(),
     terms: { ...manifest.terms, kinds: [...manifest.terms.kinds] },
-    sharings: manifest.sharings.map(({ sharing, confirmed, certificate, origin, setups }) => ({
+    sharings: manifest.sharings.map(({ sharing, confirmed, confirmation, origin, setups }) => ({
       shid: sharing.shid,
       epoch: sharing.epoch,
       parties: [...sharing.parties],
       policy: policyBytes(sharing.policy),
       publicShares: sharing.parties.map((party) => sharing.publicShares.get(party)!.toBytes()),
       confirmed,
-      certificate,
+      certificate: confirmation,
       origin,
       setups: setups.map((setup) => ({ ...setup, parties: [...setup.parties] })),
       history: sharing.history ?? null,
     })),
     successors: manifest.successors.slice(0, MAX_SUCCESSORS),
-    departure: manifest.departure,
+    departure: manifest.departure && {
+      record: manifest.departure.record,
+      certificate: manifest.departure.confirmation,
+    },
     backups: [...manifest.backups],
     condemned: [...manifest.condemned],
   });
@@ -239,7 +243,15 @@ export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Arr
     confirmed,
     origin,
   }));
-  return { keyId, terms, sharings: listed, successors, departure, backups, condemned };
+  return {
+    keyId,
+    terms,
+    sharings: listed,
+    successors,
+    departure: departureOf(departure),
+    backups,
+    condemned,
+  };
 }
 
 /**
@@ -262,7 +274,17 @@ export function decodeManifest(
   if (new Set(names).size !== names.length) throw new UndecodableError('a file is named twice');
   if (!names.every((each) => each.startsWith(toHex(keyId))))
     throw new UndecodableError('files of another key');
-  return { curve, publicKey, keyId, terms, sharings, successors, departure, backups, condemned };
+  return {
+    curve,
+    publicKey,
+    keyId,
+    terms,
+    sharings,
+    successors,
+    departure: departureOf(departure),
+    backups,
+    condemned,
+  };
 }
 
 /** The fields of version 1 as those of the newest version. */
@@ -273,6 +295,9 @@ const withoutHistory = (fields: z.output<typeof manifestSchema1>): z.output<type
   successors: [],
   departure: null,
 });
+
+const departureOf = (stored: z.output<typeof manifestSchema>['departure']): Departure | null =>
+  stored && { record: stored.record, confirmation: stored.certificate };
 
 function sharingOf(
   { shid, epoch, parties, confirmed, certificate, origin, setups, ...fields }: z.output<typeof sharingSchema>,
@@ -290,7 +315,7 @@ function sharingOf(
   for (const setup of setups)
     if (!setup.parties.includes(self) || !setup.parties.every((party) => parties.includes(party)))
       throw new UndecodableError('a set-up of other parties');
-  return { sharing, confirmed, certificate, origin, setups };
+  return { sharing, confirmed, confirmation: certificate, origin, setups };
 }
 
 const isSameSet = (a: readonly string[], b: readonly string[]): boolean =>

@@ -1,4 +1,4 @@
-// A record or certificate of a peer changes nothing unless this party has recomputed it, or has stored the same.
+// A record or confirmation of a peer changes nothing unless this party has recomputed it, or has stored the same.
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,8 +11,8 @@ import * as dlog from '#src/crypto/zk/dlog.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { operationOf, type Request } from '#src/party/operations/table.js';
 import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
-import { verifyCertificate } from '#src/protocol/share-proof.js';
-import type { CertifiedSharing } from '#src/storage/keystore/keystore.js';
+import { verifyConfirmation } from '#src/protocol/share-proof.js';
+import type { ConfirmedSharing } from '#src/storage/keystore/keystore.js';
 import { manifestFile, shareFile } from '#src/storage/keystore/manifest.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { failure, settled } from '../../support/daemons/daemons.js';
@@ -22,19 +22,25 @@ import { until } from '../../support/until.js';
 const key = new HoldersOfKey();
 after(() => key[Symbol.dispose]());
 
-/** `to` gets a certificate from bob. */
-const show = (holders: Holders, to: PartyName, certified: CertifiedSharing): Promise<void> =>
-  holders.at(to).daemon.receive('bob', 'certificate', encodeControl('certificate', certified));
+/** `to` gets a confirmation from bob. */
+const show = (holders: Holders, to: PartyName, { sharing, confirmation }: ConfirmedSharing): Promise<void> =>
+  holders
+    .at(to)
+    .daemon.receive(
+      'bob',
+      'certificate',
+      encodeControl('certificate', { sharing, certificate: confirmation }),
+    );
 
 /** The same, in answer to its question. */
-async function answer(holders: Holders, to: PartyName, certified: CertifiedSharing): Promise<void> {
-  holders.keepCertificates();
-  holders.at(to).daemon.certificates.linkUp('bob');
-  await show(holders, to, certified);
+async function answer(holders: Holders, to: PartyName, proved: ConfirmedSharing): Promise<void> {
+  holders.keepConfirmations();
+  holders.at(to).daemon.confirmations.linkUp('bob');
+  await show(holders, to, proved);
 }
 
 /** The proofs that the parties of `sharing` would give, which has the shares of the first one. */
-function certify(holders: Holders, sharing: Sharing): CertifiedSharing {
+function prove(holders: Holders, sharing: Sharing): ConfirmedSharing {
   const { curve, keyId, shid, parties, publicShares } = sharing;
   const sid = randomBytes(32);
   const proofs = parties.map((party) => {
@@ -48,17 +54,17 @@ function certify(holders: Holders, sharing: Sharing): CertifiedSharing {
     );
     return concatBytes(A.toBytes(), curve.scalarBytes(z));
   });
-  return { sharing, certificate: { sid, proofs } };
+  return { sharing, confirmation: { sid, proofs } };
 }
 
 /** A record without history, with the shid of a real sharing: the proofs of alice and bob fit it. */
-function withoutCharlie({ sharing, certificate }: CertifiedSharing): CertifiedSharing {
+function withoutCharlie({ sharing, confirmation }: ConfirmedSharing): ConfirmedSharing {
   const parties = ['alice', 'bob'];
   const policy = parsePolicy({ and: parties }, parties);
   const forged = { ...sharing, history: undefined, epoch: 50, parties, policy };
-  const proofs = certificate.proofs.slice(0, 2);
-  assert.ok(verifyCertificate(forged, { ...certificate, proofs }));
-  return { sharing: forged, certificate: { ...certificate, proofs } };
+  const proofs = confirmation.proofs.slice(0, 2);
+  assert.ok(verifyConfirmation(forged, { ...confirmation, proofs }));
+  return { sharing: forged, confirmation: { ...confirmation, proofs } };
 }
 
 /** A sound record of the first shares of alice and bob alone. */
@@ -70,31 +76,27 @@ function ofAliceAndBob({ sharing }: Holders, epoch: number): Sharing {
 
 test('real proofs under a record without history erase nothing', async () => {
   const holders = await key.start();
-  const real = holders.at('bob').keystore.certified(holders.sharing.keyId)!;
+  const real = holders.at('bob').keystore.lastConfirmed(holders.sharing.keyId)!;
   holders.attempt(1);
   await answer(holders, 'charlie', withoutCharlie(real));
-  await answer(
-    holders,
-    'charlie',
-    withoutCharlie(certify(holders, holders.key('bob')!.sharings[0]!.sharing)),
-  );
+  await answer(holders, 'charlie', withoutCharlie(prove(holders, holders.key('bob')!.sharings[0]!.sharing)));
   assert.equal(holders.epochs('charlie'), '1? 0');
   assert.deepEqual(holders.key('charlie')!.successors, []);
   await holders.assertSigns();
 });
 
-test('a certificate confirms a stored sharing only if it was asked for, and all of its proofs hold', async () => {
+test('a confirmation confirms a stored sharing only if it was asked for, and all of its proofs hold', async () => {
   const warnings: string[] = [];
   const holders = await key.start({ warned: (reason) => warnings.push(reason) });
   await settled();
-  const certified = certify(holders, holders.attempt(1));
-  await show(holders, 'alice', certified);
+  const proved = prove(holders, holders.attempt(1));
+  await show(holders, 'alice', proved);
   assert.equal(holders.epochs('alice'), '1? 0');
-  const { sid, proofs } = certified.certificate;
-  await answer(holders, 'alice', { ...certified, certificate: { sid, proofs: proofs.with(2, proofs[1]!) } });
+  const { sid, proofs } = proved.confirmation;
+  await answer(holders, 'alice', { ...proved, confirmation: { sid, proofs: proofs.with(2, proofs[1]!) } });
   assert.equal(holders.epochs('alice'), '1? 0');
   assert.deepEqual(warnings, ['not all parties have proved their shares']);
-  await answer(holders, 'alice', certified);
+  await answer(holders, 'alice', proved);
   assert.equal(holders.epochs('alice'), '1');
 });
 
@@ -102,9 +104,9 @@ test('a party leaves a key for the very sharing that it has approved, and for no
   const holders = await key.start();
   const approved = ofAliceAndBob(holders, 1);
   holders.at('charlie').keystore.addSuccessor(approved);
-  await answer(holders, 'charlie', certify(holders, ofAliceAndBob(holders, 2)));
+  await answer(holders, 'charlie', prove(holders, ofAliceAndBob(holders, 2)));
   assert.equal(holders.epochs('charlie'), '0');
-  await answer(holders, 'charlie', certify(holders, approved));
+  await answer(holders, 'charlie', prove(holders, approved));
   assert.equal(holders.epochs('charlie'), '');
   assert.deepEqual(
     holders.erasures('charlie').map(({ event, why, by, parties }) => ({ event, why, by, parties })),
@@ -115,12 +117,12 @@ test('a party leaves a key for the very sharing that it has approved, and for no
 test('an operator forgets a key only for a recomputed record of a later epoch without the party', async () => {
   const holders = await key.start({ clock: new TestClock() });
   const { daemon } = holders.at('charlie');
-  const forget = (signal: AbortSignal) => daemon.certificates.forget(holders.key('charlie')!, signal);
-  holders.keepCertificates();
+  const forget = (signal: AbortSignal) => daemon.confirmations.forget(holders.key('charlie')!, signal);
+  holders.keepConfirmations();
   for (const forged of [
-    withoutCharlie(holders.at('bob').keystore.certified(holders.sharing.keyId)!),
-    certify(holders, ofAliceAndBob(holders, 0)),
-    certify(holders, holders.attempt(1, [])),
+    withoutCharlie(holders.at('bob').keystore.lastConfirmed(holders.sharing.keyId)!),
+    prove(holders, ofAliceAndBob(holders, 0)),
+    prove(holders, holders.attempt(1, [])),
   ]) {
     const stop = new AbortController();
     const forgetting = failure(forget(stop.signal));
@@ -130,7 +132,7 @@ test('an operator forgets a key only for a recomputed record of a later epoch wi
     await forgetting;
   }
   const forgetting = forget(new AbortController().signal);
-  await show(holders, 'charlie', certify(holders, ofAliceAndBob(holders, 1)));
+  await show(holders, 'charlie', prove(holders, ofAliceAndBob(holders, 1)));
   await forgetting;
   assert.deepEqual(
     holders.erasures('charlie').map(({ event, why, by }) => [event, why, by]),
@@ -138,35 +140,35 @@ test('an operator forgets a key only for a recomputed record of a later epoch wi
   );
 });
 
-test('a party whose signing fails because a peer has got a certificate asks for it', async () => {
+test('a party whose signing fails because a peer has got a confirmation asks for it', async () => {
   const holders = await key.start();
   await settled();
   // Bob lets only alice store so many attempts that her hello has no room for the one that charlie keeps.
-  const certified = certify(holders, holders.attempt(1));
+  const proved = prove(holders, holders.attempt(1));
   for (let epoch = 2; epoch < 66; epoch += 1) holders.attempt(epoch, ['alice']);
-  await answer(holders, 'charlie', certified);
+  await answer(holders, 'charlie', proved);
   assert.match((await failure(holders.assertSigns())).message, /no sharing is held by every party/);
-  await until(() => holders.epochs('alice').endsWith(' 1'), 'the certificate at alice');
+  await until(() => holders.epochs('alice').endsWith(' 1'), 'the confirmation at alice');
   await holders.assertSigns();
 });
 
-test('a party that bob alone has cut off gets the certificate, though bob never ends his request', async () => {
+test('a party that bob alone has cut off gets the confirmation, though bob never ends his request', async () => {
   const holders = await key.start();
   await settled();
-  holders.keepCertificates();
+  holders.keepConfirmations();
   const cut = { round: 'reshare/confirm', from: ['charlie'] };
   await holders.cutOff(holders.request('bob', 'reshare', {}), cut, () => holders.epochs('alice') === '1');
-  await until(() => holders.epochs('charlie') === '1', 'the certificate at charlie', 10);
+  await until(() => holders.epochs('charlie') === '1', 'the confirmation at charlie', 10);
 });
 
-test('a party that has asked too early gets the certificate when its peer has it', async () => {
+test('a party that has asked too early gets the confirmation when its peer has it', async () => {
   const holders = await key.start();
   await settled();
-  const certified = certify(holders, holders.attempt(1));
-  holders.at('charlie').daemon.certificates.linkUp('alice');
+  const proved = prove(holders, holders.attempt(1));
+  holders.at('charlie').daemon.confirmations.linkUp('alice');
   await settled();
-  await answer(holders, 'alice', certified);
-  await until(() => holders.epochs('charlie') === '1', 'the certificate at charlie', 10);
+  await answer(holders, 'alice', proved);
+  await until(() => holders.epochs('charlie') === '1', 'the confirmation at charlie', 10);
 });
 
 test('a party keeps its old share while the new one is damaged, and goes on serving', async () => {
@@ -174,7 +176,7 @@ test('a party keeps its old share while the new one is damaged, and goes on serv
   const holders = await key.start({ warned: (reason) => warnings.push(reason) });
   const { keyId, shid } = holders.attempt(1);
   writeFileSync(join(holders.daemons.homes.folderOf('alice'), shareFile(keyId, shid)), 'damaged');
-  await answer(holders, 'alice', certify(holders, holders.key('alice')!.sharings[0]!.sharing));
+  await answer(holders, 'alice', prove(holders, holders.key('alice')!.sharings[0]!.sharing));
   assert.equal(holders.epochs('alice'), '1? 0');
   assert.match(warnings.join(), /\.share is damaged/);
   assert.deepEqual(holders.at('alice').faults, []);
@@ -184,7 +186,7 @@ test('a question about a damaged key does not end the daemon', async (context) =
   const holders = await key.start();
   const { keyId } = holders.sharing;
   const { keystore, daemon, faults } = holders.at('alice');
-  context.mock.method(keystore, 'certified', () => {
+  context.mock.method(keystore, 'lastConfirmed', () => {
     throw new MpcError('FILE', `${manifestFile(keyId)} is damaged`);
   });
   await daemon.receive('bob', 'unconfirmed', encodeControl('unconfirmed', { key: keyId, above: 0 }));
@@ -292,7 +294,7 @@ test('an approver reads that a party erases its share, also one that brings none
   assert.deepEqual(names, ['leaves, and erases its share']);
 });
 
-test('a key of version 0.1.0 gets its certificate handed on, and other holders', async () => {
+test('a key of version 0.1.0 gets its confirmation handed on, and other holders', async () => {
   const holders = await key.start();
   const { keyId, shid } = holders.sharing;
   // That version listed the parties in the order of the cluster file.
@@ -303,13 +305,13 @@ test('a key of version 0.1.0 gets its certificate handed on, and other holders',
     history: undefined,
     parties: HOLDERS.toReversed(),
   };
-  const certified = certify(holders, old);
+  const proved = prove(holders, old);
   for (const self of HOLDERS) {
     const { keystore } = holders.at(self);
     using share = keystore.loadShare(keyId, shid);
     keystore.addSharing({ ...share, sharing: old }, 'refresh');
   }
-  for (const self of HONEST) await answer(holders, self, certified);
+  for (const self of HONEST) await answer(holders, self, proved);
   assert.deepEqual(
     HONEST.map((self) => holders.epochs(self)),
     ['1', '1'],

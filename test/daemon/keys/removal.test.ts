@@ -97,7 +97,7 @@ test('a sharing whose epoch bob has driven to the limit is erased with the other
   const { context, keystore } = holders.at('bob');
   const ahead = makeSharing({ ...holders.sharing, epoch: 1000 }, holders.sharing.history!);
   keystore.addSuccessor(ahead);
-  holders.keepCertificates();
+  holders.keepConfirmations();
   context.keys.confirm = () => {};
   await holders.cutOff(holders.request('bob', 'refresh', {}), { round: 'refresh/confirm' }, () =>
     HONEST.every((self) => holders.epochs(self) === '1000? 0'),
@@ -133,7 +133,7 @@ test('a refresh follows the resharings that were only noted, so that none of the
 
 test('nobody forgets a newcomer that may have a share of a resharing which bob has cut off', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
-  holders.keepCertificates();
+  holders.keepConfirmations();
   const content = holders.request('bob', 'reshare', { policy: { threshold: 2, of: [...HOLDERS, 'dave'] } });
   const all = [...HONEST, 'dave'];
   await holders.cutOff(content, { round: 'reshare/confirm', from: all }, () =>
@@ -181,7 +181,7 @@ test('a number of the terms that a wrong clock has let in binds nothing', async 
 test('no attempt builds on an attempt beyond the limit of the sharing in force', async () => {
   const holders = await key.start();
   const attempt = holders.attempt(1000);
-  holders.keepCertificates();
+  holders.keepConfirmations();
   holders.at('bob').keystore.confirmSharing(attempt.keyId, attempt.shid);
   const { message } = await failure(holders.order('bob', 'reshare', {}));
   assert.match(message, /has not seen epoch 1000 confirmed/);
@@ -206,7 +206,7 @@ test('a quorum that signs with a sharing does not confirm it; all parties do, by
   assert.equal(holders.epochs('alice'), '1? 0');
   await holders.run('alice', refreshContent(holders.sharing));
   assert.equal(holders.epochs('alice'), '1');
-  assert.equal(holders.at('alice').keystore.certified(keyId)?.certificate.proofs.length, 3);
+  assert.equal(holders.at('alice').keystore.lastConfirmed(keyId)?.confirmation.proofs.length, 3);
 });
 
 test('a party checks the attempts of which it has no room to tell', async () => {

@@ -93,7 +93,7 @@ test('3 of 4 become 2 of 3, with one old party dead and two new ones: the same k
   );
   assert.match((await failure(dave.daemon.ask(enabling, nobody()))).hint ?? '', /ecdsa-mpc keys forget/);
   assert.deepEqual(held(daemons, sharing, ['dave']), ['dave 0']);
-  await dave.daemon.certificates.forget(dave.keystore.key(sharing.keyId)!, new AbortController().signal);
+  await dave.daemon.confirmations.forget(dave.keystore.key(sharing.keyId)!, new AbortController().signal);
   assert.deepEqual(held(daemons, sharing, ['dave']), []);
   await daemons.at('erin').daemon.ask(refreshContent(then), nobody());
   await settled();
@@ -208,7 +208,7 @@ describe('a party ends in the middle', () => {
       await daemons.start(victim);
       await first;
       const isFinished = () => held(daemons, sharing).every((each) => /^(alice|erin|frank) \d$/.test(each));
-      // Once somebody has the certificate, the others get it. Before, the user has to ask again.
+      // Once somebody has the confirmation, the others get it. Before, the user has to ask again.
       const isConfirmed = () =>
         NEW.of.some((self) => daemons.at(self).keystore.key(sharing.keyId)?.sharings.some(isInForce));
       if (!isConfirmed()) await reshare(daemons, 'charlie', { policy: NEW });

@@ -227,17 +227,17 @@ export const mutants: readonly Mutant[] = [
     named: 'a party that cannot store',
   },
   {
-    name: 'a certificate may have further proofs',
+    name: 'a confirmation may have further proofs',
     file: 'protocol/share-proof',
     edits: [['proofs.length === parties.length', 'proofs.length >= parties.length']],
     test: 'protocol/share-proof',
-    named: 'a certificate needs',
+    named: 'a confirmation needs',
   },
   {
-    name: 'one proof is enough for a certificate',
+    name: 'one proof is enough for a confirmation',
     file: 'protocol/share-proof',
     edits: [['parties.every(', 'parties.some(']],
     test: 'protocol/share-proof',
-    named: 'a certificate needs',
+    named: 'a confirmation needs',
   },
 ];

@@ -1,20 +1,20 @@
-/** Records, certificates and requests of a peer that concern stored keys. */
+/** Records, confirmations and requests of a peer that concern stored keys. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'a certificate is taken without a question',
+    name: 'a confirmation is taken without a question',
     file: 'daemon/keys/confirmations',
     edits: [['!this.#asked.has(questionOf(from, keyId))', 'false']],
     test: 'daemon/keys/forged-records',
-    named: 'a certificate confirms a stored sharing only',
+    named: 'a confirmation confirms a stored sharing only',
   },
   {
-    name: 'a certificate is not verified',
+    name: 'a confirmation is not verified',
     file: 'daemon/keys/confirmations',
-    edits: [['if (verifyCertificate(sharing, certificate))', 'if (true)']],
+    edits: [['if (verifyConfirmation(sharing, confirmation))', 'if (true)']],
     test: 'daemon/keys/forged-records',
-    named: 'a certificate confirms a stored sharing only',
+    named: 'a confirmation confirms a stored sharing only',
   },
   {
     name: 'a record without history makes a party forget its key',
@@ -52,21 +52,21 @@ export const mutants: readonly Mutant[] = [
     named: 'a question about a damaged key',
   },
   {
-    name: 'a certificate that comes late is not handed on',
+    name: 'a confirmation that comes late is not handed on',
     file: 'daemon/daemon',
-    edits: [['this.certificates.changed(keyId);', '']],
+    edits: [['this.confirmations.changed(keyId);', '']],
     test: 'daemon/keys/forged-records',
     named: 'a party that has asked too early',
   },
   {
-    name: 'a party that was cut off asks for no certificate',
+    name: 'a party that was cut off asks for no confirmation',
     file: 'daemon/daemon',
     edits: [['if (open?.isApproved)', 'if (false)']],
     test: 'daemon/keys/forged-records',
     named: 'a party that bob alone has cut off',
   },
   {
-    name: 'a failed signing asks for no certificate',
+    name: 'a failed signing asks for no confirmation',
     file: 'daemon/daemon',
     edits: [['exclusive || !isDone', 'exclusive']],
     test: 'daemon/keys/forged-records',

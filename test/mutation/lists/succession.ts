@@ -76,9 +76,9 @@ export const mutants: readonly Mutant[] = [
     named: 'no share is stored before all have noted',
   },
   {
-    name: 'a party leaves before all have the certificate',
+    name: 'a party leaves before all have the confirmation',
     file: 'protocol/reshare',
-    edits: [['if (isHolder) steps.confirm(sharing, certificate);', 'steps.confirm(sharing, certificate);']],
+    edits: [['if (isHolder) steps.confirm(sharing, confirmation);', 'steps.confirm(sharing, confirmation);']],
     test: 'protocol/succession',
     named: 'no share is stored before all have noted',
   },

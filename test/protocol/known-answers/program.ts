@@ -133,7 +133,7 @@ export async function runProgram(
     () => ({ descriptor: { operation: 'keygen' }, rounds: dkgRounds({ curve, policy }) }),
     (run) => dkg(run, { curve, policy }),
   );
-  const { sharing, certificate } = keygen.results.alice!;
+  const { sharing, confirmation } = keygen.results.alice!;
   const { publicKey, publicShares, keyId, shid } = sharing;
   const { chainCode } = sharing.history!;
   const sharings = [sharing];
@@ -223,7 +223,7 @@ export async function runProgram(
       policy: policyBytes(policy),
       shid,
       holding: keygen.sent('alice', 'confirm', 'direct').digest,
-      certificate,
+      certificate: confirmation,
     },
     setup: {
       ...setUp.opening,

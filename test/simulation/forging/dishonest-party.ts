@@ -18,7 +18,7 @@ import { decodeFrame, encodeFrame, header } from '#src/protocol/session/frames.j
 import { echoRound, placeOf } from '#src/protocol/session/round-messages.js';
 import { type AnyRound, type PeerMap, peerMap, type Run } from '#src/protocol/session/run.js';
 import type { SessionOptions } from '#src/protocol/session/session.js';
-import { verifyCertificate } from '#src/protocol/share-proof.js';
+import { verifyConfirmation } from '#src/protocol/share-proof.js';
 import type { Machine, WithSession } from '../machine.js';
 import { multiplication } from '../scenario.js';
 import { Dice, type Distortion, type Sent, type Wires, type World } from '../world.js';
@@ -36,7 +36,7 @@ const HELLO = header.options[0].omit({ kind: true, operation: true, version: tru
 const ANSWER_MILLIS = 13_000;
 const RESERVE_MILLIS = 4_000;
 
-const CERTIFICATE_TRIES = 128;
+const CONFIRMATION_TRIES = 128;
 
 interface Surroundings {
   readonly plan: Plan;
@@ -54,7 +54,7 @@ export class DishonestParty implements Distortion {
   readonly #peers: readonly PartyName[];
   readonly #seen = new Seen();
   readonly #proofs: Proofs;
-  /** Peers that have asked for a certificate during the present step. */
+  /** Peers that have asked for a confirmation during the present step. */
   readonly askers = new Set<PartyName>();
   /** False records that it has proved, and to whom. */
   readonly #lies = new Set<string>();
@@ -110,7 +110,7 @@ export class DishonestParty implements Distortion {
       return this.#silent.has(line) ? [] : [sent];
     }
     const subject = frame.subject as Subject;
-    if (subject === 'certificate' && plan.keepsCertificates) return [];
+    if (subject === 'certificate' && plan.keepsConfirmations) return [];
     if (!this.#conduct.meddles || !world.dice.oneIn(4)) return [sent];
     const forged = this.#frame(to, subject, this.#forgeBody(to, subject, plainOf(frame.body)));
     return world.dice.pick([[], [forged], [forged, sent], [sent, forged]]);
@@ -147,7 +147,7 @@ export class DishonestParty implements Distortion {
     this.#readStore();
     for (const subject of SUBJECTS) {
       const body = this.forge(peer, subject);
-      const isKept = this.#around.plan.keepsCertificates && provedHolders(subject, body)?.includes(peer);
+      const isKept = this.#around.plan.keepsConfirmations && provedHolders(subject, body)?.includes(peer);
       if (!isKept) this.#send(peer, subject, body);
     }
   }
@@ -170,16 +170,16 @@ export class DishonestParty implements Distortion {
 
   #forgeBody(to: PartyName, subject: Subject, body: Plain): Plain {
     const isAwaited = subject === 'certificate' && this.askers.has(to);
-    const found = isAwaited ? this.#falseCertificate(to, body) : undefined;
+    const found = isAwaited ? this.#falseConfirmation(to, body) : undefined;
     return found ?? this.forger.change(CONTROL_SCHEMAS[subject], body, subject);
   }
 
   /**
-   * Goes from one certificate that verifies to the next, until one has a new record without `to`. A certificate with the
+   * Goes from one confirmation that verifies to the next, until one has a new record without `to`. A confirmation with the
    * receiver's own proof would tell it nothing false.
    */
-  #falseCertificate(to: PartyName, first: Plain): Plain | undefined {
-    for (let tries = 0, last = first; tries < CERTIFICATE_TRIES; tries += 1) {
+  #falseConfirmation(to: PartyName, first: Plain): Plain | undefined {
+    for (let tries = 0, last = first; tries < CONFIRMATION_TRIES; tries += 1) {
       const forged = this.forger.vary(CONTROL_SCHEMAS.certificate, last, 'certificate');
       const holders = provedHolders('certificate', forged);
       if (holders === undefined) continue;
@@ -326,11 +326,11 @@ export class DishonestParty implements Distortion {
   }
 }
 
-/** The holders that a message proves, if it is a certificate that verifies. */
+/** The holders that a message proves, if it is a confirmation that verifies. */
 function provedHolders(subject: Subject, body: Plain): readonly PartyName[] | undefined {
   const told =
     subject === 'certificate' ? unlessRefused(() => CONTROL_SCHEMAS.certificate.parse(body)) : undefined;
-  return told && verifyCertificate(told.sharing, told.certificate) ? told.sharing.parties : undefined;
+  return told && verifyConfirmation(told.sharing, told.certificate) ? told.sharing.parties : undefined;
 }
 
 function unlessRefused<T>(act: () => T): T | undefined {

@@ -21,7 +21,7 @@ export const HONEST: Conduct = { cuts: false, lies: false, meddles: false, after
 
 /**
  * A step happens so many `times`, and up to `most` times while it has an effect: the disks of honest parties fill, or they ask for a
- * certificate. Its `seed` decides where the liar cuts and lies: at the same place each time.
+ * confirmation. Its `seed` decides where the liar cuts and lies: at the same place each time.
  */
 export type Step = {
   readonly seed: number;
@@ -51,10 +51,10 @@ export interface Plan {
   readonly parties: readonly PartyName[];
   readonly policy: Policy;
   readonly liar: PartyName;
-  /** The key is one of version 0.1.0: its record has no history, and nobody has a certificate. */
+  /** The key is one of version 0.1.0: its record has no history, and nobody has a confirmation. */
   readonly isOld: boolean;
-  /** The liar hands on no true certificate. */
-  readonly keepsCertificates: boolean;
+  /** The liar hands on no true confirmation. */
+  readonly keepsConfirmations: boolean;
   /** Honest parties that approve a deletion. */
   readonly careless: readonly PartyName[];
   readonly steps: readonly Step[];
@@ -132,7 +132,7 @@ export function planOf(seed: number): Plan {
     policy: parsePolicy(policy, parties, true),
     liar,
     isOld: dice.oneIn(5),
-    keepsCertificates: !dice.oneIn(4),
+    keepsConfirmations: !dice.oneIn(4),
     careless: dice.pick([[], [], [dice.pick(honest)], honest]),
     steps: [
       ...(dice.oneIn(2) ? [first] : []),

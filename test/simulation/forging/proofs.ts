@@ -1,5 +1,5 @@
 /**
- * What a dishonest party can compute to make a forged record or certificate convincing: hashes, public shares that add up, proofs
+ * What a dishonest party can compute to make a forged record or confirmation convincing: hashes, public shares that add up, proofs
  * of others that it has received, and proofs with its own shares. It never takes a logarithm, although the simulated group
  * would allow that.
  */
@@ -51,12 +51,12 @@ export class Proofs {
     this.#seen = seen;
   }
 
-  /** Copies the records, shares, certificates and terms of a key before the daemon erases them. */
+  /** Copies the records, shares, confirmations and terms of a key before the daemon erases them. */
   readStore(store: Keystore, keyId: Uint8Array): void {
     const key = store.key(keyId);
-    for (const { sharing, certificate } of key?.sharings ?? []) {
+    for (const { sharing, confirmation } of key?.sharings ?? []) {
       const { shid, parties } = sharing;
-      const state = `${toHex(shid)} ${certificate !== null}`;
+      const state = `${toHex(shid)} ${confirmation !== null}`;
       if (this.#read.has(state)) continue;
       this.#read.add(state);
       this.#records.set(toHex(shid), plainOf(recordOf(sharing)) as Fields);
@@ -66,10 +66,10 @@ export class Proofs {
       this.#seen.note('terms', key!.terms);
       this.#seen.note('certificate', {
         sharing: recordOf(sharing),
-        certificate: certificate ?? { sid: shid, proofs: [] },
+        certificate: confirmation ?? { sid: shid, proofs: [] },
       });
-      for (const [at, bytes] of certificate?.proofs.entries() ?? [])
-        this.#proofs.push({ sid: certificate!.sid, digest: digestOf(shid), party: parties[at]!, bytes });
+      for (const [at, bytes] of confirmation?.proofs.entries() ?? [])
+        this.#proofs.push({ sid: confirmation!.sid, digest: digestOf(shid), party: parties[at]!, bytes });
     }
   }
 
@@ -87,7 +87,7 @@ export class Proofs {
       if ('publicShares' in changed) return this.#mendRecord(changed, before);
       const record = encodedIn(changed.sharing);
       if (!isFields(record) || !('certificate' in changed)) return changed;
-      return { ...changed, certificate: this.#certify(record) };
+      return { ...changed, certificate: this.#prove(record) };
     } catch {
       // The changes have left no policy, no point or no history to work with.
       return changed;
@@ -115,8 +115,8 @@ export class Proofs {
     return { ...mended, shid: makeSharing(parts, historySchema.parse(record.history)).shid };
   }
 
-  /** The best certificate that this party has for the record. */
-  #certify(record: Fields): Plain {
+  /** The best confirmation that this party has for the record. */
+  #prove(record: Fields): Plain {
     const dice = this.#dice;
     const shid = record.shid as Uint8Array;
     const digest = digestOf(shid);

@@ -466,13 +466,13 @@ test('a party that leaves a key keeps no secret of it, but the proof that others
   using next = key.share(1, 'bob', allOf(['bob', 'charlie']));
   using back = key.share(2);
   const { keyId, shid } = next.sharing;
-  const certificate = { sid: randomBytes(32), proofs: [] };
+  const confirmation = { sid: randomBytes(32), proofs: [] };
   {
     using keystore = await openKeystore(folder);
     keystore.addSharing(own, 'keygen', undefined, { ...DEFAULT_TERMS, name: 'treasury' });
     keystore.addSuccessor(next.sharing);
-    assert.equal(keystore.certified(keyId), undefined);
-    keystore.confirmSharing(keyId, shid, certificate);
+    assert.equal(keystore.lastConfirmed(keyId), undefined);
+    keystore.confirmSharing(keyId, shid, confirmation);
   }
   using keystore = await openKeystore(folder);
   assert.deepEqual([keystore.keys(), keystore.find('treasury')], [[], []]);
@@ -480,16 +480,16 @@ test('a party that leaves a key keeps no secret of it, but the proof that others
     readdirSync(folder).filter((file) => file.endsWith('.share')),
     [],
   );
-  const kept = keystore.certified(keyId);
-  assert.deepEqual([kept?.sharing.shid, kept?.certificate], [shid, certificate]);
+  const kept = keystore.lastConfirmed(keyId);
+  assert.deepEqual([kept?.sharing.shid, kept?.confirmation], [shid, confirmation]);
 
   // It comes back, and needs another name by now.
   using other = testKey().share(0);
   keystore.addSharing(other, 'keygen', undefined, { ...DEFAULT_TERMS, name: 'treasury' });
   keystore.addSharing(back, 'reshare');
-  assert.deepEqual(keystore.certified(keyId)?.sharing.shid, shid);
-  keystore.confirmSharing(keyId, back.sharing.shid, certificate);
-  assert.deepEqual(keystore.certified(keyId)?.sharing.shid, back.sharing.shid);
+  assert.deepEqual(keystore.lastConfirmed(keyId)?.sharing.shid, shid);
+  keystore.confirmSharing(keyId, back.sharing.shid, confirmation);
+  assert.deepEqual(keystore.lastConfirmed(keyId)?.sharing.shid, back.sharing.shid);
   keystore.eraseKey(keyId);
-  assert.equal(keystore.certified(keyId), undefined);
+  assert.equal(keystore.lastConfirmed(keyId), undefined);
 });

@@ -24,7 +24,7 @@ const { keyId } = sharing;
 const info = {
   sharing,
   confirmed: true,
-  certificate: null,
+  confirmation: null,
   origin: 'refresh',
   setups: [setup.info],
 } as const;

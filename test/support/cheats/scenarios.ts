@@ -245,7 +245,7 @@ const sameFinding = (ended: ReadonlyMap<PartyName, unknown>): void => {
 type Shares = ReadonlyMap<PartyName, KeyShare>;
 
 /** The use of a stored key whose confirmation one party has not seen. */
-function settling(shares: Shares): Scenario<Omit<AgreedSharing, 'certificate'>> {
+function settling(shares: Shares): Scenario<Omit<AgreedSharing, 'confirmation'>> {
   const rounds = agreeOnSharingRounds(curve);
   return {
     name: 'settling on a stored sharing',
@@ -262,7 +262,7 @@ function settling(shares: Shares): Scenario<Omit<AgreedSharing, 'certificate'>> 
         loadShare: () => copyOf(share),
       };
       return party.session({ operation: 'settle', rounds, sharings: [stored] }, async (run) => {
-        const { certificate: _certificate, ...finding } = await agreeOnSharing(run, curve, [stored]);
+        const { confirmation: _confirmation, ...finding } = await agreeOnSharing(run, curve, [stored]);
         return finding;
       });
     },

@@ -99,9 +99,9 @@ export class Holders {
     this.rule = () => undefined;
   }
 
-  /** Bob answers no question for a certificate. */
-  keepCertificates(): void {
-    this.at('bob').daemon.certificates.asked = () => {};
+  /** Bob answers no question for a confirmation. */
+  keepConfirmations(): void {
+    this.at('bob').daemon.confirmations.asked = () => {};
   }
 
   /** What an attempt leaves at `parties` that was cut off when they had stored their shares. */

@@ -159,13 +159,16 @@ export function restoreState(daemons: DaemonProcesses, folder: string, self: str
 export function everythingIn(keystore: Keystore): object {
   const keys = keystore.keys().map(({ keyId: _keyId, backups: _backups, sharings, ...facts }) => ({
     ...facts,
-    sharings: sharings.map(({ sharing: { history }, certificate }) => ({ history, certificate })),
+    sharings: sharings.map(({ sharing: { history }, confirmation }) => ({
+      history,
+      certificate: confirmation,
+    })),
   }));
-  const certified = readdirSync(keystore.folder).flatMap((file) => {
-    const found = file.endsWith('.key') && keystore.certified(fromHex(file.slice(0, -'.key'.length))!);
-    return found ? [{ shid: found.sharing.shid, certificate: found.certificate }] : [];
+  const proved = readdirSync(keystore.folder).flatMap((file) => {
+    const found = file.endsWith('.key') && keystore.lastConfirmed(fromHex(file.slice(0, -'.key'.length))!);
+    return found ? [{ shid: found.sharing.shid, certificate: found.confirmation }] : [];
   });
-  return JSON.parse(JSON.stringify({ contents: contents(keystore), keys, certified }, asText));
+  return JSON.parse(JSON.stringify({ contents: contents(keystore), keys, certified: proved }, asText));
 }
 
 /** Long values by their hashes. */
