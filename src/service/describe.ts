@@ -5,24 +5,25 @@ import { equalBytes, toHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
-import { publicKeyPem, type Signature } from '../crypto/curve/ecdsa.js';
+import { publicKeyPem } from '../crypto/curve/ecdsa.js';
 import { describeMessage } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
 import type { AnyRequest } from '../daemon/requests/validate-request.js';
 import type { PeerFacts } from '../network/tls-transport.js';
+import type { MadeBackupFile } from '../party/backups/stored-backup.js';
 import { checkComplete } from '../party/choose-key.js';
 import { inForce, isPending } from '../party/key-ring.js';
 import type { Outcome, ReadMessage } from '../party/operations/operation.js';
+import { type OperationName, operationOf } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import { rootKeyOf } from '../party/root-key.js';
 import { factsOf } from '../party/sharing-facts.js';
-import { printId } from '../protocol/key-share.js';
+import { printId, type Sharing } from '../protocol/key-share.js';
 import type { Keystore, ListedKey, ListedSharing, StoredKey } from '../storage/keystore/keystore.js';
 import {
   type CommandResult,
-  type DescribedSignature,
   type KeyDescription,
   MAX_DESCRIBED,
   type OperationResult,
@@ -30,26 +31,29 @@ import {
   type Status,
 } from './schemas.js';
 
-const describeSignature = ({ r, s, recovery, der }: Signature): DescribedSignature => ({
-  r: r.toString(16).padStart(64, '0'),
-  s: s.toString(16).padStart(64, '0'),
-  recovery,
-  der: toHex(der),
-});
-
-export const describeOutcome = (
+/** The result of the operation `name`, for the outcome of its run. */
+export const describeOutcome = <N extends OperationName>(
   party: PartyName,
-  command: string,
-  { sharing, receivers, signatures, backup, voided }: Outcome,
-): OperationResult => ({
+  name: N,
+  outcome: Outcome,
+): OperationResult<N> =>
+  ({
+    event: 'result',
+    party,
+    command: name,
+    ...operationOf(name).result.describe(outcome),
+  }) as OperationResult<N>;
+
+export const describeBackup = (
+  party: PartyName,
+  sharing: Sharing,
+  backup: MadeBackupFile,
+): CommandResult<'backup'> => ({
   event: 'result',
   party,
-  command,
-  ...(sharing && factsOf(sharing)),
-  receivers: receivers && [...receivers],
-  signatures: signatures?.map(describeSignature),
+  command: 'backup create',
+  ...factsOf(sharing),
   backup,
-  voided: voided && [...voided],
 });
 
 /** The public key, or the one derived at `path`. Throws `USAGE` for a key that is pending: nothing must be done with it. */

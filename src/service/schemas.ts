@@ -1,14 +1,19 @@
 /**
- * What users and programs may ask a daemon for, and what it answers: one line for each command. All doors share this
- * table. Operations on keys are commands, too; their orders stand in party/operations.
+ * What users and programs may ask a daemon for, and what it answers: one entry for each command. All doors share this
+ * table. Operations on keys are commands, too; their orders and results stand in party/operations.
  */
 import { z } from 'zod';
 import { personalApprovalSchema } from '../approvals/assertion.js';
 import { firstUse, passkeyField, personField } from '../approvals/people.js';
 import { backupField } from '../party/backups/stored-backup.js';
 import { keyField } from '../party/operations/fields.js';
+import { madeBackupField, sharingFields } from '../party/operations/results.js';
 import { KEY_STATES } from '../storage/keystore/terms.js';
 import { newClient } from './clients/clients.js';
+import { resultHead } from './operation-result.js';
+
+export type { DescribedSignature } from '../party/operations/sign.js';
+export { type OperationResult, operationResult } from './operation-result.js';
 
 const party = z.string();
 const parties = z.array(party);
@@ -21,32 +26,8 @@ const key = z.string().max(80).optional();
 /** SEC 1 uncompressed, hex. */
 const publicKey = z.string();
 
-/** A sharing of a key. */
-const sharing = { keyId: z.string(), epoch: z.int(), curve: z.string(), policy: z.string(), publicKey };
-
-/** All numbers are hex of 32 bytes; `recovery` is 0 to 3. */
-const signature = z.strictObject({ r: z.string(), s: z.string(), recovery: z.int(), der: z.string() });
-export type DescribedSignature = z.output<typeof signature>;
-
-/** The result of every operation on a key. */
-export const operationResult = z.strictObject({
-  event: z.literal('result'),
-  party,
-  command: z.string(),
-  ...z.strictObject(sharing).partial().shape,
-  /** Who got the signature; missing where this party took no part in it. */
-  receivers: parties.optional(),
-  /** On receivers, in the order of the messages. */
-  signatures: z.array(signature).optional(),
-  /** The backup that was made, verified and written. */
-  backup: z.strictObject({ label: z.string(), file: z.string(), bytes: z.int() }).optional(),
-  /** Of a refresh, and not for clients: the files of the recorded backups that it has made void. */
-  voided: z.array(z.string()).optional(),
-});
-export type OperationResult = z.output<typeof operationResult>;
-
 const keyDescription = z.strictObject({
-  ...sharing,
+  ...sharingFields,
   name: z.string().optional(),
   /** Kinds of content that the key signs. */
   kinds: z.array(z.string()),
@@ -217,7 +198,10 @@ export const limitsSchema = z.strictObject({
 
 export const COMMANDS = {
   /** Backs up the share in force. */
-  backup: { order: z.strictObject({ key, backup: backupField }), result: operationResult },
+  backup: {
+    order: z.strictObject({ key, backup: backupField }),
+    result: z.strictObject({ ...resultHead, ...sharingFields, backup: madeBackupField }),
+  },
   keys: {
     /** `after` is the id of the last key of the answer before. */
     order: z.strictObject({ after: z.string().max(32).optional() }),

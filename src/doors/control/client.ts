@@ -14,6 +14,7 @@ import {
 import { printable } from '../../core/untrusted.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import { type OperationName, type OrderOf, operationOf } from '../../party/operations/table.js';
+import { resultSchemaOf } from '../../service/operation-result.js';
 import {
   COMMANDS,
   type CommandName,
@@ -21,7 +22,6 @@ import {
   type CommandResult,
   type limitsSchema,
   type OperationResult,
-  operationResult,
 } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
 import { Lines } from './lines.js';
@@ -65,10 +65,10 @@ export async function requestOperation<N extends OperationName>(
   name: N,
   order: OrderOf<N>,
   limits: z.input<typeof limitsSchema> = {},
-): Promise<OperationResult> {
+): Promise<OperationResult<N>> {
   const encoded = z.safeEncode(operationOf(name).order, order);
   if (!encoded.success) throw faultyOrder(encoded.error.issues[0]!);
-  return await ask(options, { do: name, ...(encoded.data as object), ...limits }, operationResult);
+  return await ask(options, { do: name, ...(encoded.data as object), ...limits }, resultSchemaOf(name));
 }
 
 const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>

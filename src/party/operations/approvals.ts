@@ -11,7 +11,8 @@ import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { openSession } from '../session.js';
 import { askedBy, askedFields, partiesField, refused } from './fields.js';
-import type { ChangeablePolicy, KeyHolder, OrderedOperation, Outcome } from './operation.js';
+import type { ChangeablePolicy, KeyHolder, OrderedOperation } from './operation.js';
+import { resultOf } from './results.js';
 
 const textField = z.string().max(128 * 1024);
 
@@ -29,10 +30,13 @@ const request = z.strictObject({
 });
 export type ApprovalsRequest = z.output<typeof request>;
 
-export const approvals: OrderedOperation<z.output<typeof order>, ApprovalsRequest, Outcome> = {
+const result = resultOf({}, () => ({}));
+
+export const approvals: OrderedOperation<z.output<typeof order>, ApprovalsRequest, typeof result> = {
   name: 'approvals',
   order,
   request,
+  result,
   exclusive: true,
 
   requestOf({ text }, { cluster, store, clock, random, client, isUp = () => true }) {

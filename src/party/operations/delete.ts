@@ -11,6 +11,7 @@ import { checkParties, chooseKey } from '../choose-key.js';
 import { inForce, newestOf } from '../key-ring.js';
 import { askedBy, keyField } from './fields.js';
 import type { OrderedOperation } from './operation.js';
+import { keyResult } from './results.js';
 import { changeFields, changeTerms, holdersOf, numberOf } from './terms.js';
 
 const DAY_MILLIS = 24 * 3_600_000;
@@ -28,10 +29,11 @@ const order = z.strictObject({
 const request = z.strictObject({ operation: z.literal('delete'), ...changeFields, days: daysField });
 type DeleteRequest = z.output<typeof request>;
 
-export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest> = {
+export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest, typeof keyResult> = {
   name: 'delete',
   order,
   request,
+  result: keyResult,
   exclusive: true,
 
   requestOf({ key, days = DEFAULT_DAYS }, { cluster, store, clock, random, client }) {

@@ -23,6 +23,7 @@ import { factsOf } from '../sharing-facts.js';
 import { askedBy, askedFields, keyNameField, kindsField, nameTaken, needsDaemon, refused } from './fields.js';
 import { complete, partiesUnder, setUpKey, termsText } from './keygen.js';
 import type { OrderedOperation, RunContext } from './operation.js';
+import { keyResult } from './results.js';
 
 /** A private key: 32 bytes, in JSON as hex. */
 const privateKeyField = z.codec(
@@ -65,10 +66,11 @@ const request = z
   });
 type ImportRequest = z.output<typeof request>;
 
-export const importKey: OrderedOperation<z.output<typeof order>, ImportRequest> = {
+export const importKey: OrderedOperation<z.output<typeof order>, ImportRequest, typeof keyResult> = {
   name: 'import',
   order,
   request,
+  result: keyResult,
   exclusive: true,
 
   privateKey: (ordered) => ordered.privateKey,

@@ -18,6 +18,7 @@ import { listOf, openSession, type SessionContext } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
 import { askedBy, askedFields, keyNameField, kindsField, nameTaken, refused } from './fields.js';
 import type { OrderedOperation, RunContext } from './operation.js';
+import { keyResult } from './results.js';
 
 const order = z.strictObject({
   /** Default: the key has only its id. */
@@ -39,10 +40,11 @@ const request = z.strictObject({
 });
 export type KeygenRequest = z.output<typeof request>;
 
-export const keygen: OrderedOperation<z.output<typeof order>, KeygenRequest> = {
+export const keygen: OrderedOperation<z.output<typeof order>, KeygenRequest, typeof keyResult> = {
   name: 'keygen',
   order,
   request,
+  result: keyResult,
   exclusive: true,
 
   requestOf({ name = null, curve, policy, kinds = [...DEFAULT_KINDS] }, { cluster, clock, random, client }) {

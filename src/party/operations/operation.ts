@@ -18,7 +18,7 @@ import type { PeerState } from '../quorum.js';
 import type { KeyKind } from '../session.js';
 
 /** What all participants know of an operation. `Request` is what they get from its initiator, and approve. */
-export interface Operation<Request, Result extends Outcome = KeyOutcome> {
+export interface Operation<Request, Made extends Outcome = KeyOutcome> {
   readonly name: string;
   readonly request: z.ZodType<Request> & z.core.$ZodTypeDiscriminable<'operation'>;
   /** Whether it always needs the key for itself. Others may run side by side with operations on the same key. */
@@ -33,13 +33,13 @@ export interface Operation<Request, Result extends Outcome = KeyOutcome> {
   /** One request for all that `requests` ask for, which have key, quorum and receivers in common; if there can be one. */
   together?(requests: readonly Request[]): Request;
   /** Takes part, with all other participants. */
-  run(context: RunContext, request: Request): Promise<Result>;
+  run(context: RunContext, request: Request): Promise<Made>;
 }
 
 /** The same for its initiator. `Order` is what a user of this party asks for, with defaults left out. */
-export interface OrderedOperation<Order, Request, Result extends Outcome = KeyOutcome>
-  extends Operation<Request, Result> {
+export interface OrderedOperation<Order, Request, R extends Result> extends Operation<Request, OutcomeOf<R>> {
   readonly order: z.ZodType<Order, unknown>;
+  readonly result: R;
   /** Throws `USAGE` or `CONFIG` for an order that cannot be carried out. */
   requestOf(order: Order, party: Requester): Request;
   /** Where the user wants a backup of the new share, if the order says so. Throws `FILE` for an unfit place. */
@@ -149,24 +149,32 @@ export interface ShareFacts {
   readonly presignatures: readonly Uint8Array[];
 }
 
-/** The result of an operation. */
+/** What a run returns, as far as the audit log records it. An operation may return more, for its result. */
 export interface Outcome {
   /** The sharing that was made or used. */
   readonly sharing?: Sharing | undefined;
-  /** Who gets the signature. */
-  readonly receivers?: readonly PartyName[] | undefined;
-  /** On receivers: verified under the key or its derived keys. A message may need several. */
+  /** Only receivers get signatures. Each is verified under the key or its derived key. A message may need several. */
   readonly signatures?: readonly Signature[] | undefined;
-  /** The backup that was made of the new share. */
-  readonly backup?: MadeBackupFile | undefined;
-  /** Of a refresh: the files of the recorded backups that it has made void. */
-  readonly voided?: readonly string[] | undefined;
 }
 
-/** That of an operation on a key. */
+/** The outcome of an operation on a key. */
 export interface KeyOutcome extends Outcome {
   readonly sharing: Sharing;
 }
+
+/** An outcome with the backup of this party's share, if one was made. */
+export interface BackupOutcome extends KeyOutcome {
+  readonly backup?: MadeBackupFile | undefined;
+}
+
+/** The JSON fields that a caller gets for the outcome `Made`. See `resultOf` in results.ts. */
+export interface Result<Made extends Outcome = Outcome, Fields extends object = object> {
+  /** The schema of each field. */
+  readonly shape: z.ZodRawShape;
+  describe(outcome: Made): Fields;
+}
+
+type OutcomeOf<R> = R extends Result<infer Made extends Outcome> ? Made : never;
 
 /** Whoever has asked for a new key, and is to get it. */
 export interface KeyMaker {

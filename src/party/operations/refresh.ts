@@ -10,8 +10,9 @@ import { agreedEvent, newestOf, toStore } from '../key-ring.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
 import { askedBy, askedFields, keyField, keyIdField, refused } from './fields.js';
-import type { KeyOutcome, OrderedOperation, RunContext } from './operation.js';
+import type { BackupOutcome, OrderedOperation, RunContext } from './operation.js';
 import { knownOf, outsidersOf } from './reshare.js';
+import { madeBackupField, resultOf, sharingFields } from './results.js';
 
 const order = z.strictObject({
   key: keyField,
@@ -27,10 +28,29 @@ const request = z.strictObject({
 });
 type RefreshRequest = z.output<typeof request>;
 
-export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest> = {
+export interface RefreshOutcome extends BackupOutcome {
+  readonly voided?: readonly string[] | undefined;
+}
+
+const result = resultOf(
+  {
+    ...sharingFields,
+    backup: madeBackupField.optional(),
+    /** The files of the recorded backups that the refresh has made void. Clients do not get this field. */
+    voided: z.array(z.string()).optional(),
+  },
+  ({ sharing, backup, voided }: RefreshOutcome) => ({
+    ...factsOf(sharing),
+    backup,
+    voided: voided && [...voided],
+  }),
+);
+
+export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest, typeof result> = {
   name: 'refresh',
   order,
   request,
+  result,
   exclusive: true,
 
   requestOf({ key }, { cluster, store, clock, random, client }) {
@@ -66,7 +86,7 @@ export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest> =
 async function refreshKey(
   context: RunContext,
   { key: keyId, epoch: before }: RefreshRequest,
-): Promise<KeyOutcome> {
+): Promise<RefreshOutcome> {
   const { keys, emit } = context;
   const stored = keys.stored(keyId);
   const { parties } = newestOf(stored).sharing;

@@ -35,7 +35,8 @@ import {
   refused,
 } from './fields.js';
 import { setUpKey } from './keygen.js';
-import type { KeyHolder, KeyOutcome, OrderedOperation, RunContext } from './operation.js';
+import type { BackupOutcome, KeyHolder, OrderedOperation, RunContext } from './operation.js';
+import { madeBackupField, resultOf, sharingFields } from './results.js';
 import { highestNumber, keptState, stateField, textOf } from './terms.js';
 
 const order = z.strictObject({
@@ -66,10 +67,16 @@ const request = z.strictObject({
 });
 type ReshareRequest = z.output<typeof request>;
 
-export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest> = {
+const result = resultOf(
+  { ...sharingFields, backup: madeBackupField.optional() },
+  ({ sharing, backup }: BackupOutcome) => ({ ...factsOf(sharing), backup }),
+);
+
+export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest, typeof result> = {
   name: 'reshare',
   order,
   request,
+  result,
   exclusive: true,
 
   requestOf({ key, policy: wanted, lost = [] }, party) {
@@ -251,7 +258,7 @@ export const expectedAs = (
     ...successors.map(sharingOfRecord).filter(({ parties }) => !parties.includes(self)),
   ].find((own) => isSameSharing(own, told));
 
-async function change(context: RunContext, asked: ReshareRequest): Promise<KeyOutcome> {
+async function change(context: RunContext, asked: ReshareRequest): Promise<BackupOutcome> {
   const { keys, session, name, emit, clock, backupTarget, beforeBackup } = context;
   const { store, self } = keys;
   const { sharing: old, terms, policy, holders, lost, parties, newcomers } = asked;
@@ -309,7 +316,7 @@ async function change(context: RunContext, asked: ReshareRequest): Promise<KeyOu
 }
 
 /** The next use of the key makes the set-up if a party ends before. */
-async function makeSetup(context: RunContext, sharing: KeyOutcome['sharing']): Promise<void> {
+async function makeSetup(context: RunContext, sharing: Sharing): Promise<void> {
   try {
     await setUpKey(context, sharing);
   } catch (error) {

@@ -5,7 +5,7 @@ import { type KindName, kindByLooks, plainMessage, readContent } from '../../con
 import { refusal } from '../../content/kind.js';
 import { signingKeyOf } from '../../content/signing-key.js';
 import { bytesToBigint, concatBytes, equalBytes, toHex } from '../../core/bytes.js';
-import { invariant, MpcError } from '../../core/errors.js';
+import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { deriveKey, MAX_PATH_LENGTH, type Path, parsePath } from '../../crypto/curve/derivation.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
@@ -24,6 +24,7 @@ import { inForce, newestOf } from '../key-ring.js';
 import { chooseQuorum, resolveQuorum } from '../quorum.js';
 import { rootKeyOf } from '../root-key.js';
 import { listOf, openSession } from '../session.js';
+import { factsOf } from '../sharing-facts.js';
 import {
   askedBy,
   askedFields,
@@ -36,6 +37,7 @@ import {
 } from './fields.js';
 import type { KeyOutcome, OrderedOperation, ReadMessage, RunContext } from './operation.js';
 import { presignBatch, signersOf } from './presign.js';
+import { resultOf, sharingFields } from './results.js';
 
 /** A message to sign, as orders have it. */
 export const itemOrder = z.strictObject({
@@ -73,10 +75,41 @@ const request = z.strictObject({
 });
 export type SignRequest = z.output<typeof request>;
 
-export const sign: OrderedOperation<z.output<typeof order>, SignRequest> = {
+export interface SignOutcome extends KeyOutcome {
+  readonly receivers?: readonly PartyName[] | undefined;
+}
+
+/** `r` and `s` are hex of 32 bytes; `recovery` is 0 to 3. */
+const signatureField = z.strictObject({ r: z.string(), s: z.string(), recovery: z.int(), der: z.string() });
+export type DescribedSignature = z.output<typeof signatureField>;
+
+const describeSignature = ({ r, s, recovery, der }: Signature): DescribedSignature => ({
+  r: r.toString(16).padStart(64, '0'),
+  s: s.toString(16).padStart(64, '0'),
+  recovery,
+  der: toHex(der),
+});
+
+const result = resultOf(
+  {
+    ...sharingFields,
+    /** The parties that got the signatures. Undefined at a party outside the quorum. */
+    receivers: z.array(z.string()).optional(),
+    /** In the order of the messages. Undefined at a party that is no receiver: released programs refuse an empty list. */
+    signatures: z.array(signatureField).optional(),
+  },
+  ({ sharing, receivers, signatures }: SignOutcome) => ({
+    ...factsOf(sharing),
+    receivers: receivers && [...receivers],
+    signatures: signatures?.map(describeSignature),
+  }),
+);
+
+export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof result> = {
   name: 'sign',
   order,
   request,
+  result,
   exclusive: false,
 
   requestOf(
@@ -234,7 +267,7 @@ const termsOf = (asked: SignRequest) => ({
 });
 
 /** Makes presignatures and signs with them. */
-async function signAtOnce(context: RunContext, asked: SignRequest): Promise<KeyOutcome> {
+async function signAtOnce(context: RunContext, asked: SignRequest): Promise<SignOutcome> {
   const { keys, session, name, shared } = context;
   const { key, quorum, items } = asked;
   const use = { operation: 'sign', parties: quorum, terms: termsOf(asked), shared };
@@ -255,7 +288,7 @@ async function signPrepared(
   context: RunContext,
   presignatures: readonly Presignature[],
   asked: SignRequest,
-): Promise<KeyOutcome> {
+): Promise<SignOutcome> {
   const { keyId, shid } = presignatures[0]!.binding;
   const sharings = context.keys.store.key(keyId)?.sharings ?? [];
   const info = sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));
@@ -280,7 +313,7 @@ export async function signWith(
   sharing: Sharing,
   presignatures: readonly Presignature[],
   asked: SignRequest,
-): Promise<KeyOutcome> {
+): Promise<SignOutcome> {
   try {
     const { quorum, receivers } = asked;
     const { keyId, epoch, shid } = sharing;

@@ -4,7 +4,7 @@ import { approvals } from './approvals.js';
 import { deletion } from './delete.js';
 import { importKey } from './import.js';
 import { keygen } from './keygen.js';
-import type { OrderedOperation, Outcome } from './operation.js';
+import type { OrderedOperation, Outcome, Result } from './operation.js';
 import { refresh } from './refresh.js';
 import { reshare } from './reshare.js';
 import { sign } from './sign.js';
@@ -26,6 +26,9 @@ export type OperationName = keyof typeof TABLE;
 /** What a user asks for in an order of the operation `N`. */
 export type OrderOf<N extends OperationName> = z.output<(typeof TABLE)[N]['order']>;
 
+/** The own fields of the result of the operation `N`. */
+export type FieldsOf<N extends OperationName> = ReturnType<(typeof TABLE)[N]['result']['describe']>;
+
 /** A request, as all participants get it. */
 export type Request = z.output<(typeof TABLE)[OperationName]['request']>;
 
@@ -41,10 +44,17 @@ export const requestSchema: z.ZodType<Request> = z.discriminatedUnion('operation
   terms.request,
 ]);
 
+export const OPERATION_NAMES = Object.keys(TABLE) as readonly OperationName[];
+
 export const isOperation = (name: string): name is OperationName => Object.hasOwn(TABLE, name);
 
+/** The operation `N`, for code that handles the requests and outcomes of all operations alike. */
+type NamedOperation<N extends OperationName> = OrderedOperation<
+  OrderOf<N>,
+  Request,
+  Result<Outcome, FieldsOf<N>>
+>;
+
 /** The operation `name`. */
-export const operationOf = <N extends OperationName>(
-  name: N,
-): OrderedOperation<OrderOf<N>, Request, Outcome> =>
-  TABLE[name] as OrderedOperation<OrderOf<N>, Request, Outcome>;
+export const operationOf = <N extends OperationName>(name: N): NamedOperation<N> =>
+  TABLE[name] as NamedOperation<N>;

@@ -22,6 +22,7 @@ import {
 } from './fields.js';
 import { termsText } from './keygen.js';
 import type { KeyHolder, KeyOutcome, OrderedOperation, Participants, RunContext } from './operation.js';
+import { keyResult } from './results.js';
 
 /** Deletion is an operation of its own: who approves other changes does not approve that. */
 export const stateField = z.enum(['enabled', 'disabled', 'archived']);
@@ -99,10 +100,11 @@ export async function agreeOnNumber(run: Run, proposed: number, limit: number): 
 export const textOf = (terms: Pick<KeyTerms, 'name' | 'kinds' | 'state'>): string =>
   `${termsText(terms)}, ${terms.state}`;
 
-export const terms: OrderedOperation<z.output<typeof order>, TermsRequest> = {
+export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeof keyResult> = {
   name: 'terms',
   order,
   request,
+  result: keyResult,
   exclusive: true,
 
   requestOf({ key, name, kinds, state }, { cluster, store, clock, random, client }) {

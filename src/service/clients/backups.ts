@@ -15,7 +15,7 @@ import { printId, type Sharing } from '../../protocol/key-share.js';
 import { exists, readText } from '../../storage/files/files.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { parse } from '../commands.js';
-import { describeOutcome } from '../describe.js';
+import { describeBackup } from '../describe.js';
 import type { Order } from './clients.js';
 import type { Run } from './rights.js';
 import type { ClientView } from './view.js';
@@ -65,7 +65,7 @@ export async function backUpFor(view: ClientView, { backup, ...asked }: Order, r
   const key = view.key(wanted);
   const sharing = confirmedOf(key);
   const made = backupIn(folder, key, sharing);
-  if (made !== undefined) return describeOutcome(self, 'backup create', { sharing, backup: made });
+  if (made !== undefined) return describeBackup(self, sharing, made);
   return await run({ key: printId(key.keyId), backup: { to: folder.to, file: folder.fileOf(sharing) } });
 }
 

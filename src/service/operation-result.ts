@@ -1,0 +1,43 @@
+/** The event `result` of an operation: the fields that all results have, and those that the operation declares. */
+import { z } from 'zod';
+import {
+  type FieldsOf,
+  OPERATION_NAMES,
+  type OperationName,
+  operationOf,
+} from '../party/operations/table.js';
+
+export const resultHead = { event: z.literal('result'), party: z.string(), command: z.string() };
+type Head = z.output<z.ZodObject<typeof resultHead>>;
+
+type FieldName = { [N in OperationName]: keyof FieldsOf<N> }[OperationName];
+
+/** The fields that only other operations have. They are named so that code for any result can ask for them. */
+type Absent<N extends OperationName> = { [K in Exclude<FieldName, keyof FieldsOf<N>>]?: undefined };
+
+/** The result of the operation `N`; without `N`, the result of any operation. */
+export type OperationResult<N extends OperationName = OperationName> = {
+  [M in OperationName]: Head & FieldsOf<M> & Absent<M>;
+}[N];
+
+const allFields: z.ZodRawShape = Object.assign(
+  {},
+  ...OPERATION_NAMES.map((name) => operationOf(name).result.shape),
+);
+
+/** The schema of the result of any operation. OpenAPI needs it for the route that answers all kinds of requests. */
+export const operationResult = z.strictObject({
+  ...resultHead,
+  ...z.strictObject(allFields).partial().shape,
+});
+
+const schemas = new Map(
+  OPERATION_NAMES.map((name): [OperationName, z.ZodType] => [
+    name,
+    z.strictObject({ ...resultHead, ...operationOf(name).result.shape }),
+  ]),
+);
+
+/** The schema of the result of the operation `name`. */
+export const resultSchemaOf = <N extends OperationName>(name: N): z.ZodType<OperationResult<N>> =>
+  schemas.get(name) as z.ZodType<OperationResult<N>>;
