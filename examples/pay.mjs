@@ -10,7 +10,7 @@ const account = accountOf(await service.key(name));
 const signed = await account.signTransaction({
   type: 'eip1559',
   chainId: 1,
-  // With a connection to the chain, viem's wallet client fills in these four, and sends the payment.
+  // With a connection to the chain, viem's wallet client fills in these four fields, and sends the payment.
   nonce: 0,
   gas: 21_000n,
   maxFeePerGas: parseGwei('30'),

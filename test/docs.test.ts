@@ -227,6 +227,18 @@ test('README is a front door of at most 250 lines, and leads to every page of do
   for (const document of DOCUMENTS.slice(1)) assert.ok(readme.includes(`](${document})`), document);
 });
 
+test('each page on running daemons has at most 350 lines', () => {
+  for (const page of ['operations', 'deployment', 'deciding', 'monitoring', 'audit'])
+    assert.ok(read(`docs/${page}.md`).trimEnd().split('\n').length <= 350, `split docs/${page}.md`);
+});
+
+test('files and folders of the repository that the documents name exist', () => {
+  // The changelog tells of earlier versions, whose files may have moved.
+  for (const document of DOCUMENTS.filter((name) => name !== 'CHANGELOG.md'))
+    for (const path of matches(read(document), /`((?:src|test|scripts)\/[\w./@-]+)`/g))
+      assert.ok(existsSync(join(root, path)), `${document}: ${path}`);
+});
+
 test('CHANGELOG.md begins with the present version', () => {
   const [, version, date] = /^## (\S+) - (.+)$/m.exec(read('CHANGELOG.md'))!;
   assert.equal(version, JSON.parse(read('package.json')).version);

@@ -1,7 +1,7 @@
-# Four parties. docs/deployment.md says how to use it.
+# Four parties. docs/deployment.md says how to use this file.
 x-party: &party
   image: ecdsa-mpc
-  # `docker build` has made it: a registry may have another one of that name.
+  # The image comes from `docker build`: a registry may have another image of that name.
   pull_policy: never
   init: true
   read_only: true
@@ -9,13 +9,13 @@ x-party: &party
   security_opt: ['no-new-privileges:true']
   environment:
     ECDSA_MPC_PASSPHRASE_FILE: /run/secrets/passphrase
-  # Secrets are in its memory: no core dump, no swap.
+  # The daemon's memory holds secrets: no core dump, no swap.
   ulimits: { core: 0 }
   mem_limit: 1g
   memswap_limit: 1g
   # A party that is missing stops the others.
   restart: unless-stopped
-  # Longer than stopTimeout of its settings, and 5 s more.
+  # The period is longer than the daemon's stopTimeout plus 5 s.
   stop_grace_period: 40s
 
 services:
