@@ -138,10 +138,10 @@ export class Delivery implements Attack {
   }
 }
 
-/** Chooses the sample: a failing run is repeated with the seed that it printed. */
-export const SEED = process.env.TEST_SEED ?? String(process.pid);
+/** Chooses the sample of the short form. */
+export const SEED = process.env.TEST_SEED ?? '1';
 
-/** Some of the rows called `name`: in every run others, and `count` of each kind that there is. */
+/** Some of the rows called `name`, by the seed: `count` of each kind that there is. */
 export function sample<R>(
   name: string,
   rows: readonly R[],

@@ -12,6 +12,10 @@ process.env[SELF] = self;
 const { module, name } = storedPrime;
 Object.assign(safePrime, { module, name });
 
+// Set by ../shortcuts.ts.
+if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined)
+  (await import('../protocol/open-transfers.js')).useOpenTransfers();
+
 // A party that is alive and never gets on with its work, from the beginning of a step: no job of it ever ends.
 const stuckIn = process.env[STUCK_IN];
 if (stuckIn !== undefined) {

@@ -1,0 +1,49 @@
+/**
+ * Jobs that stand in for the base oblivious transfers, which are most of the work of a set-up. The messages have the usual
+ * lengths, and the set-up works as any other. For tests only: whoever sees the messages knows all keys.
+ */
+import { concatBytes } from '#src/core/bytes.js';
+import { hashStream } from '#src/core/transcript.js';
+import { defineJob } from '#src/protocol/compute/job.js';
+import {
+  CHOICE_POINTS_BYTES,
+  type OtContext,
+  otFields,
+  RECEIVER_BYTES,
+  receiverParts,
+  TRANSFER_POINTS_BYTES,
+} from '#src/protocol/multiplication/ot-base.js';
+import * as jobs from '#src/protocol/multiplication/ot-jobs.js';
+import { pairKeys, senderKept } from './ot.js';
+
+/** What the receiver keeps. The sender can derive the same. */
+const keptOf = (context: OtContext, points: Uint8Array, A: Uint8Array): Uint8Array<ArrayBuffer> =>
+  new Uint8Array(hashStream('test base transfers', [...otFields(context), points, A], RECEIVER_BYTES));
+
+const choose: typeof jobs.choose.run = (_input, { random }) => ({
+  points: new Uint8Array(random(CHOICE_POINTS_BYTES)),
+  secret: { delta: random(16), b: new Uint8Array(32) },
+});
+
+const transfer: typeof jobs.transfer.run = ({ context, points }, { random }) => {
+  const A = new Uint8Array(random(TRANSFER_POINTS_BYTES));
+  return { A, secret: { kept: keptOf(context, points, A) } };
+};
+
+const receive: typeof jobs.receive.run = ({ context, points, A, secret: { delta } }) => {
+  const { transcript, keys0, keys1 } = receiverParts(keptOf(context, points, A));
+  const keys = pairKeys(concatBytes(keys0, keys1), transcript, delta);
+  return { secret: { kept: new Uint8Array(senderKept(keys)) } };
+};
+
+// Worker threads import this module, and find the jobs by their names.
+const standIns = [
+  [jobs.choose, defineJob(import.meta.url, 'test open choose', choose)],
+  [jobs.transfer, defineJob(import.meta.url, 'test open transfer', transfer)],
+  [jobs.receive, defineJob(import.meta.url, 'test open receive', receive)],
+] as const;
+
+/** Has all set-ups of this process use the stand-ins. Their peers must do the same. */
+export function useOpenTransfers(): void {
+  for (const [job, standIn] of standIns) Object.assign(job, standIn);
+}
