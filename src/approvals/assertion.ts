@@ -1,5 +1,5 @@
 /**
- * A personal approval: what a person has decided on one request, signed by his passkey (WebAuthn Level 3, §7.2). It proves
+ * A personal approval: what a person has decided on one request, signed by their passkey (WebAuthn Level 3, §7.2). It proves
  * itself: whoever has the approval policy can check it, wherever and whenever it was given.
  */
 import { createPublicKey, verify } from 'node:crypto';
@@ -13,11 +13,11 @@ import { quoted } from '../core/untrusted.js';
 import { personalApproval } from '../storage/audit/record.js';
 import type { ApprovalPolicy } from './policy.js';
 
-/** As it travels and is stored. Texts without another description are base64url. */
+/** An approval as it travels and is stored. Texts without another description are base64url. */
 export interface PersonalApproval {
   readonly person: string;
   readonly decision: 'approved' | 'rejected';
-  /** It counts before this time: milliseconds since 1970. */
+  /** The approval counts before this time: milliseconds since 1970. */
   readonly until: number;
   /** Hash of the approval policy under which it was given, hex. */
   readonly policy: string;
@@ -63,7 +63,7 @@ export function checkPersonalApproval(
   const key = createPublicKey({ key: Buffer.from(passkey.key, 'base64url'), type: 'spki', format: 'der' });
   const digest = passkey.algorithm === ED25519 ? null : 'sha256';
   if (!verify(digest, signed, key, bytesOf(approval, 'signature')))
-    throw refused(person, 'has not signed this: the signature does not fit the passkey');
+    throw refused(person, 'has not signed this decision: the signature does not fit the passkey');
   return party;
 }
 

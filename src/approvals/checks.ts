@@ -37,7 +37,10 @@ export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
   for (const [index, rule] of policy.rules.entries()) {
     const field = `rules[${index}]`;
     if (names.has(rule.name))
-      yield { what: `${field}.name is ${show(rule.name)}, as that of another rule`, hint: 'rename one' };
+      yield {
+        what: `${field}.name is ${show(rule.name)}, the name of another rule`,
+        hint: 'rename one of the rules',
+      };
     names.add(rule.name);
     yield* needFaults(rule, field);
     yield* assetFaults(rule, field, policy);
@@ -83,7 +86,7 @@ function* consoleFaults({ rpId, consoles }: ApprovalPolicy): Generator<Fault> {
       };
     const other = seen.get(origin);
     if (other !== undefined)
-      yield { what: `${field} is that of ${other}, too`, hint: 'give each party its own console' };
+      yield { what: `${field} is also the console of ${other}`, hint: 'give each party its own console' };
     seen.set(origin, party);
   }
 }
@@ -106,12 +109,15 @@ function* passkeyFaults({ people }: ApprovalPolicy): Generator<Fault> {
     for (const [index, passkey] of passkeys.entries()) {
       const field = `people.${person}.passkeys[${index}]`;
       if (keyOf(passkey) === undefined)
-        yield { what: `${field}.key is no key for its algorithm`, hint: 'copy it as the console shows it' };
+        yield {
+          what: `${field}.key is no key for its algorithm`,
+          hint: 'copy the passkey as the console shows it',
+        };
       for (const part of ['id', 'key'] as const) {
         const value = `${part} ${passkey[part]}`;
         const owner = owners.get(value);
         if (owner !== undefined)
-          yield { what: `${field}.${part} is that of a passkey of ${owner}`, hint: 'name each passkey once' };
+          yield { what: `${field}.${part} belongs to a passkey of ${owner}`, hint: 'name each passkey once' };
         owners.set(value, person);
       }
     }
@@ -144,7 +150,10 @@ const FITS: Readonly<Record<Passkey['algorithm'], (key: KeyObject, der: Uint8Arr
 function* nameFaults({ people, groups, lists }: ApprovalPolicy): Generator<Fault> {
   for (const [group, members] of groups) {
     if (lists.has(group))
-      yield { what: `groups.${group} and lists.${group} have one name`, hint: 'rename one of them' };
+      yield {
+        what: `groups.${group} and lists.${group} have the same name`,
+        hint: 'rename the group or the list',
+      };
     for (const [index, member] of members.entries())
       if (!people.has(member))
         yield { what: `groups.${group}[${index}] ${show(member)} is not in people`, hint: 'correct it' };
@@ -169,10 +178,13 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
       field === 'ca' ? rule.ca : rule[field] !== undefined,
     )?.field;
     if (useless !== undefined)
-      yield { what: `${field}.${useless} is about what is signed`, hint: 'use it in rules for sign only' };
+      yield {
+        what: `${field}.${useless} is about what is signed`,
+        hint: 'use the field only in rules for sign',
+      };
   }
   if (rule.key !== undefined && (operation === 'keygen' || operation === 'approvals'))
-    yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove it' };
+    yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove the field' };
   if (rule.wildcards !== undefined && rule.names === undefined)
     yield { what: `${field}.wildcards stands without names`, hint: 'add the names, such as "*.example.com"' };
   if (client !== undefined && from === undefined)
@@ -212,7 +224,10 @@ function* assetFaults(
   const sum = Object.entries({ amount, perDay, fee }).find(([, value]) => value !== undefined);
   if (asset === undefined) {
     if (sum !== undefined)
-      yield { what: `${field}.${sum[0]} stands without asset`, hint: 'say what it is an amount of' };
+      yield {
+        what: `${field}.${sum[0]} stands without asset`,
+        hint: 'add the asset that the limit is counted in',
+      };
     return;
   }
   if (chain === undefined) {
@@ -246,7 +261,10 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
   for (const name of ADDRESSES) {
     const other = itemsOf(textsOf(rule, name), lists).find((text) => plainAddress(text) === undefined);
     if (other !== undefined)
-      yield { what: `${field}.${name} has ${show(other)}, which is no address`, hint: 'write it in full' };
+      yield {
+        what: `${field}.${name} has ${show(other)}, which is no address`,
+        hint: 'write the address in full',
+      };
   }
 }
 
@@ -255,7 +273,7 @@ function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fau
     if (request.name !== undefined && !['terms', 'import'].includes(request.operation))
       yield {
         what: `tests[${index}].request.name names the key anew, and ${request.operation} cannot`,
-        hint: 'use it in tests of terms and import only',
+        hint: 'use the field only in tests of terms and import',
       };
   for (const [index, { approvals }] of tests.entries())
     for (const [person, places] of Object.entries(approvals)) {

@@ -119,12 +119,12 @@ export const REQUEST_CONDITIONS = {
     covers: coversTexts,
   }),
   hours: condition({
-    schema: hoursSchema.optional().describe('when it can be signed'),
+    schema: hoursSchema.optional().describe('days and times at which the rule applies'),
     *refusals(hours, { now }) {
       if (hours === undefined) return;
       if (now === undefined) yield 'the time is not known';
       else if (!isWithin(hours, now))
-        yield `it is for ${hours.days.join(', ')}, ${hours.from} to ${hours.to} (${hours.zone})`;
+        yield `the rule is for ${hours.days.join(', ')}, ${hours.from} to ${hours.to} (${hours.zone})`;
     },
     covers: (wide, narrow) => wide === undefined || JSON.stringify(narrow) === JSON.stringify(wide),
     words: ({ days, from, to, zone }) => `${days.join(' ')} ${from} to ${to} (${zone})`,
@@ -355,21 +355,24 @@ export const CONTENT_CONDITIONS = {
         ofEach(judged, function* ({ facts }) {
           if (most === undefined) return;
           const days = daysOf(facts, judged.now);
-          if (days === undefined) yield 'how long it is valid is not known';
+          if (days === undefined) yield 'the lifetime is not known';
           else if (days > most)
-            yield `it is valid for ${days} days${days === (facts.days ?? days) ? '' : ' from now'}, and ${most} are allowed`;
+            yield `the certificate or token is valid for ${days} days${days === (facts.days ?? days) ? '' : ' from now'}, and ${most} are allowed`;
         }),
       covers: (wide, narrow) => wide === undefined || (narrow !== undefined && narrow <= wide),
       isLimit: true,
       narrowsUse: true,
     }),
   },
-  user: { ...oneText('user', 'user', 'of an SSH login'), narrowsUse: true },
+  user: { ...oneText('user', 'user', 'user of an SSH login'), narrowsUse: true },
   host: {
-    ...oneText('host', 'server', 'of an SSH login: name or fingerprint of the server'),
+    ...oneText('host', 'server', 'server of an SSH login: its name or fingerprint'),
     narrowsUse: true,
   },
-  namespace: { ...oneText('namespace', 'namespace', 'of an SSH signature, such as `git`'), narrowsUse: true },
+  namespace: {
+    ...oneText('namespace', 'namespace', 'namespace of an SSH signature, such as `git`'),
+    narrowsUse: true,
+  },
   issuer: { ...oneText('issuer', 'issuer', '`iss` of a token'), narrowsUse: true },
   subject: { ...oneText('subject', 'subject', '`sub` of a token'), narrowsUse: true },
   audience: {

@@ -21,12 +21,12 @@ export const title = textField(
   'is not a title',
   'use up to 80 characters, without spaces around them',
 );
-export const partyName = textField(isPartyName, 'is not the name of a party', 'take one of cluster.json');
-export const kindName = textField(isKindName, 'is not a kind of content', 'take one of docs/content.md');
+export const partyName = textField(isPartyName, 'is not the name of a party', 'use a name from cluster.json');
+export const kindName = textField(isKindName, 'is not a kind of content', 'use a kind from docs/content.md');
 export const keyName = textField(
   (text) => isKeyName(text) || /^[0-9a-f]{32}$/.test(text),
   'is neither the name nor the whole id of a key',
-  'take one of `ecdsa-mpc keys`',
+  'use a name or id that `ecdsa-mpc keys` lists',
 );
 export const purpose = textField(
   isPurpose,
@@ -41,7 +41,7 @@ export const hexHash = textField(
 export const base64url = textField(
   (text) => text !== '' && Buffer.from(text, 'base64url').toString('base64url') === text,
   'is not base64url',
-  'copy it as the console shows it',
+  'copy the value as the console shows it',
 );
 const time = textField(
   (text) => /^([01]\d|2[0-3]):[0-5]\d$|^24:00$/.test(text),

@@ -53,7 +53,7 @@ export const firstUse = z.strictObject({
 });
 export type FirstUse = z.output<typeof firstUse>;
 
-/** By party, at whose console they were. */
+/** First uses of a passkey, by the party at whose console they were. */
 const usesField = z.record(z.string(), z.array(firstUse));
 
 /** The file in the state folder. */
@@ -214,7 +214,7 @@ export class People {
   }
 }
 
-const HINT = 'restore it; without it nobody is suspended, and new passkeys have to be offered again';
+const HINT = 'restore the file; without it nobody is suspended, and new passkeys have to be offered again';
 
 function readFile(text: string, folder: string): PeopleFile {
   const path = `${folder}/${PEOPLE_FILE}`;

@@ -1,7 +1,7 @@
 /**
  * `approvals.json`, the approval policy: which people must approve what. It is the same file at every daemon. Its rules
  * are permissions: each suffices alone, their order means nothing, and what no rule allows is refused. docs/approvals.md
- * describes the file; daemon/approvals/rules.ts judges requests by it.
+ * describes the file; rules.ts judges requests by it.
  */
 import { z } from 'zod';
 import { type FileWords, faultyFile, parseFields, parseJson, rule, within } from '../config/json-file.js';
@@ -63,10 +63,14 @@ export const passkeySchema = z.strictObject({
 });
 
 export const personSchema = z.strictObject({
-  passkeys: z.array(passkeySchema).min(1).max(10).describe('as the console shows them after an enrolment'),
+  passkeys: z
+    .array(passkeySchema)
+    .min(1)
+    .max(10)
+    .describe('passkeys of the person, as the console shows them after an enrolment'),
   asks: oneOf(partyName)
     .default([])
-    .describe('parties whose command line the person works: his approval does not count for their requests'),
+    .describe('parties that this person operates; the person cannot approve their requests'),
 });
 
 const { hours, ...askerShape } = ruleShapeOf(REQUEST_CONDITIONS);
@@ -118,7 +122,7 @@ export const testSchema = z.strictObject({
   at: z.iso
     .datetime({ offset: true })
     .optional()
-    .describe('when, such as `2026-03-02T09:30:00+01:00`; rules with `hours` need it'),
+    .describe('time of the request, such as `2026-03-02T09:30:00+01:00`; rules with `hours` need it'),
   spent: amount.default('0').describe('what was signed in the 24 hours before, for rules with `perDay`'),
   expect: z
     .enum(['approved', 'waiting', 'rejected'])
@@ -155,7 +159,7 @@ export const approvalPolicySchema = z.strictObject({
     .array(testSchema)
     .max(MAX_RULES)
     .default([])
-    .describe('examples that the rules must decide as said'),
+    .describe('example requests, each with the decision that the rules must reach'),
 });
 
 export type Passkey = Readonly<z.output<typeof passkeySchema>>;
@@ -201,7 +205,7 @@ const words: FileWords = {
 
 /**
  * The approval policy that `content` is. Errors call the file `shown`. Throws `CONFIG`, one line that names the field and
- * the fix. Does not run the tests of the file: see `readApprovalPolicy` in daemon/approvals/rules.ts.
+ * the fix. Does not run the tests of the file: see `readApprovalPolicy` in rules.ts.
  */
 export function parseApprovalPolicy(content: string, shown: string): ApprovalPolicy {
   const policy = parseAcceptedPolicy(content, shown);
@@ -210,7 +214,7 @@ export function parseApprovalPolicy(content: string, shown: string): ApprovalPol
 }
 
 /**
- * The same for a file that is or was in force. An earlier version may have accepted it, so its addresses may have wrong
+ * Parses a file that is or was in force. An earlier version may have accepted it, so its addresses may have wrong
  * checksums.
  */
 export function parseAcceptedPolicy(content: string, shown: string): ApprovalPolicy {
@@ -236,7 +240,7 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
 function readJson(content: string, shown: string): unknown {
   const refuse = (what: string, hint: string) => faultyFile(shown, { what, hint });
   if (content.length > MAX_POLICY_BYTES)
-    throw refuse(`it is longer than ${MAX_POLICY_BYTES} bytes`, 'shorten its lists');
+    throw refuse(`the file is longer than ${MAX_POLICY_BYTES} bytes`, 'shorten its lists');
   const { 0: strange, index } = /[^\t\n -~]/u.exec(content) ?? { index: 0 };
   if (strange !== undefined)
     throw refuse(

@@ -30,7 +30,7 @@ function holds(policy: ApprovalPolicy, id: string, rejection: PersonalApproval):
 export class RecordedApprovals {
   #policy: ApprovalPolicy | undefined;
   readonly #policies = new Map<string, ApprovalPolicy>();
-  /** Of the open requests, by their ids: who has asked for what, and who has approved. */
+  /** The open requests, by their ids: who has asked for what, and who has approved. */
   readonly #open = new Map<
     string,
     { readonly from: PartyName; readonly operation: string; readonly given: Given[] }
@@ -102,7 +102,7 @@ export class RecordedApprovals {
     const { state, reasons } = guarded.length === 0 ? own : withNames(own, guarded, policy, judgeBy);
     return state === 'allows'
       ? undefined
-      : `approves ${id} without the approvals that "${name}" needs: it ${reasons.join(', ')}`;
+      : `approves ${id} without the approvals that its rule needs; "${name}": ${reasons.join(', ')}`;
   }
 
   #faultOfPolicy({

@@ -52,7 +52,7 @@ export interface Judgement {
   /** Where that rule has a limit per day. */
   readonly count?: Count | undefined;
   readonly verdicts: readonly RuleVerdict[];
-  /** Who could still approve it. */
+  /** People who could still approve the request. */
   readonly people: readonly string[];
 }
 
@@ -95,7 +95,7 @@ export type RuleJudgement = Omit<RuleVerdict, 'rule'> & { readonly people: reado
 /** The reasons why the conditions of `rule` do not hold. */
 function* refusals(rule: Rule, { policy, request, now, spent }: Case): Generator<string> {
   if (request.operation !== rule.operation) {
-    yield `it is for ${rule.operation}`;
+    yield `the rule is for ${rule.operation}`;
     return;
   }
   const judged: Judged = { rule, request, lists: policy.lists, now, spent };
@@ -174,12 +174,12 @@ export function judgeApprovals(
     );
   const refuse = (why: string) => ({ state: 'refuses', reasons: [why, ...excluded], people: [] }) as const;
   if (others.length < morePeople)
-    return refuse(`it needs ${approvals} approvals${who}, and only ${able.length} can be given`);
+    return refuse(`the rule needs ${approvals} approvals${who}, and only ${able.length} can be given`);
   if (policy.consoles.size < consoles)
-    return refuse(`it needs ${consoles} consoles, and there are ${policy.consoles.size}`);
+    return refuse(`the rule needs ${consoles} consoles, and there are ${policy.consoles.size}`);
   const showing = request.parties?.filter((party) => policy.consoles.has(party));
   if (showing !== undefined && new Set([...showing, ...places]).size < consoles)
-    return refuse(`it needs ${consoles} consoles, and the request stands at ${showing.length} only`);
+    return refuse(`the rule needs ${consoles} consoles, and the request is shown at only ${showing.length}`);
 
   const reasons: string[] = [];
   if (morePeople > 0) reasons.push(`waits for ${morePeople} more${who}: ${others.join(', ')}`);
@@ -240,12 +240,12 @@ export function* flawsOf(policy: ApprovalPolicy): Generator<Fault> {
     if (decision !== test.expect)
       yield {
         what: `tests[${index}] ("${test.name}") expects ${test.expect}, and the rules say ${decision}`,
-        hint: `correct one of them: ${rule === undefined ? explained(policy, verdicts, test.request.operation) : `"${rule}" allows it`}`,
+        hint: `correct the test or the rules: ${rule === undefined ? explained(policy, verdicts, test.request.operation) : `"${rule}" allows the request`}`,
       };
   }
 }
 
-/** Why no rule allows it. Rules for other operations say nothing about that. */
+/** Why no rule allows the request. Rules for other operations say nothing about that. */
 const explained = ({ rules }: ApprovalPolicy, verdicts: readonly RuleVerdict[], operation: string): string =>
   verdicts
     .filter((_, index) => rules[index]!.operation === operation)

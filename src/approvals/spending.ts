@@ -102,7 +102,7 @@ function changed(entries: readonly Entry[], entry: Entry, sign: bigint): readonl
 
 /** Amounts that have been counted. */
 export interface Counted {
-  /** Takes them back, because no share has left. If that cannot be written, they stay counted. Call it at most once. */
+  /** Takes the amounts back, because no share has left. If that cannot be written, they stay counted. Call it at most once. */
   readonly takeBack: () => void;
 }
 
@@ -166,7 +166,7 @@ export class Spending {
 
 export const NOTHING_COUNTED: Counted = { takeBack: () => {} };
 
-const HINT = 'restore it; without it the limits per day begin anew';
+const HINT = 'restore the file; without it the limits per day begin anew';
 
 function entriesIn(text: string, folder: string): readonly Entry[] {
   const path = `${folder}/${SPENDING_FILE}`;

@@ -28,7 +28,7 @@ export function* warningsOf(policy: ApprovalPolicy, signers?: Policy): Generator
     for (const warning of warnings) yield `"${rule.name}" ${warning}`;
     const wider = policy.rules.find((other) => other !== rule && isWithin(rule, other, people));
     if (wider !== undefined)
-      yield `"${rule.name}" is of no use: "${wider.name}" allows all of it with no more approvals`;
+      yield `"${rule.name}" is of no use: "${wider.name}" allows the same requests with no more approvals`;
   }
   yield* warningsOfChanges(policy);
 }
@@ -52,7 +52,7 @@ function* warningsOfRule(rule: Rule, policy: ApprovalPolicy, signers: Policy | u
   else if (consoles > policy.consoles.size)
     yield `can never be met: it needs ${consoles} consoles, and there are ${policy.consoles.size}`;
   else if (operation === 'sign' && consoles > fewestOf(signers))
-    yield `can never be met with a key that ${fewestOf(signers)} parties sign: it needs ${consoles} consoles, and a request stands only at those of its signers`;
+    yield `can never be met with a key that ${fewestOf(signers)} parties sign: it needs ${consoles} consoles, and a request is shown only at the consoles of its signers`;
   for (const [, texts] of listedOf(rule))
     if (itemsOf(texts, policy.lists).length === 0) yield `allows nothing: ${texts.join(', ')} is empty`;
   const isPermit =
@@ -74,12 +74,13 @@ function fewestOf(node: PolicyNode | undefined): number {
 function* warningsWithoutPeople(rule: Rule): Generator<string> {
   const { operation, approvals, asset, perDay } = rule;
   if (approvals > 0) return;
-  if (operation === 'terms') yield 'has keys disabled, or their kinds changed, and no person sees it';
-  if (operation === 'reshare') yield 'has keys given to other holders, and no person sees it';
-  if (operation === 'delete') yield 'has keys deleted, and no person sees it';
+  if (operation === 'terms')
+    yield "lets keys be disabled, or their kinds changed, without a person's approval";
+  if (operation === 'reshare') yield "lets keys be given to other holders without a person's approval";
+  if (operation === 'delete') yield "lets keys be deleted without a person's approval";
   if (operation !== 'sign' || perDay !== undefined) return;
   if (asset !== undefined) yield 'pays without a person, as often as anybody asks: add perDay';
-  else if (!hasContent(rule)) yield 'has everything signed, and no person sees it';
+  else if (!hasContent(rule)) yield "lets everything be signed without a person's approval";
   else if (!CONTENT_ROWS.some(({ field, narrowsUse }) => narrowsUse && rule[field] !== undefined))
     yield 'has no limit, and needs no person';
 }

@@ -66,7 +66,7 @@ export const certificateDate = (text: string): string => new Date(text).toISOStr
 export function readCertificate(cluster: ClusterConfig, path: string): X509Certificate {
   const pem = readPem(path, {
     code: 'CERTIFICATE',
-    hint: `run ${invocation(cluster, 'certs')}, or copy it here from the machine that made it`,
+    hint: `run ${invocation(cluster, 'certs')}, or copy the certificate here from the machine that made it`,
   });
   return certificateIn(pem, displayPath(path), replaceHint(cluster, path));
 }

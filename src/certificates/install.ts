@@ -58,7 +58,7 @@ interface Issued {
   readonly authority: X509Certificate;
 }
 
-/** The same with a certificate that was read. Installs that of the CA, too, where there is none. */
+/** Installs a certificate that was read, and the CA's certificate where there is none. */
 export function install(
   cluster: ClusterConfig,
   self: PartyName,
@@ -70,7 +70,7 @@ export function install(
   if (!isFirst && !readCertificate(cluster, cluster.caCertPath).raw.equals(authority.raw))
     throw certificateError(
       `${displayPath(cluster.caCertPath)} is of another CA than ${displayPath(path)}`,
-      'if all parties change to a new CA, move it away first',
+      "if all parties change to a new CA, move the old CA's certificate away first",
     );
   checkAuthority(cluster, authority, now);
   checkPartyCertificate(cluster, { ...party, certPath: path }, certificate, authority, now);
@@ -113,7 +113,7 @@ function keyOf(
       `${displayPath(party.keyPath)} is not here`,
       `install the certificate where ${request} has made its key`,
     );
-  const key = readPrivateKey(cluster, path, `make another: ${request.replace(/`$/, ' --new-key`')}`);
+  const key = readPrivateKey(cluster, path, `make a new key: ${request.replace(/`$/, ' --new-key`')}`);
   if (certificate.checkPrivateKey(key)) return path;
   throw certificateError(
     `${displayPath(certPath)} is not for the key ${displayPath(path)}`,
@@ -128,7 +128,7 @@ function holdsAlready(path: string, certificate: X509Certificate, cluster: Clust
   try {
     return exists(path) && readCertificate(cluster, path).raw.equals(certificate.raw);
   } catch {
-    // It is something else, and will be set aside.
+    // The file is something else, and will be set aside.
     return false;
   }
 }
@@ -162,7 +162,7 @@ export function checkOwnCertificate(
   checkLeft(
     cluster.caCertPath,
     authority,
-    'make a new CA, and new certificates of it for all parties, and exchange them between two runs',
+    'make a new CA, issue new certificates for all parties, and install them while the parties are stopped',
   );
   checkLeft(certPath, certificate, renewHint(cluster, self));
   return { ...certificateFacts(self, certPath, certificate, authority), days: daysLeft(certificate) };

@@ -62,7 +62,7 @@ export interface MadeRequest {
   readonly party: PartyName;
   readonly request: string;
   readonly key: { readonly path: string; readonly outcome: 'made' | 'kept' };
-  /** Its {@link keyFingerprint}. Both sides compare it. */
+  /** The {@link keyFingerprint} of the key. Both sides compare it. */
   readonly publicKey: string;
 }
 
@@ -91,8 +91,8 @@ export async function makeRequest(
 function readOwnKey(cluster: ClusterConfig, party: ClusterParty, path: string): KeyObject {
   const again =
     path === party.keyPath
-      ? `make another with ${invocation(cluster, `certs request --self ${party.name} --new-key`)}`
-      : `delete ${displayPath(path)} and run it again`;
+      ? `make a new key with ${invocation(cluster, `certs request --self ${party.name} --new-key`)}`
+      : `delete ${displayPath(path)} and run the command again`;
   const key = readPrivateKey(cluster, path, again);
   if (!isP256(key)) throw certificateError(`${displayPath(path)} is not a P-256 key`, again);
   return key;
@@ -156,7 +156,7 @@ export async function signRequests(
     if (requests.has(party.name))
       throw certificateError(
         `${displayPath(resolve(file))} is a second request of ${party.name}`,
-        'name only one of them',
+        'name one request for each party',
       );
     requests.set(party.name, request);
   }
@@ -219,14 +219,14 @@ function loadSigner(cluster: ClusterConfig, now: Date): Signer {
   if (!exists(certPath))
     throw certificateError(
       `there is no CA here: ${displayPath(certPath)} does not exist`,
-      `run it on the machine that holds the CA's key, or make a CA with ${invocation(cluster, 'certs ca')}`,
+      `run this command on the machine that holds the CA's key, or make a CA with ${invocation(cluster, 'certs ca')}`,
     );
   const certificate = readCertificate(cluster, certPath);
   checkAuthority(cluster, certificate, now);
   if (!exists(keyPath))
     throw certificateError(
       `the CA's key ${displayPath(keyPath)} is not here`,
-      "run it on the machine that holds the CA's key",
+      "run this command on the machine that holds the CA's key",
     );
   const key = readPrivateKey(cluster, keyPath);
   checkKeyMatches(certificate, certPath, key, keyPath);
@@ -271,7 +271,7 @@ async function readRequest(cluster: ClusterConfig, file: string): Promise<PartyR
   const path = resolve(file);
   const shown = displayPath(path);
   const pem = readPem(path);
-  const again = `have the party make another with ${invocation(cluster, 'certs request')}`;
+  const again = `have the party make another request with ${invocation(cluster, 'certs request')}`;
   const count = pem.split(BEGIN['CERTIFICATE REQUEST']).length - 1;
   if (count !== 1) throw certificateError(`${shown} holds ${count} certificate requests, not one`, again);
   const x509 = await loadX509();
@@ -320,7 +320,7 @@ export function isSignedRequest(request: Uint8Array, key: KeyObject): boolean {
 
 /** The party that a request asks for. */
 interface Wish {
-  /** All names in it, for people. Not trusted. */
+  /** All names in the request, for people. Not trusted. */
   readonly names: string;
   readonly party: ClusterParty | undefined;
 }

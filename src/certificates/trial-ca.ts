@@ -23,7 +23,7 @@ import { isP256, issueAuthority, issueParty } from './issue.js';
 export interface CertificateFile {
   readonly path: string;
   readonly outcome: 'made' | 'kept' | 'absent';
-  /** Of a certificate. */
+  /** When a certificate expires. */
   readonly validTo?: Date | undefined;
 }
 
@@ -170,7 +170,7 @@ function inspectPair(
     else if (!isP256(read))
       throw certificateError(
         `${displayPath(keyPath)} is not a P-256 key`,
-        `delete it and run ${invocation(cluster, 'certs')}, or put its certificate beside it`,
+        `delete the key and run ${invocation(cluster, 'certs')}, or put its certificate beside it`,
       );
     return read;
   });

@@ -202,10 +202,10 @@ function inputOf(transaction: Transaction, index: number, wallet: Wallet): Input
   if (txid === undefined || output === undefined)
     throw refusal(
       `${which} comes without the whole transaction that it spends from`,
-      'add it (PSBT_IN_NON_WITNESS_UTXO): without it nobody can tell the amount, and so the fee',
+      'add that transaction (PSBT_IN_NON_WITNESS_UTXO): without it nobody can tell the amount, and so the fee',
     );
   const path = wallet.pathOf(output.script, input.bip32Derivation);
-  // Of an input of somebody else nobody can tell whose it is: the next PSBT might have it signed here.
+  // Nobody can tell who owns a foreign input: the next PSBT might have it signed here.
   if (path === undefined)
     throw refusal(
       `${which} does not spend from this key`,
@@ -227,7 +227,7 @@ function inputOf(transaction: Transaction, index: number, wallet: Wallet): Input
 interface Output {
   readonly address: string;
   readonly amount: bigint;
-  /** Of the key to which it returns; `undefined` for a payment. */
+  /** The path of the key to which the output returns; `undefined` for a payment. */
   readonly path: Path | undefined;
 }
 

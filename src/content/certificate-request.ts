@@ -17,12 +17,13 @@ export const certificateRequest: Kind = {
       import('@peculiar/asn1-csr'),
     ]);
     const content = exactly(asn1, message, CertificationRequestInfo, 'the request');
-    if (content.version !== 0) throw refusal('the request is not of version 1', 'make one of version 1');
+    if (content.version !== 0)
+      throw refusal('the request is not of version 1', 'make a request of version 1');
     const key = readKey(new Uint8Array(asn1.AsnConvert.serialize(content.subjectPKInfo)));
     if (!isSigningKey(key, context))
       throw refusal(
         'the request is for another key than the one that signs it',
-        'put the public key of this one in',
+        'put the public key of the signing key into the request',
       );
     const { names, ca, purposes, usages, fields } = holderOf(
       asn1,

@@ -29,17 +29,18 @@ export const certificate: Kind = {
     const content = exactly(asn1, message, asn1.TBSCertificate, 'the certificate');
     const { version, signature, issuer, subject, extensions } = content;
     // Some take a certificate of version 1, which has no extensions, for that of a CA.
-    if (version !== V3) throw refusal('the certificate is not of version 3', 'make one with extensions');
+    if (version !== V3)
+      throw refusal('the certificate is not of version 3', 'make a certificate with extensions');
     if (signature.algorithm !== ECDSA_WITH_SHA256 || signature.parameters !== undefined)
       throw refusal('the certificate is not to be signed with ECDSA and SHA-256', 'set ecdsa-with-SHA256');
     if (content.issuerUniqueID !== undefined || content.subjectUniqueID !== undefined)
-      throw refusal('the certificate has unique identifiers beside its names', 'leave them out');
+      throw refusal('the certificate has unique identifiers beside its names', 'leave the identifiers out');
     const serial = new Uint8Array(content.serialNumber);
     const [first = 0, second = 0] = serial;
     if (serial.length > 20 || first >= 0x80 || (first === 0 && second < 0x80))
       throw refusal(
         'the serial number is not positive, or too long',
-        'make it positive, of at most 20 bytes without zeros before it',
+        'use a positive number of at most 20 bytes, without leading zeros',
       );
     const { names, ca, purposes, usages, fields } = holderOf(asn1, subject, extensions);
     const from = content.validity.notBefore.getTime().getTime();

@@ -127,14 +127,14 @@ export function checkKinds(names: readonly KindName[], curve: CurveName): void {
   if (names.length === 0) throw refuse('a key must sign something', 'name at least one kind');
   for (const [index, name] of names.entries()) {
     const { curves, anything, hash }: Kind = KINDS[name];
-    if (names.indexOf(name) !== index) throw refuse(`the kind ${name} is named twice`, 'name it once');
+    if (names.indexOf(name) !== index) throw refuse(`the kind ${name} is named twice`, 'name each kind once');
     if (curves !== undefined && !curves.includes(curve))
       throw refuse(`a key on ${curve} cannot sign ${name}`, `make a key on ${curves.join(' or ')}`);
     const rival = names.find((other) => other !== name && (hash === 'none' || KINDS[other].hash === hash));
     if (anything && rival !== undefined)
       throw refuse(
         `a key that signs ${name} must not sign ${rival}: a message of kind ${name} can be one of kind ${rival} in disguise`,
-        'make a key for each',
+        'make a key for each kind',
       );
   }
 }

@@ -79,11 +79,15 @@ const tooLarge = (most: string): MpcError =>
 function partsOf(bytes: Uint8Array): TypedData {
   if (bytes.length > MAX_BYTES) throw tooLarge(`${MAX_BYTES} bytes`);
   const text = utf8(bytes);
-  if (text === undefined) throw refusal('the typed data is not valid UTF-8', 'convert it to UTF-8');
+  if (text === undefined)
+    throw refusal('the typed data is not valid UTF-8', 'convert the typed data to UTF-8');
   const { types, primaryType, domain, message, ...others } = readObject(text, 'the typed data');
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
-    throw refusal(`the typed data has the field ${excerpt(unknown)}`, 'remove it: it would not be signed');
+    throw refusal(
+      `the typed data has the field ${excerpt(unknown)}`,
+      'remove the field: it would not be signed',
+    );
   if (!isObject(types) || !isObject(domain) || !isObject(message) || typeof primaryType !== 'string')
     throw refusal('the typed data lacks types, primaryType, domain or message', 'see EIP-712');
   if (Object.keys(types).length > MAX_TYPES) throw tooLarge(`${MAX_TYPES} types`);
@@ -128,9 +132,9 @@ function isElementary(type: string): boolean {
 function membersOf(type: string, members: Json | undefined): readonly Member[] {
   // A capital, so that no structure is taken for an elementary type.
   if (!/^[A-Z]\w*$/.test(type))
-    throw refusal(`the type ${excerpt(type)} has no usual name`, 'begin it with a capital letter');
+    throw refusal(`the type ${excerpt(type)} has no usual name`, 'begin the name with a capital letter');
   if (!Array.isArray(members) || members.length === 0)
-    throw refusal(`the type ${type} has no members`, 'list at least one, or remove the type');
+    throw refusal(`the type ${type} has no members`, 'list at least one member, or remove the type');
   const read = members.map((member: Json): Member => {
     if (!isObject(member) || Object.keys(member).length !== 2)
       throw refusal(`a member of the type ${type} is not a name and a type`, 'see EIP-712');
@@ -154,7 +158,7 @@ function typesIn(types: Types, type: string): readonly string[] {
       else if (!isElementary(item))
         throw refusal(
           `${excerpt(member.type)}, the type of ${name}.${member.name}, is not known`,
-          'define it, or write an elementary type in full, such as uint256',
+          'define the type, or write an elementary type in full, such as uint256',
         );
     }
   return [...found];
@@ -204,12 +208,16 @@ class Reader {
 
   #hashStruct(type: string, value: Json | undefined, name: string): Uint8Array {
     const members = this.types.get(type)!;
-    if (!isObject(value)) throw refusal(`${name} is not an object of the type ${type}`, 'give one');
+    if (!isObject(value))
+      throw refusal(
+        `${name} is not an object of the type ${type}`,
+        'give an object with the members of that type',
+      );
     const stranger = Object.keys(value).find((key) => !members.some((member) => member.name === key));
     if (stranger !== undefined)
       throw refusal(
         `${name} has ${excerpt(stranger)}, which is not in its type ${type}`,
-        'remove it: it would not be signed',
+        'remove the field: it would not be signed',
       );
     const hashes = members.map((member) =>
       this.encode(member.type, value[member.name], `${name}.${member.name}`),

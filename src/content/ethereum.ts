@@ -87,7 +87,7 @@ function readTransaction(message: Uint8Array, { Transaction }: Library): Transac
   if (message.length > MAX_BYTES)
     throw refusal(
       `the transaction has more than ${MAX_BYTES} bytes`,
-      'make it shorter: nodes refuse it, too',
+      'make the transaction shorter: nodes refuse it, too',
     );
   let transaction: ReturnType<typeof Transaction.fromBytes>;
   try {
@@ -100,18 +100,21 @@ function readTransaction(message: Uint8Array, { Transaction }: Library): Transac
     );
   }
   const { type, isSigned, raw, fee } = transaction;
-  if (isSigned) throw refusal('the transaction is signed already', 'give it without v, r and s');
+  if (isSigned) throw refusal('the transaction is signed already', 'give the transaction without v, r and s');
   if (type !== 'eip1559' && type !== 'eip2930' && type !== 'legacy')
     throw refusal(`the transaction is of type ${type}`, 'use type 2 (EIP-1559)');
   if (!equalBytes(transaction.toBytes(), message))
-    throw refusal('the transaction is not encoded as it has to be', 'let a library for Ethereum write it');
+    throw refusal(
+      'the transaction is not in its canonical encoding',
+      'serialize the transaction with an Ethereum library',
+    );
   const { chainId = 0n, to, value, data, nonce } = raw;
   if (chainId === 0n || chainId > Number.MAX_SAFE_INTEGER)
     throw refusal('the transaction is not for one chain: it has no chain id', 'add the chain id (EIP-155)');
   if (to === '0x')
     throw refusal(
       'the transaction creates a contract, which nobody can read here',
-      'create it with another key',
+      'create the contract with another key',
     );
   const accessList = 'accessList' in raw ? raw.accessList : [];
   return { chain: Number(chainId), nonce, to, value, data: fromHex(data.slice(2))!, fee, accessList };
@@ -140,7 +143,7 @@ function actionOf({ chain, to, value, data }: Transaction, context: Context, lib
   if (token === undefined)
     throw refusal(
       `the transaction calls the contract ${to} on ${chainText(chain)}, which is not in the list of tokens`,
-      'have the token listed if it is one; calls of other contracts cannot be read',
+      'if the contract is a token, add it to the list; calls of other contracts cannot be read',
     );
   if (value !== 0n)
     throw refusal(
@@ -166,7 +169,7 @@ function callOf(token: Token, data: Uint8Array, { addr }: Library): Action {
   if (name === undefined || data.length !== end + 32 || !isPadded)
     throw refusal(
       `the call of ${token.symbol} is none of ${Object.values(FUNCTIONS).join(', ')}`,
-      'use one of these, as a library for Ethereum encodes it; other calls cannot be read',
+      'use one of these functions, as a library for Ethereum encodes it; other calls cannot be read',
     );
   const addresses = starts.map((start) => addr.addChecksum(toHex(data.subarray(start + 12, start + 32))));
   const amount = bytesToBigint(data.subarray(end));

@@ -20,7 +20,7 @@ export const isObject = (value: Json | undefined): value is JsonObject =>
 /** The object that `text` is. Throws `CONTENT`, which calls it `what`, unless it can be read in one way only. */
 export function readObject(text: string, what: string): JsonObject {
   const value = parse(text, what);
-  if (!isObject(value)) throw refusal(`${what} is not a JSON object`, 'write it as {"name": value}');
+  if (!isObject(value)) throw refusal(`${what} is not a JSON object`, 'write an object: {"name": value}');
   checkTokens(text, what);
   checkNames(text, what);
   return value;
@@ -30,7 +30,7 @@ function parse(text: string, what: string): Json {
   try {
     return JSON.parse(text) as Json;
   } catch (error) {
-    throw refusal(`${what} is not valid JSON`, 'let a JSON library write it', error);
+    throw refusal(`${what} is not valid JSON`, 'write the text with a JSON library', error);
   }
 }
 
@@ -46,7 +46,7 @@ function checkTokens(text: string, what: string): void {
     else if (token !== String(Number(token)))
       throw refusal(
         `${what} has the number ${token.slice(0, 40)}, which programs read differently`,
-        `write it as ${Number.isSafeInteger(Number(token)) ? Number(token) : 'a string'}`,
+        `write the number as ${Number.isSafeInteger(Number(token)) ? Number(token) : 'a string'}`,
       );
     if (depth > MAX_DEPTH) throw refusal(`${what} is nested too deeply`, `use at most ${MAX_DEPTH} levels`);
     last = token;
@@ -71,6 +71,6 @@ function checkString(text: string, what: string): void {
   if (/\p{Surrogate}|\0/u.test(text))
     throw refusal(
       `${what} has a text with half a character or a NUL, which programs read differently`,
-      'remove it',
+      'remove that character',
     );
 }

@@ -94,7 +94,7 @@ function readPart(part: string, what: string): JsonObject {
   if (bytes.toString('base64url') !== part)
     throw refusal(`${what} is not base64url as RFC 7515 has it`, 'leave out padding, spaces and + /');
   const text = utf8(bytes);
-  if (text === undefined) throw refusal(`${what} is not valid UTF-8`, 'convert it to UTF-8');
+  if (text === undefined) throw refusal(`${what} is not valid UTF-8`, 'encode the JSON as UTF-8');
   return readObject(text, what);
 }
 
@@ -102,12 +102,15 @@ function readPart(part: string, what: string): JsonObject {
 function checkHeader(header: JsonObject, { key }: Context): void {
   const alg = key.curve === 'P-256' ? 'ES256' : 'ES256K';
   if (header.alg !== alg)
-    throw refusal(`the token's header does not have "alg": "${alg}"`, `a key on ${key.curve} signs with it`);
+    throw refusal(
+      `the token's header does not have "alg": "${alg}"`,
+      `a key on ${key.curve} signs with that algorithm`,
+    );
   for (const [name, value] of Object.entries(header)) {
     if (!['alg', 'typ', 'kid'].includes(name))
       throw refusal(`the token's header has the field ${excerpt(name)}`, 'use alg, typ and kid only');
     if (typeof value !== 'string')
-      throw refusal(`${name} in the token's header is not a text`, 'make it one');
+      throw refusal(`${name} in the token's header is not a text`, 'write the value as a string');
   }
 }
 
@@ -131,7 +134,7 @@ function timeClaim(name: string, value: Json | undefined): number | undefined {
   throw refusal(`the claim ${name} is not a time`, 'give whole seconds since 1970, as a number');
 }
 
-/** Of the year 9999. */
+/** The last second of the year 9999. */
 const LAST_SECOND = 253_402_300_799;
 
 const named = (text: string | undefined): string => (text === undefined ? 'nobody named' : excerpt(text));

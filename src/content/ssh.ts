@@ -70,7 +70,7 @@ function readSignature(message: Uint8Array): Omit<Reading, 'digests'> {
   if (namespace === '' || reserved.length > 0 || hash.length !== HASHES[algorithm])
     throw refusal(
       'the SSH signature has no namespace, or no hash by sha256 or sha512',
-      'let ssh-keygen or git ask for it',
+      'let ssh-keygen or git ask for the signature',
     );
   return {
     summary: `an SSH signature for ${excerpt(namespace)} on a hash`,
@@ -103,7 +103,10 @@ function readLogin(message: Uint8Array, context: Context): Omit<Reading, 'digest
   fields.end();
   if (method !== HOSTBOUND || signs !== 1 || algorithm !== ALGORITHM) throw unreadable();
   if (!equalBytes(key, keyBlob(publicKeyOf(context))))
-    throw refusal('the login is with another key than the one that signs it', 'ask that key');
+    throw refusal(
+      'the login is with another key than the one that signs it',
+      'sign with the key that the login names',
+    );
   const fingerprint = `SHA256:${createHash('sha256').update(host).digest('base64').replace(/=+$/, '')}`;
   const known = context.hosts?.get(fingerprint);
   return {

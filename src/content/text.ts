@@ -29,18 +29,18 @@ export function readText(message: Uint8Array): string {
   )
     throw refusal(
       'the text is in UTF-16, which is not valid UTF-8',
-      'save it as UTF-8: a text is signed byte for byte',
+      'save the text as UTF-8: a text is signed byte for byte',
     );
   if (content === undefined)
-    throw refusal('the message is not a text: it is not valid UTF-8', 'convert it to UTF-8');
+    throw refusal('the message is not a text: it is not valid UTF-8', 'convert the text to UTF-8');
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this is about
   const control = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/.exec(content)?.[0];
   if (control !== undefined)
     throw refusal(
       `the text has the control character U+${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
       control === '\r'
-        ? 'save it with LF as line ends, not CRLF: a text is signed byte for byte'
-        : 'remove it; of control characters, a text has only tabs and line breaks (LF)',
+        ? 'save the text with LF as line ends, not CRLF: a text is signed byte for byte'
+        : 'remove the character; of control characters, a text has only tabs and line breaks (LF)',
     );
   return content;
 }

@@ -20,7 +20,7 @@ function subjectOf(der: Uint8Array): Subject | undefined {
   return second.content[0] === OBJECT_IDENTIFIER ? 'certificate' : 'request';
 }
 
-/** The same for the whole, with algorithm and signature. */
+/** The subject of a whole certificate or request, with algorithm and signature. */
 function signedSubjectOf(der: Uint8Array): Subject | undefined {
   const [content, , signature] = elementsOf(der);
   return content !== undefined && signature?.tag === BIT_STRING ? subjectOf(content.whole) : undefined;
@@ -37,7 +37,7 @@ export function checkUnsigned(message: Uint8Array, subject: Subject): void {
   const offset = elementsOf(message).reduce((rest, { whole }) => rest - whole.length, message.length);
   throw refusal(
     `the message is not encoded in DER as the content of a ${subject}: the ${subject} is signed already`,
-    `to sign its content anew, take that out: openssl asn1parse -in FILE.pem -strparse ${offset} -noout -out content.der`,
+    `to sign its content anew, extract the content: openssl asn1parse -in FILE.pem -strparse ${offset} -noout -out content.der`,
   );
 }
 

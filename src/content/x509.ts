@@ -21,7 +21,7 @@ export const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 /** The library for ASN.1 and X.509. */
 export type Asn1 = typeof import('@peculiar/asn1-schema') & typeof import('@peculiar/asn1-x509');
 
-/** Loads it when it is first needed: it takes a quarter of a second. */
+/** Loads the ASN.1 library when it is first needed: loading takes a quarter of a second. */
 export const loadAsn1 = async (): Promise<Asn1> => ({
   ...(await import('@peculiar/asn1-schema')),
   ...(await import('@peculiar/asn1-x509')),
@@ -43,7 +43,10 @@ export function exactly<T>({ AsnConvert }: Asn1, der: Uint8Array, type: new () =
   } catch {
     // Told below.
   }
-  throw refusal(`${what} is not encoded in DER as X.509 describes it`, 'let a library for X.509 write it');
+  throw refusal(
+    `${what} is not encoded in DER as X.509 describes it`,
+    'use an X.509 library for the encoding',
+  );
 }
 
 /** Attributes of names by their object identifiers. */
@@ -123,7 +126,7 @@ export interface Holder {
   /** See `Facts.names`. */
   readonly names: readonly string[];
   readonly ca: boolean;
-  /** Those of the extended key usage; see `Facts.purposes`. Empty where it names none. */
+  /** The purposes of the extended key usage; see `Facts.purposes`. Empty where it names none. */
   readonly purposes: readonly string[];
   /** What the key usage adds to them. */
   readonly usages: readonly string[];
@@ -158,7 +161,7 @@ function readExtensions(asn1: Asn1, extensions: Iterable<Extension>) {
     if (!Object.hasOwn(EXTENSIONS, extnID) || seen.has(extnID))
       throw refusal(
         `the extension ${extnID} ${seen.has(extnID) ? 'stands twice' : 'cannot be read'}`,
-        `leave it out; known are ${Object.keys(EXTENSIONS).join(', ')}`,
+        `leave the extension out; known are ${Object.keys(EXTENSIONS).join(', ')}`,
       );
     seen.add(extnID);
     const [title, type] = EXTENSIONS[extnID as keyof typeof EXTENSIONS];
@@ -192,14 +195,14 @@ function readExtensions(asn1: Asn1, extensions: Iterable<Extension>) {
 function usageOf(value: KeyUsage): readonly string[] {
   const last = new Uint8Array(value.value).at(-1) ?? 0;
   if (31 - Math.clz32(last & -last) !== value.unusedBits)
-    throw refusal('the key usage is not encoded in DER', 'let a library for X.509 write it');
+    throw refusal('the key usage is not encoded in DER', 'use an X.509 library for the encoding');
   return value.toJSON();
 }
 
 function issuingText({ cA, pathLenConstraint: below }: BasicConstraints): string {
   if (below !== undefined && !(cA && below >= 0))
     throw refusal(
-      'the basic constraints limit a path that cannot be',
+      'the basic constraints have an invalid path length',
       'give pathLenConstraint to a CA only, from 0',
     );
   return cA ? `certificates (levels of issuers below: ${below ?? 'any number'})` : 'nothing';
@@ -217,7 +220,7 @@ function checkOnePlace(attributes: ReturnType<typeof attributesOf>, alternatives
   if (alternatives.length > 0 && other !== undefined)
     throw refusal(
       `the subject names ${excerpt(other[1])}, which is none of the alternative names`,
-      'add it to them, or remove it from the subject',
+      'add the name to the alternative names, or remove it from the subject',
     );
 }
 

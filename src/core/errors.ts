@@ -15,7 +15,10 @@ export const ERROR_CODES = {
   CONFIG: { exit: 2, meaning: 'cluster.json, settings.json or approvals.json is wrong' },
   CERTIFICATE: { exit: 2, meaning: 'a certificate or TLS key is missing, expired or does not match' },
   FILE: { exit: 2, meaning: 'a file cannot be read or written' },
-  FORBIDDEN: { exit: 2, meaning: 'a client of the daemon did not prove who it is, or may not do this' },
+  FORBIDDEN: {
+    exit: 2,
+    meaning: 'a client of the daemon is not authenticated, or lacks the right for a command',
+  },
   CONTENT: {
     exit: 2,
     meaning: 'the content to sign does not match its kind, or cannot be read completely',

@@ -87,7 +87,7 @@ export const CONTROL_SCHEMAS = {
   approvals: z.strictObject({ id, approvals: z.array(personalApprovalSchema).min(1).max(MAX_APPROVALS) }),
   /** The change of the approval policy that follows the one in the receiver's greeting, with what proves it. */
   'policy-change': z.strictObject({
-    /** Who has asked for it. */
+    /** The party that has asked for the change. */
     from: z.string().refine(isPartyName, 'is not the name of a party'),
     /** The encoded content of the request. */
     request: z.custom<Uint8Array>(
@@ -114,11 +114,11 @@ export const CONTROL_SCHEMAS = {
   failed: z.strictObject({ id, attempt: z.int().min(0).max(MAX_ATTEMPTS), code, reason }),
   /** Start nothing new on the key of this request, and report when your own operations on it are over. Or go on. */
   reserve: z.strictObject({ id, turn, on: z.boolean() }),
-  /** They are over. Or the key is reserved for another request (`busy`), or this one is not approved here (`unknown`). */
+  /** The operations on the key are over. Or the key is reserved for another request (`busy`), or this one is not approved here (`unknown`). */
   reserved: z.strictObject({ id, turn, answer: z.enum(['reserved', 'busy', 'unknown']) }),
   /** The sender's request is over: done, or given up. */
   end: z.strictObject({ id, done: z.boolean(), code, reason }),
-  /** It is over at the sender, too, and takes no room there any more. */
+  /** The request is over at the sender, too, and takes no room there any more. */
   ended: z.strictObject({ id }),
   /** The sender has a verified backup of each of these shares of its own. `anew`: what it told before does not count. */
   'backed-up': z.strictObject({
@@ -131,7 +131,7 @@ export const CONTROL_SCHEMAS = {
   certificate: z.strictObject({ sharing: recordField, certificate: confirmationSchema }),
   /** The days of a deleted key ended `at` this time, milliseconds since 1970, by the sender's clock. Does the receiver agree? */
   deletion: z.strictObject({ id, key: keyIdField, at: z.int().min(0) }),
-  /** It does. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */
+  /** The sender agrees. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */
   'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
   /** Make presignatures now, for the sender to use. */
   presign: z.strictObject({

@@ -28,7 +28,7 @@ export class Metrics {
     this.#requests = new Counter({
       registers,
       name: `${PREFIX}requests_total`,
-      help: 'Requests, by operation and asker',
+      help: 'Requests, by operation and initiator',
       labelNames: ['operation', 'asker'],
     });
     this.#decisions = new Counter({
@@ -81,7 +81,7 @@ export class Metrics {
     gauge('link_up', 'Whether the link to a peer is up', ['peer'], ({ links }, set) => {
       for (const { peer, up } of links) set(up ? 1 : 0, { peer });
     });
-    gauge('link_round_trip_seconds', 'Time to a peer and back', ['peer'], ({ links }, set) => {
+    gauge('link_round_trip_seconds', 'Round-trip time to a peer', ['peer'], ({ links }, set) => {
       for (const { peer, roundTripMillis } of links)
         if (roundTripMillis !== undefined) set(roundTripMillis / 1000, { peer });
     });

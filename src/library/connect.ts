@@ -25,7 +25,7 @@ export interface SocketAddress {
 
 /** The address where a daemon serves applications, and the secrets of a client. */
 export interface HttpsAddress {
-  /** Such as `https://localhost:8443`, or `https://gateway.example/mpc` behind a proxy. */
+  /** The daemon's URL, such as `https://localhost:8443`, or `https://gateway.example/mpc` behind a proxy. */
   readonly url: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -40,7 +40,7 @@ export interface Message {
 }
 
 export interface SignOptions {
-  /** Its abortion ends the waiting. Over the control socket it also withdraws the request. */
+  /** Aborting the signal ends the waiting. Over the control socket it also withdraws the request. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -85,7 +85,7 @@ export class Key {
     return this.#facts.keyId;
   }
 
-  /** Of a derived key, such as `0/5`. */
+  /** The path of a derived key, such as `0/5`. */
   get path(): string | undefined {
     return this.#facts.path;
   }
@@ -104,7 +104,7 @@ export class Key {
     return fromHex(this.#facts.publicKey)!;
   }
 
-  /** Of a key on secp256k1. */
+  /** The Ethereum address of a key on secp256k1. */
   get ethereumAddress(): `0x${string}` | undefined {
     return this.#facts.ethereum as `0x${string}` | undefined;
   }
@@ -131,7 +131,9 @@ export class Key {
     const items = Array.from(messages, (message) => itemOf(message, this.path));
     const { signatures } = await this.#door.sign({ key: this.id, items }, signal);
     if (signatures === undefined)
-      throw new MpcError('UNDECIDED', 'the daemon did not get the signature', { hint: 'ask its receiver' });
+      throw new MpcError('UNDECIDED', 'the daemon did not get the signature', {
+        hint: 'ask the receiver of the signature',
+      });
     return signatures.map(
       ({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery),
     );

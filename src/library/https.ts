@@ -85,8 +85,8 @@ export class HttpsDoor implements Door {
     for (const [name, value] of Object.entries({ accessKeyId, secretAccessKey }))
       checkArgument(
         typeof value === 'string' && /^[!-~]+$/.test(value.trim()),
-        `${name} is missing, or has characters that do not belong in it`,
-        'give it as `ecdsa-mpc clients add` has shown it',
+        `${name} is missing, or has invalid characters`,
+        'give the value as `ecdsa-mpc clients add` has shown it',
       );
     const path = parsed.pathname.replace(/\/+$/, '');
     // `/v1` alone is the beginning of the daemon's own routes, and no place behind a proxy.
@@ -120,7 +120,7 @@ export class HttpsDoor implements Door {
         const pause = PAUSES_MILLIS[failures];
         if (pause === undefined)
           throw new MpcError('UNREACHABLE', `the request ${id} may still be signed: ${cause.message}`, {
-            hint: 'ask for the same again: within ten minutes of its end, the daemon answers with that request',
+            hint: 'repeat the call: within ten minutes of its end, the daemon answers with that request',
             cause,
           });
         failures += 1;

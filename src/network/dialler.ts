@@ -102,6 +102,6 @@ function dialProblem(error: unknown, address: string): string {
   if (error instanceof HandshakeError) return error.message;
   const { code, message } = error as NodeJS.ErrnoException;
   if (code === undefined) return `${message} (${address})`;
-  if (code.startsWith('ERR_SSL')) return `what listens there is no party: ${code} (${address})`;
+  if (code.startsWith('ERR_SSL')) return `the server at this address is not a party: ${code} (${address})`;
   return `${DIAL_PROBLEMS[code] ?? code} (${address})`;
 }

@@ -99,7 +99,7 @@ function callerOf(
   if (verdict.refusal === undefined)
     return { link: cluster.link(verdict.party), certificate: verdict.certificate };
   if (verdict.claimed !== undefined && verdict.claimed !== cluster.self) {
-    const problem = `a connection in its name was refused: ${REFUSALS[verdict.refusal]}`;
+    const problem = `a connection in the name of this peer was refused: ${REFUSALS[verdict.refusal]}`;
     cluster.link(verdict.claimed).noteHearsay(problem);
   }
   throw refused(verdict.refusal);

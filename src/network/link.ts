@@ -82,7 +82,7 @@ export class Link {
     return this.#problem;
   }
 
-  /** Of the last ping that was answered. */
+  /** The round-trip time of the last ping that was answered. */
   get roundTripMillis(): number | undefined {
     return this.#roundTripMillis;
   }
@@ -307,7 +307,7 @@ export class Link {
     connection.destroy('the peer has left');
     this.#logger.info({ peer: this.peer }, 'peer left');
     this.#lose(`${this.peer} has ended`, `read what ${this.peer} printed last`);
-    this.note('it has ended');
+    this.note('the peer has ended');
   }
 
   /** Forgets the present connection, and returns it. */

@@ -19,10 +19,10 @@ export const REFUSALS = {
   'other-party': 'the certificate is of another party',
   fingerprint: 'the certificate is not the one whose fingerprint cluster.json gives',
   'other-name': 'the name in the first frame is not the one in the certificate',
-  malformed: 'what it sends is not the protocol of this program',
+  malformed: 'the data received are not in the protocol of this program',
   superseded: 'another process has been started under the same name',
-  unacknowledged: 'it does not acknowledge what it is sent',
-  inconsistent: 'it leaves out or repeats messages, or acknowledges some that were never sent',
+  unacknowledged: 'messages are not acknowledged',
+  inconsistent: 'messages are left out or repeated, or acknowledged though never sent',
 } as const;
 
 export type Refusal = keyof typeof REFUSALS;
@@ -42,5 +42,5 @@ export const refusalOfPeer = (refusal: Refusal): string =>
 /** What the user of this party reads when a peer refuses it. */
 export function refusalByPeer(refusal: Refusal | undefined): string {
   const reason = refusal === undefined ? 'for an unknown reason' : REFUSALS[refusal];
-  return `it refuses this party: ${reason.replace(/^the certificate/, "this party's certificate")}`;
+  return `the peer refuses this party: ${reason.replace(/^the certificate/, "this party's certificate")}`;
 }

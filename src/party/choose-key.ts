@@ -27,7 +27,7 @@ export function chooseKey(store: Keystore, wanted: string | undefined): StoredKe
   const keys = store.list();
   if (keys.length + damaged === 0)
     throw new MpcError('USAGE', `${folder} holds no key yet`, {
-      hint: 'make one with `ecdsa-mpc keygen`, or recover one with `ecdsa-mpc backup recover`',
+      hint: 'make a key with `ecdsa-mpc keygen`, or recover one with `ecdsa-mpc backup recover`',
     });
   const what =
     wanted === undefined
@@ -43,7 +43,7 @@ export function chooseKey(store: Keystore, wanted: string | undefined): StoredKe
   throw new MpcError('USAGE', what, { hint: `the keys in ${folder}: ${shown.join(', ')}${more}${unread}` });
 }
 
-/** So many keys are named in an error. */
+/** The most keys that are named in an error. */
 const MAX_SHOWN = 20;
 
 /** Throws `USAGE` for a key that is pending: not all of its parties are known to have stored it. */
@@ -52,7 +52,7 @@ export function checkComplete(key: StoredKey): void {
   if (!isPending(newest)) return;
   const id = printId(key.keyId);
   throw new MpcError('USAGE', `the key ${id} is pending: its ${newest.origin} was cut off`, {
-    hint: `complete it first: run \`ecdsa-mpc ${newest.origin}\` again`,
+    hint: `complete the key first: run \`ecdsa-mpc ${newest.origin}\` again`,
   });
 }
 

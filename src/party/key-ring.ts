@@ -44,7 +44,7 @@ import { openSession, type SessionContext } from './session.js';
 /** What belongs to one operation. Nothing here outlives it: other operations may use what it has loaded. */
 export interface OperationContext {
   readonly session: SessionContext;
-  /** Names of its sessions begin with it. New in the process each time, and the same at all participants. */
+  /** The prefix of the names of the operation's sessions. New in the process each time, and the same at all participants. */
   readonly name: string;
   readonly emit: EventSink;
   readonly clock: Clock;
@@ -54,7 +54,7 @@ export interface OperationContext {
 export interface KeyUse {
   readonly operation: string;
   readonly parties: readonly PartyName[];
-  /** What they must agree on besides. */
+  /** What the participants must agree on besides. */
   readonly terms?: Descriptor | undefined;
   /**
    * Whether other operations may be using the key at the same time. Then nothing is done that would disturb them: if
@@ -218,7 +218,7 @@ export class KeyRing {
     const key = printId(keyId);
     if (this.#confirming.has(key))
       throw new MpcError('USAGE', `a new sharing of the key ${key} is being confirmed`, {
-        hint: 'wait until that has ended, and start again',
+        hint: 'wait until the confirmation has ended, and start again',
       });
     this.#confirming.add(key);
     try {
@@ -284,7 +284,7 @@ export class KeyRing {
     // Another operation may have voided it since the participants chose it.
     if (this.#void.has(printId(id)))
       throw new MpcError('NOT_ALONE', `the set-up of the key ${printId(keyId)} has become void`, {
-        hint: 'start again: the next use of the key makes a new one',
+        hint: 'start again: the next use of the key makes a new set-up',
       });
     using stored = this.store.loadSetup(keyId, shid, id);
     const state = multiplication.restore(stored.state);

@@ -34,11 +34,11 @@ export interface PartyOptions {
   readonly signal: AbortSignal;
   readonly emit: EventSink;
   readonly logger: TransportLogger;
-  /** How many worker threads it may start; default one for each core. */
+  /** How many worker threads the party may start; default one for each core. */
   readonly threads?: number | undefined;
 }
 
-/** Told of what peers do outside of sessions. */
+/** Called with what peers do outside of sessions. */
 export type PeerHandler = Required<Pick<SessionRouterOptions, 'control' | 'lost' | 'refuse'>> & {
   /** The link to `peer` has gone up or down. */
   readonly link: (peer: PartyName, up: boolean) => void;
@@ -120,7 +120,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
   const { transport } = started;
   let { certificate }: { certificate: Certificate } = started;
   if (engineName() === 'bigint') {
-    const reason = 'OpenSSL cannot do it here: slow, and not in constant time';
+    const reason = 'OpenSSL cannot compute powers here; BigInt is slow, and not in constant time';
     logger.warn({ reason }, 'exponentiation falls back to BigInt');
   }
 

@@ -13,7 +13,7 @@ import type { Sharing } from '../protocol/key-share.js';
 export interface Quorum {
   /** Exactly the parties that sign, in the order of their names. */
   readonly quorum: readonly PartyName[];
-  /** Those of them that get the signature. */
+  /** The signers that get the signature. */
   readonly receivers: readonly PartyName[];
 }
 
@@ -64,7 +64,7 @@ export interface PeerState {
 }
 
 /**
- * The same for a daemon's user: of the parties that can be reached, those who sign with `self`. Parties that have failed
+ * Chooses the quorum for a daemon's user: of the parties that can be reached, those who sign with `self`. Parties that have failed
  * lately are chosen last. The receiver is `self` by default. Throws `USAGE` for a quorum that cannot sign or is without `self`, `UNREACHABLE` when too few can be reached.
  */
 export function chooseQuorum(
@@ -77,7 +77,7 @@ export function chooseQuorum(
     const { quorum } = resolveQuorum(parties, policy, wanted);
     if (quorum.includes(self)) return resolveQuorum(parties, policy, wanted, receiver);
     throw new MpcError('USAGE', `${self} asks and would not sign: the quorum is ${quorum.join(', ')}`, {
-      hint: `have one of them ask, or name others with ${self} in --quorum`,
+      hint: `ask at a member of the quorum, or name a quorum with ${self} in --quorum`,
     });
   }
   const all = parties.filter((name) => name === self || isUp(name));
@@ -88,8 +88,8 @@ export function chooseQuorum(
     });
   const chosen = around(self, policy, new Set(all), failuresOf) ?? [];
   if (chosen.includes(self)) return resolveQuorum(parties, policy, chosen, receiver);
-  throw new MpcError('USAGE', `${self} is not needed by those who can be reached: ${all.join(', ')}`, {
-    hint: `have another party ask, or name others with ${self} in --quorum`,
+  throw new MpcError('USAGE', `${self} is not needed by the parties that can be reached: ${all.join(', ')}`, {
+    hint: `ask at another party, or name a quorum with ${self} in --quorum`,
   });
 }
 

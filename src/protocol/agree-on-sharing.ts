@@ -60,7 +60,7 @@ const pendingError = (): MpcError =>
     'DISAGREEMENT',
     'the key is pending: not all of its parties have confirmed that they have stored it',
     {
-      hint: 'complete it first, with all of its parties: run keygen, or refresh with this key, at each of them',
+      hint: 'complete the key first, with all of its parties: run keygen, or refresh with this key, at each of them',
     },
   );
 

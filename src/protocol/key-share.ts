@@ -44,7 +44,7 @@ export interface KeyShare extends Disposable {
   readonly self: PartyName;
   /** x_i, 32 bytes big-endian. */
   readonly x: Secret;
-  /** That all parties have stored their shares, where this is known. */
+  /** The proof that all parties have stored their shares, where this is known. */
   readonly confirmation?: Confirmation | undefined;
 }
 

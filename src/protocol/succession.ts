@@ -12,7 +12,7 @@ import { isSameSharing } from './stored-sharing.js';
 /** A sharing of which a participant tells the others. */
 export interface KnownSharing {
   readonly sharing: Sharing;
-  /** Whether it has the proofs of all parties. */
+  /** Whether the participant has the proofs of all parties. */
   readonly confirmed: boolean;
 }
 
@@ -56,7 +56,7 @@ export async function nextEpoch(
   // Otherwise attempts that build on attempts would bring this party beyond the limit of the sharing in force.
   if (next > limitAfter(confirmed))
     throw new MpcError('DISAGREEMENT', `${run.self} has not seen epoch ${epoch} confirmed`, {
-      hint: 'ask again: daemons hand the proof on',
+      hint: 'ask again: daemons hand the confirmation on',
     });
   return next;
 }
@@ -94,7 +94,7 @@ export function checkSuccession(
     if (isSatisfied(policy, new Set(absent)))
       throw refused(
         `${absent.join(', ')} are not here, and could use their shares of epoch ${epoch}`,
-        'have them take part, or name those whose shares are gone for good with --lost',
+        'have these parties take part, or name those whose shares are gone for good with --lost',
       );
   }
 

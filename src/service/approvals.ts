@@ -67,7 +67,7 @@ function openRequest(daemon: Daemon, id: string): ApprovalRequest {
   const valid = own ?? daemon.participant.list().find(({ request }) => request.id === id)?.valid;
   if (valid !== undefined) return approvalRequest(valid);
   throw new MpcError('USAGE', 'there is no open request of that id', {
-    hint: 'list them: ecdsa-mpc requests',
+    hint: 'list the open requests: ecdsa-mpc requests',
   });
 }
 

@@ -122,7 +122,7 @@ export function describeKey(key: StoredKey): KeyDescription {
   };
 }
 
-/** So many errors of damaged keys are told. Their number is in the metrics. */
+/** The most errors of damaged keys that are listed. Their number is in the metrics. */
 const MAX_DAMAGED = 10;
 
 /** The first of the `listed` keys whose ids come after `after`, and what is wrong with others. */
@@ -140,7 +140,7 @@ export function describeKeys(
   };
 }
 
-/** So many messages of a request are in lists. A list is read by people, and must not grow with what peers ask for. */
+/** The most messages of a request in a list. A list is read by people, and must not grow with what peers ask for. */
 const LISTED = 3;
 
 /** Requests that have not ended, the oldest first. */
@@ -186,7 +186,7 @@ export function describeWholeRequest(daemon: Daemon, self: PartyName, id: string
   const request = describeRequests(daemon, self).find((each) => each.id === id);
   if (request === undefined)
     throw new MpcError('USAGE', 'there is no open request of that id', {
-      hint: 'list them: ecdsa-mpc requests',
+      hint: 'list the open requests: ecdsa-mpc requests',
     });
   const own = daemon.initiator.list().find((each) => each.request.id === id)?.request;
   const other = daemon.participant.list().find((each) => each.request.id === id)?.valid;
@@ -249,7 +249,7 @@ export function describeStatus({ context, daemon, party, version, since, approva
   };
 }
 
-/** So many keys without all backups are named. */
+/** The most keys without all backups that are named. */
 const MAX_MISSING = 10;
 
 export const describeBackups = (missing: readonly MissingBackups[], keys: number): Status['backups'] => ({

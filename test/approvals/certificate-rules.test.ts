@@ -162,15 +162,15 @@ test('a request for a certificate is judged by the purposes that it asks for', a
 test('days is the larger of the lifetime and the time left', async () => {
   assert.equal(
     await said(SERVERS, { begins: 3650 * DAY }),
-    'it is valid for 3740 days from now, and 90 are allowed',
+    'the certificate or token is valid for 3740 days from now, and 90 are allowed',
   );
   assert.equal(
     await said(SERVERS, { begins: 3_600_000 }),
-    'it is valid for 91 days from now, and 90 are allowed',
+    'the certificate or token is valid for 91 days from now, and 90 are allowed',
   );
   assert.equal(
     await said(SERVERS, { begins: -30 * DAY, days: 91 }),
-    'it is valid for 91 days, and 90 are allowed',
+    'the certificate or token is valid for 91 days, and 90 are allowed',
   );
   assert.equal(await said(SERVERS, { begins: 60 * DAY, days: 30 }), 'approved');
   // The clock of its author is a minute ahead.

@@ -31,7 +31,7 @@ test('people read what a change adds, removes and replaces, and what it may not 
   );
   assert.deepEqual(newWarnings(before, after), [
     '"payments to known payees" can never be met: it needs 2 people, and 1 can approve',
-    '"new" has keys disabled, or their kinds changed, and no person sees it',
+    '"new" lets keys be disabled, or their kinds changed, without a person\'s approval',
     '"new" needs fewer people than "payments to known payees", and they can enable its key, or change what the key signs',
     '"changes of this file" lets one person change this file, and so everything',
     '"changes of this file" needs fewer people than "payments to known payees", and they can remove that rule',

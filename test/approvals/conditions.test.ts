@@ -38,6 +38,6 @@ test('a test of the policy that fails by the hours of a rule names that rule, an
     tests: [{ name: 'evening', request, at: '2026-03-02T20:00:00Z', expect: 'approved' }],
   };
   assert.throws(() => readApprovalPolicy(JSON.stringify(file), 'approvals.json'), {
-    hint: 'correct one of them: "office hours": it is for mon, 08:00 to 17:00 (UTC)',
+    hint: 'correct the test or the rules: "office hours": the rule is for mon, 08:00 to 17:00 (UTC)',
   });
 });

@@ -73,8 +73,8 @@ test('text that has two meanings, or hides something, is refused', () => {
   );
   refusedText(sound.replace('"amount"', '"аmount"'), 'line 1 has the character \\u{430}', /ASCII/);
   refusedText(`\n${sound}\r\n`, 'line 2 has the character \\u{d}', /line ends of Unix/);
-  refusedText(`${sound}${' '.repeat(131_072)}`, 'it is longer than 131072 bytes', /shorten/);
-  refusedText(sound.replace('"approvals":2', '"approvals":2e0'), /number 2e0/, /write it as 2/);
+  refusedText(`${sound}${' '.repeat(131_072)}`, 'the file is longer than 131072 bytes', /shorten/);
+  refusedText(sound.replace('"approvals":2', '"approvals":2e0'), /number 2e0/, /write the number as 2/);
 });
 
 test('unknown fields are named, with those that there are', () => {
@@ -140,13 +140,13 @@ test('names must lead somewhere', () => {
   refused((file) => file.groups.treasury!.push('dora'), 'groups.treasury[3] "dora" is not in people');
   refused(
     (file) => Object.assign(file.lists, { treasury: [] }),
-    'groups.treasury and lists.treasury have one name',
+    'groups.treasury and lists.treasury have the same name',
   );
   refused((file) => file.lists.payees!.push('@others'), 'lists.payees[1] "@others" is no text for a list');
   refused((file) => file.lists.payees!.push('0x12'), 'rules[0].to has "0x12", which is no address');
   refused((file) => {
     file.rules[1]!.name = file.rules[0]!.name;
-  }, 'rules[1].name is "payments to known payees", as that of another rule');
+  }, 'rules[1].name is "payments to known payees", the name of another rule');
   refused(
     (file) => file.tests.push(example({ approvals: { dora: 'alice' } })),
     'tests[0].approvals.dora is not in people',
@@ -185,15 +185,15 @@ test('a passkey is a key of one person, in one encoding', () => {
   };
   refused(
     (file) => Object.assign(file.people, { dora: { passkeys: [passkey] } }),
-    'people.dora.passkeys[0].id is that of a passkey of ann',
+    'people.dora.passkeys[0].id belongs to a passkey of ann',
   );
   refused(
     (file) => Object.assign(file.people, { dora: { passkeys: [{ ...passkey, id: 'AAAA' }] } }),
-    'people.dora.passkeys[0].key is that of a passkey of ann',
+    'people.dora.passkeys[0].key belongs to a passkey of ann',
   );
   refused(
     (file) => file.people.ann!.passkeys.push({ ...passkey }),
-    'people.ann.passkeys[1].id is that of a passkey of ann',
+    'people.ann.passkeys[1].id belongs to a passkey of ann',
   );
   refused((file) => Object.assign(file.people.ann!, { passkeys: [] }), 'people.ann.passkeys is empty');
   refused(withKey({ id: 'AAB' }), 'people.ann.passkeys[0].id "AAB" is not base64url');
@@ -249,7 +249,7 @@ test('consoles are pages that can use the passkeys, one for each party', () => {
     refused(at(rpId, 'https://bob.example.com'), `rpId "${rpId}" is not a domain`);
   refused((file) => {
     file.consoles.bob = file.consoles.alice!;
-  }, 'consoles.bob is that of alice, too');
+  }, 'consoles.bob is also the console of alice');
 });
 
 test('a condition that means nothing without another one is refused', () => {
@@ -265,7 +265,7 @@ test('a condition that means nothing without another one is refused', () => {
   refused(
     (file) => Object.assign(file.rules[1]!, { amount: '1' }),
     'rules[1].amount is about what is signed',
-    /sign only/,
+    /only in rules for sign/,
   );
   refused((file) => Object.assign(file.rules[1]!, { ca: true }), 'rules[1].ca is about what is signed');
   refused(

@@ -58,7 +58,7 @@ test('approvals in a log are verified again, and must be enough for what they ha
   const [missing] = await faultsIn(events.toSpliced(first, 1));
   assert.match(
     missing ?? '',
-    /^approves [0-9a-f]{64} without the approvals that "two people" needs: it waits for 1 more/,
+    /^approves [0-9a-f]{64} without the approvals that its rule needs; "two people": waits for 1 more/,
   );
   for (const [records, fault] of [
     [

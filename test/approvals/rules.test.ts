@@ -85,14 +85,14 @@ test('a request is approved when enough people have approved at enough consoles'
   assert.deepEqual(approved.verdicts[1], {
     rule: 'changes of this file',
     state: 'refuses',
-    reasons: ['it is for approvals'],
+    reasons: ['the rule is for approvals'],
   });
 });
 
 test('what no rule allows is rejected', () => {
   assert.deepEqual(judged(rules()), ['rejected']);
   const others = rules({ operation: 'refresh', approvals: 0 }, { operation: 'approvals', approvals: 1 });
-  assert.deepEqual(judged(others), ['rejected', 'it is for refresh']);
+  assert.deepEqual(judged(others), ['rejected', 'the rule is for refresh']);
   assert.equal(
     judge(others, request({ operation: 'refresh', messages: [] }), [], circumstances()).decision,
     'approved',
@@ -149,7 +149,7 @@ test('conditions on certificates, logins and tokens', () => {
     assert.equal(judgeFacts(web, 'certificate', { ...certificate, names: [name] })[0], 'rejected', name);
   assert.deepEqual(judgeFacts(web, 'certificate', { ...certificate, days: 91 }), [
     'rejected',
-    'it is valid for 91 days, and 90 are allowed',
+    'the certificate or token is valid for 91 days, and 90 are allowed',
   ]);
   const ca = { ...certificate, ca: true };
   assert.deepEqual(judgeFacts(web, 'certificate', ca), ['rejected', 'the certificate makes its holder a CA']);
@@ -172,11 +172,11 @@ test('conditions on certificates, logins and tokens', () => {
   ]);
   assert.deepEqual(judgeFacts(token, 'jwt', { issuer: 'ci', audience: ['b'], expires: expires + 1 }), [
     'rejected',
-    'it is valid for 2 days, and 1 are allowed',
+    'the certificate or token is valid for 2 days, and 1 are allowed',
   ]);
   assert.deepEqual(judgeFacts(token, 'jwt', { issuer: 'ci', audience: ['b'] }), [
     'rejected',
-    'how long it is valid is not known',
+    'the lifetime is not known',
   ]);
   assert.deepEqual(judgeFacts({ subject: 'x' }, 'jwt', { subject: 'ann"\u202e' }), [
     'rejected',
@@ -372,7 +372,7 @@ test('an emptied list or group lets nobody and nothing through', () => {
   });
   assert.deepEqual(judged(nobody, request(), given('ann@alice', 'bea@bob')), [
     'rejected',
-    'it needs 2 approvals of @treasury, and only 0 can be given',
+    'the rule needs 2 approvals of @treasury, and only 0 can be given',
   ]);
 });
 
@@ -431,7 +431,7 @@ test('a file is accepted only if its rules decide its tests as these say', () =>
   assert.throws(() => accept({ ...example, expect: 'waiting' }), {
     code: 'CONFIG',
     message: 'approvals.json: tests[0] ("two of the treasury") expects waiting, and the rules say approved',
-    hint: 'correct one of them: "payments to known payees" allows it',
+    hint: 'correct the test or the rules: "payments to known payees" allows the request',
   });
   assert.throws(
     () => accept({ ...example, expect: 'approved' }, { ...example, approvals: {}, expect: 'rejected' }),
@@ -447,7 +447,7 @@ test('a rule for the terms of keys allows no deletion', () => {
   const removal = request({ operation: 'delete', messages: [] });
   const policy = rules({ operation: 'terms', approvals: 0 });
   assert.deepEqual(judged(policy, change), ['approved']);
-  assert.deepEqual(judged(policy, removal), ['rejected', 'it is for terms']);
+  assert.deepEqual(judged(policy, removal), ['rejected', 'the rule is for terms']);
   assert.deepEqual(judged(rules({ operation: 'delete', approvals: 0 }), removal), ['approved']);
 });
 
@@ -483,7 +483,7 @@ test('a rule refuses at once if the request stands at too few consoles', () => {
   ])
     assert.deepEqual(among(...parties), [
       'rejected',
-      'it needs 3 consoles, and the request stands at 2 only',
+      'the rule needs 3 consoles, and the request is shown at only 2',
     ]);
 });
 

@@ -51,7 +51,8 @@ test('rules that can never be met, and those that others make useless', () => {
     ['"payments to known payees" allows nothing: @payees is empty'],
   );
   // A wide rule of fewer approvals makes a strict one useless, wherever it stands.
-  const useless = '"payments to known payees" is of no use: "new" allows all of it with no more approvals';
+  const useless =
+    '"payments to known payees" is of no use: "new" allows the same requests with no more approvals';
   assert.deepEqual(ofRule({}), [useless]);
   assert.deepEqual(
     ofRule({ key: ['treasury', 'other'], fee: '0.05', asset: 'USDC', chain: 1, function: 'transfer' }),
@@ -77,7 +78,9 @@ test('rules that can never be met, and those that others make useless', () => {
 
 test('what is signed without a person has limits', () => {
   const automatic = (fields: Record<string, unknown>) => ofRule({ approvals: 0, ...fields }).slice(-1);
-  assert.deepEqual(automatic({ key: 'other' }), ['"new" has everything signed, and no person sees it']);
+  assert.deepEqual(automatic({ key: 'other' }), [
+    '"new" lets everything be signed without a person\'s approval',
+  ]);
   const small = { key: 'other', asset: 'USDC', chain: 1, function: 'transfer', amount: '10', fee: '0.01' };
   assert.deepEqual(automatic({ ...small, function: undefined, perDay: '100' }), [
     '"new" also lets somebody take USDC later, by approve and permit: add function',
@@ -89,12 +92,14 @@ test('what is signed without a person has limits', () => {
   ]);
   assert.deepEqual(automatic({ ...small, perDay: '100', fee: undefined, function: 'permit' }), []);
   assert.deepEqual(automatic({ operation: 'terms', key: 'other' }), [
-    '"new" has keys disabled, or their kinds changed, and no person sees it',
+    '"new" lets keys be disabled, or their kinds changed, without a person\'s approval',
   ]);
   assert.deepEqual(automatic({ operation: 'reshare', key: 'other' }), [
-    '"new" has keys given to other holders, and no person sees it',
+    '"new" lets keys be given to other holders without a person\'s approval',
   ]);
-  assert.deepEqual(automatic({ operation: 'delete' }), ['"new" has keys deleted, and no person sees it']);
+  assert.deepEqual(automatic({ operation: 'delete' }), [
+    '"new" lets keys be deleted without a person\'s approval',
+  ]);
   assert.deepEqual(automatic({ operation: 'refresh' }), []);
 });
 
@@ -158,7 +163,7 @@ test('more consoles than a signature has signers', () => {
       signers === undefined ? undefined : parsePolicy(signers, parties),
     );
   const warning =
-    '"new" can never be met with a key that 2 parties sign: it needs 3 consoles, and a request stands only at those of its signers';
+    '"new" can never be met with a key that 2 parties sign: it needs 3 consoles, and a request is shown only at the consoles of its signers';
   for (const signers of [
     undefined,
     { threshold: 2, of: parties },

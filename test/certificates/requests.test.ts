@@ -672,7 +672,7 @@ test('a certificate with which the party could not run is not installed', async 
   copyFileSync(good, alice.caCertPath);
   await check(good, { message: /rootCA\.pem is not a root CA certificate/ });
   rmSync(alice.caCertPath);
-  await check(good, { message: /rootCA\.pem does not exist/, hint: /copy it here/ });
+  await check(good, { message: /rootCA\.pem does not exist/, hint: /copy the certificate here/ });
 });
 
 test('a certificate that is not the pinned one is not installed', async () => {

@@ -333,7 +333,7 @@ test('what belongs to another user is that user’s to change', { skip: process.
   const refusal = (at: string) => ({
     code: 'FILE',
     message: `${at} belongs to another user (id 12345), who can change it`,
-    hint: "run this as that user: sudo -u '#12345' ecdsa-mpc …",
+    hint: "run the command as that user: sudo -u '#12345' ecdsa-mpc …",
   });
   assert.throws(() => checkUnalterable(file), refusal(file));
   chownSync(file, 0, 0);

@@ -248,7 +248,7 @@ test('a certificate that programs could take for another is refused', { skip }, 
       (limits): Case => [
         ({ extensions }) =>
           extensions!.splice(0, 1, extension(x509.id_ce_basicConstraints, new x509.BasicConstraints(limits))),
-        /limit a path/,
+        /invalid path length/,
       ],
     ),
     ...[[0x80], [0], [0, 5], Array<number>(21).fill(1)].map(

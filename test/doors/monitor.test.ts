@@ -76,7 +76,7 @@ test('there is nothing else', async () => {
 
 test('a page that fails says why in the log only', async () => {
   const { status, body } = await ask('/faulty');
-  assert.deepEqual([status, body], [500, 'failed; the log says more\n']);
+  assert.deepEqual([status, body], [500, 'the monitor has failed; the log of the daemon says more\n']);
   assert.deepEqual(failures, [new Error('a secret')]);
 });
 

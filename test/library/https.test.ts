@@ -148,7 +148,7 @@ test('a faulty address is refused at once', async () => {
     [{ ...address, url: 'localhost:8443' }, /https:\/\//],
     [{ ...address, url: 'http://localhost' }, /https:\/\//],
     [{ ...address, accessKeyId: undefined }, /accessKeyId is missing/],
-    [{ ...address, secretAccessKey: 'two\nlines' }, /^secretAccessKey is missing, or has characters/],
+    [{ ...address, secretAccessKey: 'two\nlines' }, /^secretAccessKey is missing, or has invalid characters/],
   ];
   for (const [faulty, message] of cases)
     await assert.rejects(connect(faulty as never), { name: 'MpcError', code: 'USAGE', message });

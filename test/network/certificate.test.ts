@@ -93,10 +93,10 @@ test('names are whole DNS names: no part, no wildcard, no address, no common nam
 
 test('each side is told whose certificate is refused', () => {
   assert.equal(refusalOfPeer('expired'), 'its certificate has expired');
-  assert.equal(refusalByPeer('expired'), "it refuses this party: this party's certificate has expired");
+  assert.equal(refusalByPeer('expired'), "the peer refuses this party: this party's certificate has expired");
   assert.equal(refusalOfPeer('superseded'), REFUSALS.superseded);
-  assert.equal(refusalByPeer('superseded'), `it refuses this party: ${REFUSALS.superseded}`);
-  assert.equal(refusalByPeer(undefined), 'it refuses this party: for an unknown reason');
+  assert.equal(refusalByPeer('superseded'), `the peer refuses this party: ${REFUSALS.superseded}`);
+  assert.equal(refusalByPeer(undefined), 'the peer refuses this party: for an unknown reason');
 });
 
 test('every refusal survives the wire, and unknown ones are undefined', () => {

@@ -104,7 +104,7 @@ test('closing first delivers what is queued, then says goodbye', TIMEOUT, async 
   assert.equal(alice.lost[0]?.error.message, 'bob has ended');
   assert.deepEqual(alice.lost[0]?.error.culprits, ['bob']);
   await assert.rejects(alice.send('bob', 'nobody there'), { code: 'PEER_LEFT' });
-  assert.deepEqual(alice.transport.problems, { bob: 'it has ended' });
+  assert.deepEqual(alice.transport.problems, { bob: 'the peer has ended' });
   assert.deepEqual(bob.lost, [], 'who closes is not told of losses');
   await closeAll(alice);
 });

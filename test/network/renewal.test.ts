@@ -313,7 +313,7 @@ test(
     await bob.ready();
     await closeAll(bob);
     await alice.until(() => !alice.transport.peerFacts('bob').up);
-    assert.deepEqual(alice.transport.peerFacts('bob'), { ...down, problem: 'it has ended' });
+    assert.deepEqual(alice.transport.peerFacts('bob'), { ...down, problem: 'the peer has ended' });
     assert.throws(() => alice.transport.peerFacts('alice'), { code: 'BUG' });
     await closeAll(alice);
   },

@@ -122,7 +122,7 @@ test('a certificate of another authority', TIMEOUT, async () => {
   await assertRefused('other-authority', { credentials: await otherAuthority.issue(['charlie']) });
   assert.match(
     alice.transport.problems.charlie ?? '',
-    /in its name was refused.*not signed by the cluster's CA/,
+    /in the name of this peer was refused.*not signed by the cluster's CA/,
   );
 });
 
@@ -266,7 +266,7 @@ test(
       const refusal = frames.find((frame) => frame.kind === 'refusal');
       assert.equal(refusal && decodeRefusal(refusal.body), 'inconsistent');
       await node.until(() => node.transport.missing.includes('charlie'));
-      assert.match(node.transport.problems.charlie ?? '', /leaves out or repeats/);
+      assert.match(node.transport.problems.charlie ?? '', /left out or repeated/);
     }
     assert.deepEqual(node.received, []);
     await closeAll(node);
@@ -277,8 +277,11 @@ test('a party that takes back its hello, and a reason that this version does not
   const moved = await cluster.moved();
   const node = await TestNode.start(moved, 'alice');
   const cases = [
-    [encodeRefusal('superseded'), `it refuses this party: ${REFUSALS.superseded}`],
-    [new Uint8Array(Buffer.from('reason of the future')), 'it refuses this party: for an unknown reason'],
+    [encodeRefusal('superseded'), `the peer refuses this party: ${REFUSALS.superseded}`],
+    [
+      new Uint8Array(Buffer.from('reason of the future')),
+      'the peer refuses this party: for an unknown reason',
+    ],
   ] as const;
   for (const [body, problem] of cases) {
     await call({
@@ -383,7 +386,7 @@ test('a wrong certificate is told on both sides, whichever side has it', TIMEOUT
   const cases = [
     {
       change: { bob: { credentials: expired } },
-      atAlice: `a connection in its name was refused: ${REFUSALS.expired}`,
+      atAlice: `a connection in the name of this peer was refused: ${REFUSALS.expired}`,
       atBob: refusalByPeer('expired'),
     },
     {
@@ -398,7 +401,7 @@ test('a wrong certificate is told on both sides, whichever side has it', TIMEOUT
     },
     {
       change: { bob: { credentials: await otherAuthority.issue(['bob']), ca: otherAuthority.cert } },
-      atAlice: `a connection in its name was refused: ${REFUSALS['other-authority']}`,
+      atAlice: `a connection in the name of this peer was refused: ${REFUSALS['other-authority']}`,
       atBob: refusalOfPeer('other-authority'),
     },
   ];
@@ -457,7 +460,9 @@ test('the dialling side checks as well: something else listens at the address', 
   );
   await once(echo.unref(), 'listening');
   const node = await TestNode.start(moved, 'bob');
-  await node.until(() => /what listens there is no party: ERR_SSL/.test(node.transport.problems.alice ?? ''));
+  await node.until(() =>
+    /the server at this address is not a party: ERR_SSL/.test(node.transport.problems.alice ?? ''),
+  );
   echo.close();
   await closeAll(node);
 });

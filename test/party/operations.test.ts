@@ -264,7 +264,7 @@ test('import: a number that is no private key is refused', () => {
     using privateKey = Secret.fromBigint(x, 32);
     assert.throws(
       () => importKey.requestOf({ privateKey, curve: curve.name }, party),
-      /the private key is none on P-256/,
+      /the private key is not valid on P-256/,
     );
   }
 });

@@ -66,7 +66,7 @@ test('a change succeeds only when every party has stored it', async () => {
   for (const self of ['alice', 'bob'])
     assert.equal(
       errorAt(outcomes, self).hint,
-      `${self} has stored the change, and other parties may not have: repeat it`,
+      `${self} has stored the change, and other parties may not have: repeat the command`,
     );
 });
 

@@ -170,7 +170,7 @@ test('a party that tells of an epoch which nobody can have reached is named', as
   const alice = (await next(epochs)).get('alice')!;
   assert.ok('error' in alice);
   assert.deepEqual([alice.error.code, alice.error.culprits], ['PROTOCOL', ['bob']]);
-  // Nobody who follows the rule gets so far ahead that others would name him.
+  // Nobody who follows the rule gets so far ahead that others would name them.
   assert.deepEqual(valuesOf(await next(reached)), [1_004, 1_004, 1_004]);
 });
 

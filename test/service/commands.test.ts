@@ -239,7 +239,7 @@ test('an operation is withdrawn when the time of its client is over, who learns 
   const { code, message, culprits } = await asked;
   assert.deepEqual(
     [code, message, culprits],
-    ['TIMEOUT', 'the request was not done within 500ms: bob did not approve it', ['bob']],
+    ['TIMEOUT', 'the request was not done within 500ms: bob did not approve the request', ['bob']],
   );
   await hasRequests(bob, 0);
   daemons.kill('bob');

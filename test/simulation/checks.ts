@@ -108,7 +108,7 @@ function* misled({ honest, asked }: Run): Iterable<string> {
       yield `${party} is told that ${id} has failed (${error.code}), and ${signed.get(id)} has its signature`;
 }
 
-/** What a user was told to be done is in the log of his party, also after a power cut. */
+/** What a user was told to be done is in the log of their party, also after a power cut. */
 function* forgotten({ honest, asked }: Run): Iterable<string> {
   for (const { self, disk } of honest) {
     const done = new Set(disk.log.flatMap((event) => (event.event === 'done' ? event.id : [])));

@@ -174,7 +174,7 @@ export class Run {
     }
   }
 
-  /** A user of `party` asks for `operation`, and goes away after `millis` if he is not patient. */
+  /** A user of `party` asks for `operation`, and goes away after `millis` if they are not patient. */
   ask(
     party: PartyName,
     operation: OperationName,

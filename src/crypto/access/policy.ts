@@ -205,7 +205,7 @@ function parseGate(json: unknown, path: string, depth: number, places: Places): 
     throw refusal(
       `${path}.threshold`,
       'is out of range',
-      `set it to an integer from 1 to ${list.length}, the length of its list`,
+      `set the threshold to an integer from 1 to ${list.length}, the length of its list`,
     );
   const children = list.map((child, k) => parseNode(child, `${path}.${field}[${k}]`, depth + 1, places));
   return { kind, threshold, children };

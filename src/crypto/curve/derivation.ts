@@ -47,7 +47,7 @@ export function parsePath(text: string): Path {
     });
   const path = text.split('/').map(Number);
   if (path.join('/') !== text || !isPath(path))
-    throw new MpcError('USAGE', 'that is not the path of a derived key', {
+    throw new MpcError('USAGE', 'the text is not the path of a derived key', {
       hint: `give 1 to ${MAX_PATH_LENGTH} numbers below 2^31, such as 0/5`,
     });
   return path;

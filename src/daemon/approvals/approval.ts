@@ -56,7 +56,7 @@ function deciderOf(
     case 'manual':
       return (request, signal) => manualApprovals.wait(request, signal);
     case 'policy':
-      invariant(policyApprovals, 'there is nothing that reads the approval policy');
+      invariant(policyApprovals, 'this daemon has no reader of the approval policy');
       return (request, signal) => policyApprovals.wait(request, signal);
     case 'auto':
       return async (_request, signal) => {

@@ -38,7 +38,7 @@ export interface Greeting {
   readonly policy?: string | undefined;
   /** Origin of its console. */
   readonly console?: string | undefined;
-  /** Whom it suspends. */
+  /** People whom the peer suspends. */
   readonly suspended: readonly string[];
 }
 
@@ -273,7 +273,7 @@ export class ApprovalExchange {
       if (!isRefusal && !(error instanceof UndecodableError)) throw error;
       this.#options.logger.warn(
         { peer, reason: error.message },
-        'what a peer tells of people does not count',
+        "ignored a peer's message about approvals or people",
       );
     }
   }
@@ -290,7 +290,7 @@ export class ApprovalExchange {
       if (isPassedUp) post(from, 'approvals', { id: fromHex(id)!, approvals: [approval] });
     }
     if (approval.decision !== 'rejected') return;
-    const reason = `${approval.person} has rejected it`;
+    const reason = `${approval.person} has rejected the request`;
     if (from === undefined) initiator.refuse(id, reason, approval.person);
     // The initiator of a change ends it, unless it knows of a suspension that is still on its way here. Meanwhile the
     // rejection keeps this party from taking part.

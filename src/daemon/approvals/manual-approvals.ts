@@ -20,7 +20,7 @@ interface Waiting {
   readonly decide: (decision: Decision) => void;
 }
 
-/** Told of a request that begins to wait. `over` is aborted when it has stopped waiting. */
+/** Called when a request begins to wait. `over` is aborted when it has stopped waiting. */
 export type WaitListener = (request: ApprovalRequest, over: AbortSignal) => void;
 
 export class ManualApprovals {
@@ -72,7 +72,7 @@ export class ManualApprovals {
   approve(id: string, client?: string): void {
     if (this.#waiting.get(id)?.by === 'policy')
       throw new MpcError('USAGE', 'the approval policy says who approves this request', {
-        hint: 'approve it in the console, with your passkey: ecdsa-mpc console',
+        hint: 'approve the request in the console, with your passkey: ecdsa-mpc console',
       });
     this.decide(id, { decision: 'approved', by: 'user', ...named(client) });
   }
@@ -100,7 +100,7 @@ export class ManualApprovals {
 /** The error for a decision on a request that does not wait for one. */
 export const notWaiting = (id: string): MpcError =>
   new MpcError('USAGE', `no request ${quoted(id, 40)} waits for a decision here`, {
-    hint: 'see which do: ecdsa-mpc requests',
+    hint: 'list the waiting requests: ecdsa-mpc requests',
   });
 
 const named = (client: string | undefined): Pick<Decision, 'client'> =>

@@ -17,7 +17,7 @@ const MAX_RUNNING = 4;
 const LIMITS = { count: 10_000, bytes: 64 * 1024 * 1024 };
 
 export interface NotifierOptions {
-  /** Told why people were not told. */
+  /** Called with the reason why people were not notified. */
   readonly failed: (reason: string) => void;
   /** Aborted when the daemon ends. */
   readonly signal: AbortSignal;
@@ -46,7 +46,7 @@ export class Notifier {
     const bytes = request.messages.reduce((sum, { message }) => sum + message.length, 0);
     if (queued.count >= limits.count || queued.bytes + bytes > limits.bytes) {
       if (!this.#isBehind)
-        failed('it is too slow: it is not told of further requests until it has caught up');
+        failed('the program is too slow: it is not told of further requests until it has caught up');
       this.#isBehind = true;
       return;
     }
@@ -67,9 +67,9 @@ export class Notifier {
       const { status, late, killedBy, line } = await runProgram(program, request, { signal });
       if (status === 0 || signal.aborted) return;
       const how = late ? 'took too long' : `ended with ${killedBy ?? `status ${status}`}`;
-      failed(`it ${how}${line && `: ${printable(line)}`}`);
+      failed(`the program ${how}${line && `: ${printable(line)}`}`);
     } catch (cause) {
-      if (!signal.aborted) failed(`it cannot be run: ${asMpcError(cause).message}`);
+      if (!signal.aborted) failed(`the program cannot be run: ${asMpcError(cause).message}`);
     }
   }
 }

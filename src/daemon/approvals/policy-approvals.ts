@@ -56,11 +56,11 @@ interface Open {
   readonly given: Map<string, CheckedApproval>;
   /** By person. They stand apart, so that no approval takes their place. */
   readonly rejections: Map<string, CheckedApproval>;
-  /** Whether it changes the approval policy. */
+  /** Whether the request changes the approval policy. */
   readonly isChange: boolean;
   /** The file that was in force when it came. */
   readonly policy: ApprovalPolicy | undefined;
-  /** With which it is read. */
+  /** The tokens with which the request is read. */
   readonly tokens: readonly Token[] | undefined;
   /** Set from when this party has read it and decides by the policy. */
   request?: ApprovalRequest;
@@ -71,7 +71,7 @@ export class PolicyApprovals {
   isInForce = false;
   readonly file: PolicyFile;
   readonly people: People;
-  /** Told when there is news for peers: another file, or other people who are suspended. */
+  /** Called when there is news for peers: another file, or other people who are suspended. */
   changed: () => void = () => {};
   readonly #context: PolicyContext;
   readonly #spending: Spending;
@@ -117,12 +117,12 @@ export class PolicyApprovals {
   suspend(person: string, isOn: boolean, ignored: readonly PartyName[] = []): void {
     if (!this.#policy().people.has(person))
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
-        hint: 'see whom it names: ecdsa-mpc approvals show',
+        hint: 'list its people: ecdsa-mpc approvals show',
       });
     try {
       this.people.suspend(person, isOn, ignored);
     } finally {
-      // It holds until this daemon ends, also if the disk has failed.
+      // The suspension, or its end, holds until this daemon ends, also if the disk has failed.
       this.#judgeAgain();
       this.changed();
     }
@@ -197,7 +197,7 @@ export class PolicyApprovals {
     const isOver = open.request !== undefined && !this.#context.audit.unfinished().has(id);
     if (isKnown || isOver) return false;
     const millis = approval.until - this.#context.clock.now().getTime();
-    if (millis <= 0) throw uncounted(approval, 'its time is over');
+    if (millis <= 0) throw uncounted(approval, 'it has expired');
     if (millis > MAX_APPROVAL_MILLIS) throw uncounted(approval, 'it would count for more than 31 days');
     const checked = { approval, console: checkPersonalApproval(this.#policy(), id, approval) };
     const { person, decision } = approval;
@@ -284,7 +284,7 @@ export class PolicyApprovals {
     const then = judgeAt(new Date(timeOf(content.nonce)));
     if (then.decision !== 'approved')
       throw refused(`the change of the approval policy is not approved: ${whyNot(then)}`);
-    // Reading it takes longer than all that comes before.
+    // Reading the file takes longer than all that comes before.
     const policy = this.file.missed(content.text);
     const now = this.#context.clock.now();
     const isAsGood =
@@ -319,7 +319,7 @@ export class PolicyApprovals {
   confirm(requests: readonly ApprovalRequest[], isSigning = false): Counted {
     for (const { id } of requests) {
       const rejection = this.rejection(id);
-      if (rejection !== undefined) throw refused(`${rejection.approval.person} has rejected it`);
+      if (rejection !== undefined) throw refused(`${rejection.approval.person} has rejected the request`);
     }
     if (!this.isInForce) return NOTHING_COUNTED;
     const counts = requests.flatMap((request) => {
@@ -330,7 +330,8 @@ export class PolicyApprovals {
     });
     const [policy, now] = [this.#policy(), this.#context.clock.now()];
     // Also before the session: then the requests that fit can run again without the others.
-    if (!this.#spending.allows(policy, counts, now)) throw notAnyMore('it would exceed a limit per day');
+    if (!this.#spending.allows(policy, counts, now))
+      throw notAnyMore('the amount would exceed a limit per day');
     return isSigning ? this.#spending.count(policy, counts, now) : NOTHING_COUNTED;
   }
 
@@ -376,7 +377,7 @@ export class PolicyApprovals {
     const open = this.#open.get(id);
     if (open !== undefined) return open;
     throw new MpcError('USAGE', 'there is no open request of that id', {
-      hint: 'list them: ecdsa-mpc requests',
+      hint: 'list the open requests: ecdsa-mpc requests',
     });
   }
 
@@ -459,13 +460,13 @@ export class PolicyApprovals {
   }
 }
 
-const MISREAD = 'the list of tokens has changed since it was read: ask again';
+const MISREAD = 'the list of tokens has changed since the request was read: ask again';
 
 const isGivenUnder = ({ hash }: ApprovalPolicy, approval: PersonalApproval, now: Date): boolean =>
   approval.policy === hash && approval.until > now.getTime();
 
 const notAnyMore = (why: string): MpcError =>
-  new MpcError('DISAGREEMENT', `the approval policy does not allow it any more: ${why}`, {
+  new MpcError('DISAGREEMENT', `the approval policy does not allow the request any more: ${why}`, {
     hint: 'ask again',
   });
 

@@ -36,7 +36,7 @@ export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({ version: z
 const MAX_WARNINGS = 10;
 const MAX_WARNING = 500;
 
-const REMOVE = 'remove it: the other parties have it, too';
+const REMOVE = 'remove the file: the other parties have a copy';
 
 const NEW = 'the new approval policy';
 
@@ -110,7 +110,7 @@ export class PolicyFile {
     return this.#following(policy);
   }
 
-  /** The same for a file that people have approved while this party was away. It may have flaws. */
+  /** The policy in a file that people have approved while this party was away. It may have flaws. */
   missed(text: string): ApprovalPolicy {
     return this.#following(this.#parsed(text));
   }

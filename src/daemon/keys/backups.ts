@@ -64,7 +64,7 @@ export class Backups {
       'CONFIG',
       `the settings of this daemon do not name the recovery key SHA-256 ${asked}`,
       {
-        hint: 'if the key is the right one, write "backup": {"to": "FILE"} into settings.json, where FILE is its PEM file, with a path relative to settings.json, and have the daemon read it',
+        hint: 'if the recovery key is right, write "backup": {"to": "FILE"} into settings.json, where FILE is its PEM file, with a path relative to settings.json, and have the daemon read it',
       },
     );
   }

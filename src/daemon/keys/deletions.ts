@@ -171,7 +171,7 @@ export class Deletions implements Disposable {
 const isDeleted = ({ terms }: ListedKey): boolean => terms.deletedAt !== null;
 
 function objection(key: ListedKey, peer: PartyName, answer: Exclude<Answer, 'agreed'>): MpcError {
-  if (answer === 'early') return waits(key, `${peer} says that they are not`);
+  if (answer === 'early') return waits(key, `${peer} says that the period is not over`);
   const name = nameOf(key);
   const hint = `if others hold the key now, run \`ecdsa-mpc keys forget ${name}\`; otherwise repeat \`keys enable\` or \`keys delete\``;
   return waits(key, `${peer} says that the key is not deleted`, hint);
@@ -184,6 +184,6 @@ const waits = (
 ): MpcError =>
   new MpcError(
     'DISAGREEMENT',
-    `the days of the key ${nameOf(key)} are over by the clock of this machine, but ${why}`,
+    `the waiting period for deleting the key ${nameOf(key)} is over by the clock of this machine, but ${why}`,
     { hint },
   );

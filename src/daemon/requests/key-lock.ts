@@ -15,16 +15,16 @@ import type { Clock } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 
-/** The key is in use. The same can be tried again later. */
+/** The key is in use. The request can be tried again later. */
 export class BusyError extends MpcError {
   constructor(what: string) {
-    super('DISAGREEMENT', what, { hint: 'ask again when that is over' });
+    super('DISAGREEMENT', what, { hint: 'ask again when the other operation has ended' });
   }
 }
 
 /** A key that is reserved for a request, or used by it alone. */
 export interface Reservation {
-  /** Of the request. */
+  /** The id of the request. */
   readonly id: string;
   readonly from: PartyName;
   readonly since: Date;

@@ -5,11 +5,11 @@ import { Condition } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
 
 export class OpenRequest {
-  /** As control messages have it. */
+  /** The id, as control messages have it. */
   readonly id: Uint8Array;
   /** Aborted with what ends the request. */
   readonly over = new AbortController();
-  /** Whether it is. Loops over all requests ask this: Node.js 20 is slow at reading many different signals. */
+  /** Whether the request is over. Loops over all requests ask this: Node.js 20 is slow at reading many different signals. */
   isOver = false;
   readonly condition = new Condition();
   /** Number of the last attempt, how many requests it was for, and these while it runs. */
@@ -18,7 +18,7 @@ export class OpenRequest {
   batch: Batch | undefined;
   /** This party's share of the signature may have left. */
   isReleased = false;
-  /** Its time is over: the running attempt may end, and no other begins. */
+  /** The request's time is over: the running attempt may end, and no other begins. */
   isExpired = false;
 
   constructor(id: string) {
@@ -33,12 +33,12 @@ export class OpenRequest {
   }
 }
 
-/** Requests that run together, until it is disposed. */
+/** Requests that run together, until the batch is disposed. */
 export class Batch implements Disposable {
   readonly #requests: readonly OpenRequest[];
   readonly #ending: CombinedSignal;
 
-  /** It is aborted with `signal`, too. */
+  /** The batch is aborted with `signal`, too. */
   constructor(requests: readonly OpenRequest[], signal: AbortSignal) {
     this.#ending = anyOf(signal);
     this.#requests = requests;
@@ -76,10 +76,14 @@ export class Batch implements Disposable {
 /** The error for whoever rejects the request `id` when that cannot stop it any more. */
 export const tooLateToReject = (id: string, isReleased: boolean): MpcError =>
   isReleased
-    ? new MpcError('USAGE', 'it is too late: this party has given out its share of the signature', {
-        hint: `count the message as signed; see \`ecdsa-mpc audit show --request ${id.slice(0, 16)}\``,
-      })
-    : new MpcError('USAGE', 'it is too late: the request is done');
+    ? new MpcError(
+        'USAGE',
+        'the rejection is too late: this party has given out its share of the signature',
+        {
+          hint: `count the message as signed; see \`ecdsa-mpc audit show --request ${id.slice(0, 16)}\``,
+        },
+      )
+    : new MpcError('USAGE', 'the rejection is too late: the request is done');
 
 const anotherEnded = (): MpcError =>
   new MpcError('DISAGREEMENT', 'another request, which was to be signed in the same session, has ended');

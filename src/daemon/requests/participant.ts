@@ -42,7 +42,7 @@ export type PeerRequestState = Pick<
   'request' | 'valid' | 'since' | 'isApproved' | 'until' | 'isRunning'
 >;
 
-/** Told why an operation failed here that a peer had asked for. */
+/** Called when an operation that a peer asked for fails here. */
 export type FailureListener = (initiator: PartyName, error: MpcError) => void;
 
 export class Participant implements Disposable {
@@ -73,7 +73,7 @@ export class Participant implements Disposable {
   /** `from` asks for something, or asks again after it has lost sight of this party. */
   async request(from: PartyName, content: Request): Promise<void> {
     const { post, audit, clock, policyApprovals } = this.#context;
-    // Its initiator will ask again when this party is back.
+    // The initiator will ask again when this party is back.
     if (this.#isStopping) return;
     const asked = describeRequest(from, content);
     const { id } = asked;
@@ -91,11 +91,11 @@ export class Participant implements Disposable {
     if (begun.has(id)) {
       const rejection = begun.rejections.get(id);
       if (rejection !== undefined) post(from, 'approvals', { id: fromHex(id)!, approvals: [rejection] });
-      const reason = 'it has ended here before: its signing had begun, or a person had rejected it';
+      const reason = 'the request has ended here before: its signing had begun, or a person had rejected it';
       return post(from, 'failed', { id: fromHex(id)!, attempt: 0, code: 'PEER_LEFT', reason });
     }
     if (asked.made <= begun.forgotten)
-      return refuse('it was made too long ago: see that your clock is right, and ask again');
+      return refuse('the request was made too long ago: see that your clock is right, and ask again');
     const theirs = [...this.#requests.values()].filter(
       ({ request, isOver }) => request.from === from && !isOver,
     );
@@ -111,7 +111,7 @@ export class Participant implements Disposable {
       this.#failed(from, asMpcError(cause));
       decision = { decision: 'rejected', by: 'rule', reason: toldOf(asMpcError(cause), MAX_REASON) };
     }
-    // Its initiator has given it up in the meantime, or is lost.
+    // The initiator has given the request up in the meantime, or is lost.
     if (!open.isGone) this.#decide(open, decision);
   }
 
@@ -119,7 +119,7 @@ export class Participant implements Disposable {
   async #read(open: PeerRequest): Promise<ValidRequest> {
     const { request, over } = open;
     using _place = await this.#pacing.turnOf(request.from, over.signal);
-    // It may have ended since it got its place.
+    // The request may have ended since it got its place.
     over.signal.throwIfAborted();
     this.record(request.id);
     return await validateRequest(this.#context, request);
@@ -143,7 +143,7 @@ export class Participant implements Disposable {
     known.isAskedAgain = true;
     await known.condition.until(() => known.isGone, this.#context.signal);
     const isWanted = known.isAskedAgain && !this.#isStopping && !this.#requests.has(known.request.id);
-    // It may have been asked for several times.
+    // The request may have been asked for several times.
     known.isAskedAgain = false;
     return isWanted;
   }
@@ -218,7 +218,10 @@ export class Participant implements Disposable {
     if (!open?.isApproved) return false;
     if (open.isReleased) throw tooLateToReject(id, true);
     const why = printable(reason, MAX_REASON);
-    this.#end(open, new MpcError('INTERRUPTED', `its approval was taken back here${why && `: ${why}`}`));
+    this.#end(
+      open,
+      new MpcError('INTERRUPTED', `the approval of the request was taken back here${why && `: ${why}`}`),
+    );
     this.#context.post(open.request.from, 'answer', { id: open.id, approved: false, reason: why });
     return true;
   }
@@ -227,7 +230,7 @@ export class Participant implements Disposable {
   refuse(id: string, reason: string): void {
     const open = this.#requests.get(id);
     if (open === undefined) return;
-    // Its end may be in the log already while the session closes.
+    // The request's end may be in the log already while the session closes.
     if (open.isRecorded && !this.#context.audit.unfinished().has(id))
       throw tooLateToReject(id, open.isReleased);
     if (this.withdraw(id, reason)) return;
@@ -350,7 +353,7 @@ export class Participant implements Disposable {
     if (number <= open.number) throw tooLate();
     open.number = number;
     // For the initiator, the earlier attempt is over.
-    open.batch?.abort(new MpcError('PEER_ABORTED', 'its initiator has begun another attempt'));
+    open.batch?.abort(new MpcError('PEER_ABORTED', 'the initiator has begun another attempt'));
     return open;
   }
 
@@ -429,13 +432,16 @@ function checkTogether(requests: readonly ValidRequest[], exclusive: boolean): v
 }
 
 const endedAsDone = (initiator: PartyName): MpcError =>
-  new MpcError('PEER_ABORTED', `${initiator} has ended it as done`, { culprits: [initiator] });
+  new MpcError('PEER_ABORTED', `${initiator} has ended the request as done`, { culprits: [initiator] });
 
 const notBegunInTime = (initiator: PartyName): MpcError =>
-  new MpcError('TIMEOUT', `${initiator} has not begun it in time`, { culprits: [initiator] });
+  new MpcError('TIMEOUT', `${initiator} has not begun the request in time`, { culprits: [initiator] });
 
 const givenUp = (initiator: PartyName, reason: string): MpcError =>
-  new MpcError('PEER_ABORTED', `${initiator} gave it up: ${reason}`, { culprits: [initiator] });
+  new MpcError('PEER_ABORTED', `${initiator} gave the request up: ${reason}`, { culprits: [initiator] });
 
 const tooLate = (): MpcError =>
-  new MpcError('DISAGREEMENT', 'it has ended here, has given its share out, or has begun a later attempt');
+  new MpcError(
+    'DISAGREEMENT',
+    'this attempt is too late: the request has ended, is signed, or has a later attempt',
+  );

@@ -15,7 +15,7 @@ export function timedOut(
   const silent = missing.filter((name) => !away.includes(name));
   const reasons = [
     ...(away.length === 0 ? [] : [`there is no connection to ${away.join(', ')}`]),
-    ...(silent.length === 0 ? [] : [`${silent.join(', ')} did not approve it`]),
+    ...(silent.length === 0 ? [] : [`${silent.join(', ')} did not approve the request`]),
   ];
   return new MpcError('TIMEOUT', reasons.length === 0 ? what : `${what}: ${reasons.join(', and ')}`, {
     culprits: missing,

@@ -189,14 +189,14 @@ export class Scheduler {
       if (!own.isApproved) return undefined;
       using _lock = await this.#lockExclusively(own, lock);
       using _place = await this.#places.enter(signal);
-      // The same while it waited for the key or for its place.
+      // An approval may also have been lost while the request waited for the key or for its place.
       return own.isApproved ? (await this.#begin([own], 'exclusive'))[0] : undefined;
     } finally {
       this.#release(own);
     }
   }
 
-  /** Has all participants reserve the key, and waits until nothing runs on it here. */
+  /** Has all participants reserve the key, and waits until nothing runs on the key here. */
   async #lockExclusively(own: OwnRequest, lock: KeyLock): Promise<Disposable> {
     const { id } = own.request;
     own.turn += 1;

@@ -22,7 +22,7 @@ export interface AnyRequest {
   /** Names the initiator and the whole content. */
   readonly id: string;
   readonly from: PartyName;
-  /** When its initiator made it, milliseconds since 1970. */
+  /** When the initiator made the request, milliseconds since 1970. */
   readonly made: number;
   readonly content: Request;
   readonly operation: Operation<Request, Outcome>;
@@ -67,7 +67,7 @@ export const signaturesOf = ({ messages }: ValidRequest): number =>
 export const countSignatures = (requests: readonly ValidRequest[]): number =>
   requests.reduce((sum, request) => sum + signaturesOf(request), 0);
 
-/** One session can serve the requests of an initiator of which this is the same. */
+/** Requests of one initiator can share a session if their session kind is the same. */
 export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers } }: ValidRequest): string =>
   operation.together === undefined ? id : [key, quorum, receivers].join(' ');
 

@@ -24,7 +24,7 @@ export function challengeFor({ policyApprovals, settings, clock }: DaemonContext
   const { policy } = policyApprovals.file;
   if (policy === undefined)
     throw new MpcError('USAGE', 'there is no approval policy yet', {
-      hint: 'install one: ecdsa-mpc approvals install FILE',
+      hint: 'install a policy: ecdsa-mpc approvals install FILE',
     });
   const signed = {
     decision: 'decision' in order ? order.decision : 'approved',

@@ -11,7 +11,7 @@ import { MpcError } from '../../core/errors.js';
 
 const LINK_MILLIS = 10 * 60_000;
 const SESSION_MILLIS = 12 * 60 * 60_000;
-/** Of links, and of sessions. A new one takes the place of the oldest. */
+/** The most tokens of links, and of sessions. A new one takes the place of the oldest. */
 const MAX_TOKENS = 64;
 
 /** Secrets that are valid for some time. Kept by their hashes, so that the time of a look-up tells nothing. */
@@ -62,11 +62,11 @@ export class Sessions {
   open(secret: string): string {
     const link = this.#links.find(secret);
     if (link === undefined)
-      throw new MpcError('FORBIDDEN', 'this link has expired', { hint: 'get a new one: ecdsa-mpc console' });
+      throw new MpcError('FORBIDDEN', 'this link has expired', { hint: 'get a new link: ecdsa-mpc console' });
     if (link.session !== undefined) {
       this.#sessions.remove(link.session);
-      throw new MpcError('FORBIDDEN', 'this link was used before; whoever did so is signed out now', {
-        hint: 'get a new one: ecdsa-mpc console',
+      throw new MpcError('FORBIDDEN', 'someone has used this link before, and is signed out now', {
+        hint: 'get a new link: ecdsa-mpc console',
       });
     }
     link.session = this.#sessions.add(true);

@@ -35,7 +35,7 @@ export interface ClientOptions {
   readonly socket: string;
   /** Hears of the progress. */
   readonly emit?: EventSink | undefined;
-  /** Its abortion tells the daemon that nobody waits any more. */
+  /** Aborting the signal tells the daemon that nobody waits any more. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -59,7 +59,7 @@ export async function runCommand<N extends CommandName>(
   return await ask(options, { do: name, ...order }, result as z.ZodType<CommandResult<N>>);
 }
 
-/** The same for an operation on keys, which the daemon withdraws when one of the `limits` is over. */
+/** Asks for an operation on keys, which the daemon withdraws when one of the `limits` is over. */
 export async function requestOperation<N extends OperationName>(
   options: ClientOptions,
   name: N,
@@ -72,7 +72,7 @@ export async function requestOperation<N extends OperationName>(
 }
 
 const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>
-  new MpcError('USAGE', `the order is faulty: ${printable(`${path.join('.')} ${message}`.trim())}`, {
+  new MpcError('USAGE', `the command is not valid: ${printable(`${path.join('.')} ${message}`.trim())}`, {
     hint: path.at(-1) === 'kind' ? `name one of ${Object.keys(KINDS).join(', ')}` : 'see docs/api.md',
   });
 
@@ -193,7 +193,7 @@ const isErrorCode = (code: string): code is ErrorCode => Object.hasOwn(ERROR_COD
 
 const noDaemon = (path: string): MpcError =>
   new MpcError('UNREACHABLE', `no daemon of this party answers at ${displayPath(path)}`, {
-    hint: 'start one: ecdsa-mpc serve --self NAME',
+    hint: 'start a daemon: ecdsa-mpc serve --self NAME',
   });
 
 const busy = (path: string): MpcError =>
@@ -203,12 +203,12 @@ const busy = (path: string): MpcError =>
 
 const gone = (cause?: unknown): MpcError =>
   new MpcError('UNREACHABLE', 'the daemon has gone before its answer was complete', {
-    hint: 'look at its log, and with `ecdsa-mpc audit show` at what became of the request',
+    hint: "look at the daemon's log; `ecdsa-mpc audit show` tells what became of the request",
     cause,
   });
 
 const strangeAnswer = (cause?: unknown): MpcError =>
   new MpcError('BUG', 'the daemon gives an answer that this version does not understand', {
-    hint: 'restart it after an upgrade; what became of the request, `ecdsa-mpc audit show` tells',
+    hint: 'restart the daemon after an upgrade; `ecdsa-mpc audit show` tells what became of the request',
     cause,
   });

@@ -49,7 +49,7 @@ export const DEFAULT_LIMITS: ControlLimits = {
   lingerMillis: 5_000,
 };
 
-/** So many requests begin in one turn of the event loop. Then peers work on the first of a burst while the rest is read here. */
+/** The most requests that begin in one turn of the event loop. Then peers work on the first of a burst while the rest is read here. */
 const REQUESTS_PER_TURN = 8;
 
 /** The client of a request. */
@@ -223,7 +223,7 @@ class Caller {
     if (this.#over) return;
     this.#ending.abort(
       new MpcError('UNREACHABLE', 'the daemon is stopping', {
-        hint: 'start it again; what became of the request, `ecdsa-mpc audit show` tells',
+        hint: 'start the daemon again; `ecdsa-mpc audit show` tells what became of the request',
       }),
     );
   }
@@ -237,7 +237,7 @@ class Caller {
   #judge(cause: unknown): MpcError {
     if (cause instanceof MpcError) return cause;
     this.#context.notice('a request has failed', cause);
-    return new MpcError('BUG', 'the daemon has failed at this request', { hint: 'look at its log' });
+    return new MpcError('BUG', 'the daemon has failed at this request', { hint: "look at the daemon's log" });
   }
 
   /** The request, or `undefined` if the client sends none. */

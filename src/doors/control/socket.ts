@@ -112,7 +112,7 @@ export async function listenAlone(server: Server, path: string, group?: string):
 
 const runningAlready = (path: string): MpcError =>
   new MpcError('FILE', `a daemon of this party is running already: it answers at ${displayPath(path)}`, {
-    hint: `use that one, or end it first; or ${OTHER_PATH_HINT}`,
+    hint: `use that daemon, or end it first; or ${OTHER_PATH_HINT}`,
   });
 
 /** Whether a daemon answers at the socket at `path`. Throws `FILE` when it cannot be a daemon's. */

@@ -18,7 +18,7 @@ export interface TlsIdentity {
 
 export interface HttpOptions<E extends Env> {
   readonly address: { readonly host: string; readonly port: number; readonly address: string };
-  /** Without it, plain HTTP. */
+  /** Without an identity, the server speaks plain HTTP. */
   readonly identity?: TlsIdentity | undefined;
   readonly app: Hono<E, BlankSchema>;
   /** The field of the settings that names the address. */
@@ -76,7 +76,7 @@ export class HttpServer {
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException;
       throw new MpcError('PORT', `this daemon cannot listen on ${address.address} (${code})`, {
-        hint: `end what listens there, or change \`${setting}\` in the settings`,
+        hint: `end the process that listens there, or change \`${setting}\` in the settings`,
         cause,
       });
     }

@@ -33,7 +33,7 @@ export interface MonitorOptions {
   readonly token: () => TokenHash | undefined;
   /** By path. */
   readonly pages: Readonly<Record<string, () => Page | Promise<Page>>>;
-  /** Told of an error of this program. */
+  /** Called with an error of this program. */
   readonly failed: (error: Error) => void;
 }
 
@@ -66,10 +66,10 @@ function appOf({ token, pages, failed }: MonitorOptions, strangers: Strangers) {
       const { status, contentType, body } = await page();
       return call.body(body, status, { 'Content-Type': contentType });
     });
-  app.notFound((call) => call.text(`there is ${Object.keys(pages).join(' and ')}\n`, 404));
+  app.notFound((call) => call.text(`this server has only ${Object.keys(pages).join(' and ')}\n`, 404));
   app.onError((error, call) => {
     failed(error);
-    return call.text('failed; the log says more\n', 500);
+    return call.text('the monitor has failed; the log of the daemon says more\n', 500);
   });
   return app;
 }

@@ -48,7 +48,7 @@ const parameter = (name: string, at: 'path' | 'query', description: string) => (
 });
 
 const waiting = {
-  description: 'it waits for approval: ask for it at /v1/requests/ID',
+  description: 'the request waits for approval: get its result at /v1/requests/ID',
   ...json({ type: 'object', properties: { request: { type: 'string' } }, required: ['request'] }),
 };
 const failed = {
@@ -90,7 +90,7 @@ export function openApi(version: string): object {
         get: {
           summary: 'The result of a request that had to wait',
           parameters: [
-            parameter('id', 'path', 'as the first answer told it'),
+            parameter('id', 'path', 'id of the request, from the first answer'),
             parameter('wait', 'query', 'how many seconds to wait for the result, up to 60'),
           ],
           responses: { 200: answer(result), 202: waiting, default: failed },
@@ -105,17 +105,17 @@ export function openApi(version: string): object {
       },
       '/v1/keys/{key}': {
         get: {
-          summary: 'A public key, in the forms that others read',
+          summary: 'A public key, in the formats that other programs read',
           parameters: [
             parameter('key', 'path', 'name or id of the key'),
-            parameter('path', 'query', 'of a derived key, such as 0/5'),
+            parameter('path', 'query', 'path of a derived key, such as 0/5'),
           ],
           responses: { 200: answer(schemaOf(COMMANDS['public-key'].result)), default: failed },
         },
       },
       '/v1/messages': {
         post: {
-          summary: 'Tell the message of a digest that a client of AWS will ask to have signed',
+          summary: 'Announce the message whose digest an AWS client will ask to have signed',
           requestBody: body(schemaOf(announcement, 'input')),
           responses: {
             200: answer({

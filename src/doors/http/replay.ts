@@ -35,7 +35,7 @@ export class ReplayGuard {
       throw new AuthenticationError(
         'InvalidSignatureException',
         'the request may have been carried out before',
-        'sign it anew, and see that the clocks of both machines agree',
+        'sign the request anew, and see that the clocks of both machines agree',
       );
     const place = this.#room.take(client, 0);
     this.#used.add(name);

@@ -32,7 +32,7 @@ export async function makeKeyPair(type: RecipientKeyType, signal: AbortSignal): 
       maker.once('message', (made: MadeKey) => resolve(received(made)));
       maker.on('error', (cause) => reject(signal.aborted ? asMpcError(signal.reason) : notMade(cause)));
       maker.once('exit', (status, killed) =>
-        reject(notMade(`it ended with ${killed ?? `status ${status}`}`)),
+        reject(notMade(`the process ended with ${killed ?? `status ${status}`}`)),
       );
     });
   } finally {
@@ -48,4 +48,4 @@ function received({ publicPem, privatePem }: MadeKey): RecipientKeyPair {
 }
 
 const notMade = (cause: unknown): MpcError =>
-  new MpcError('BUG', 'the process that makes the recovery key has ended without one', { cause });
+  new MpcError('BUG', 'the process that makes the recovery key has ended without a key', { cause });

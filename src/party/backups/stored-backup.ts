@@ -118,7 +118,7 @@ function sharingOf(subject: BackupSubject, cluster: ClusterConfig): Sharing {
   checkParties(cluster, sharing);
   if (isConsistent(curve, policy, publicKey, publicShares)) return sharing;
   throw new MpcError('BACKUP', 'the public shares in the backup do not add up to its public key', {
-    hint: 'take another backup: this one is forged',
+    hint: 'use another backup: this backup is forged',
   });
 }
 

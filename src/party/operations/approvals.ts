@@ -90,6 +90,6 @@ const isMajority = (parties: readonly PartyName[], all: readonly PartyName[]): b
 function policyOf({ policyApprovals, store }: KeyHolder): ChangeablePolicy {
   if (policyApprovals !== undefined) return policyApprovals;
   throw new MpcError('USAGE', `${store.party} runs no daemon, and only daemons have an approval policy`, {
-    hint: 'start one: ecdsa-mpc serve',
+    hint: 'start a daemon: ecdsa-mpc serve',
   });
 }

@@ -81,5 +81,5 @@ export const nameTaken = (message: string): MpcError =>
 /** A one-shot command was asked for what only daemons can do. */
 export const needsDaemon = (party: PartyName, what: string): MpcError =>
   new MpcError('USAGE', `${party} runs no daemon, and only daemons can ${what}`, {
-    hint: 'start one: ecdsa-mpc serve',
+    hint: 'start a daemon: ecdsa-mpc serve',
   });

@@ -81,7 +81,7 @@ export const importKey: OrderedOperation<z.output<typeof order>, ImportRequest, 
     const curve = curveByName(name);
     const x = privateKey.toBigint();
     if (x === 0n || x >= curve.q)
-      throw new MpcError('USAGE', `the private key is none on ${name}`, { hint: 'name its curve' });
+      throw new MpcError('USAGE', `the private key is not valid on ${name}`, { hint: 'name its curve' });
     return {
       operation: 'import',
       ...askedBy({ clock, random, client }),
@@ -227,7 +227,7 @@ async function share(context: RunContext, asked: ImportRequest, terms: KeyTerms)
 
 const isHeld = (party: PartyName, keyId: Uint8Array): MpcError =>
   new MpcError('DISAGREEMENT', `${party} has the key ${printId(keyId)} already`, {
-    hint: 'to give it to other parties, or another policy: ecdsa-mpc reshare',
+    hint: 'to give the key to other parties, or another policy: ecdsa-mpc reshare',
   });
 
 const notAsked = (party: PartyName): MpcError =>

@@ -130,7 +130,7 @@ export async function complete(
   // Refreshed sharings, and those of other parties, are never confirmed here, whatever a peer names.
   const isWanted = ({ sharing, origin }: SharingInfo) =>
     origin === operation && wanted.isWanted(sharing) && fits(session, sharing);
-  /** Of the keys that have a sharing for which `is` holds: those sharings. */
+  /** The sharings, of all keys, for which `is` holds. */
   const made = (is: (info: ListedSharing) => boolean): SharingInfo[] =>
     keys.store
       .list(keyId && [keyId])

@@ -23,7 +23,7 @@ const request = z.strictObject({
   operation: z.literal('refresh'),
   ...askedFields,
   key: keyIdField,
-  /** Of the newest sharing at the initiator. The request is done as soon as all parties hold a newer one. */
+  /** The epoch of the newest sharing at the initiator. The request is done as soon as all parties hold a newer one. */
   epoch: z.int().min(0),
 });
 type RefreshRequest = z.output<typeof request>;

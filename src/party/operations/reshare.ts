@@ -134,7 +134,7 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest, t
       holders.every((name) => sharing.parties.includes(name) && !lost.includes(name)) &&
       [...holders, ...added].every((name) => parties.includes(name)) &&
       added.join() === newcomers.map(({ party }) => party).join();
-    if (!isSound) throw refused('the parties that it names do not fit together');
+    if (!isSound) throw refused('the parties that the request names do not fit together');
     for (const { party, fingerprint } of newcomers)
       if (fingerprintOf?.(party) !== fingerprint)
         throw refused(`${party} shows ${store.party} another certificate than the one named`);

@@ -44,7 +44,7 @@ export const itemOrder = z.strictObject({
   /** Default: the one kind that the key signs, or `bytes`. */
   kind: kindField.optional(),
   message: base64Field,
-  /** Of a derived key, such as `0/5`. */
+  /** The path of a derived key, such as `0/5`. */
   path: z.string().max(120).optional(),
 });
 
@@ -183,12 +183,12 @@ const orderedItem = ({ message, path }: z.output<typeof itemOrder>, kind: KindNa
 
 const unnamedKind = (kinds: readonly string[], likely: KindName | undefined): MpcError =>
   new MpcError('USAGE', `the key signs several kinds: ${kinds.join(', ')}`, {
-    hint: `say with --kind which of them the message is${likely === undefined ? '' : `; it looks like ${likely}`}`,
+    hint: `name the kind of the message with --kind${likely === undefined ? '' : `; it looks like ${likely}`}`,
   });
 
 const otherKinds = (kind: string, kinds: readonly string[]): MpcError =>
   new MpcError('USAGE', `the key does not sign ${kind}, but ${kinds.join(', ')}`, {
-    hint: 'name one of these with --kind, use another key, or change what this one signs: `ecdsa-mpc keys terms`',
+    hint: 'name one of these kinds with --kind, use another key, or change what this key signs: `ecdsa-mpc keys terms`',
   });
 
 /** Kind, SHA-256 and length of the message, and the path of a derived key. */
@@ -215,7 +215,7 @@ async function readItems(
   const count = readings.flatMap(({ digests }) => digests).length;
   if (count <= MAX_ITEMS) return readings;
   throw new MpcError('USAGE', `${count} signatures in one request, and ${MAX_ITEMS} are allowed`, {
-    hint: 'ask for them in several requests',
+    hint: 'divide the messages among several requests',
   });
 }
 
@@ -230,7 +230,10 @@ async function readItem(
   const key = signingKeyOf(publicKey, history?.chainCode);
   const reading = await readContent(kind, message, { key, path, tokens, hosts });
   if (reading.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))
-    throw refusal('the digest is 0 modulo the order of the curve', 'anybody can sign it without the key');
+    throw refusal(
+      'the digest is 0 modulo the order of the curve',
+      'anybody can sign this digest without the key',
+    );
   if (derived === undefined) return { kind, path, message, ...reading };
   const signedBy = { name: 'signed by', value: `derived key ${path.join('/')}, ${toHex(derived.toBytes())}` };
   return { kind, path, message, ...reading, fields: [signedBy, ...reading.fields] };
@@ -254,7 +257,7 @@ const signingTerms = ({ quorum, receivers, items }: SignRequest) => ({
   path: items.map(({ path }) => path.join('/')).join(','),
 });
 
-/** The same before there are digests. */
+/** The terms of a request, before there are digests. */
 const termsOf = (asked: SignRequest) => ({
   ...signingTerms(asked),
   message: toHex(

@@ -39,7 +39,7 @@ const order = z.strictObject({
 export const changeFields = {
   ...askedFields,
   key: keyIdField,
-  /** One more than that of the terms in force. */
+  /** The number of the terms in force, plus one. */
   number: z.int().min(1).max(0xffffffff),
 };
 type Change = z.output<z.ZodObject<typeof changeFields>>;
@@ -83,7 +83,7 @@ export const storedRound = confirmRound('terms', 'stored');
 
 /** The highest number that a participant proposes. None may be above `limit`. */
 export async function agreeOnNumber(run: Run, proposed: number, limit: number): Promise<number> {
-  // With daemons it is the initiator's.
+  // With daemons, the proposed number is the initiator's.
   if (proposed > limit)
     throw new MpcError(
       'DISAGREEMENT',
@@ -149,7 +149,7 @@ export function keptState(key: StoredKey): TermsRequest['state'] {
   if (state !== 'pending-deletion') return state;
   const name = nameOf(key);
   throw new MpcError('USAGE', `the key ${name} is to be deleted`, {
-    hint: `cancel that first: ecdsa-mpc keys enable ${name}`,
+    hint: `cancel the deletion first: ecdsa-mpc keys enable ${name}`,
   });
 }
 
@@ -211,7 +211,7 @@ export async function changeTerms(
   } catch (cause) {
     if (!isStored) throw cause;
     const { code, message, culprits } = asMpcError(cause);
-    const hint = `${keys.self} has stored the change, and other parties may not have: repeat it`;
+    const hint = `${keys.self} has stored the change, and other parties may not have: repeat the command`;
     throw new MpcError(code, message, { culprits, hint, cause });
   }
 }

@@ -44,7 +44,7 @@ export function requestFromText({ ciphertext }: Backup, text: string): OpeningRe
   const to = bytes && recipientFromPoint(bytes.subarray(1));
   if (bytes !== undefined && to !== undefined && bytes[0]! < ciphertext.rows.length)
     return { to, row: bytes[0]! };
-  throw new MpcError('USAGE', 'that is not a request to open this backup', {
+  throw new MpcError('USAGE', 'the text is not a request to open this backup', {
     hint: 'copy the whole text after --request, as the machine that recovers the share shows it',
   });
 }

@@ -43,7 +43,10 @@ export function checkBackup({ client, commands }: ClientView, backup: unknown): 
       'have the operator write "backup": {"to": "FILE", "folder": "FOLDER"} into settings.json',
     );
   if (to !== undefined && fingerprintIn(to) !== folder.recipient)
-    throw refused('choose the recovery key', 'leave `to` out: the settings of the daemon name it');
+    throw refused(
+      'choose the recovery key',
+      'leave `to` out: the settings of the daemon name the recovery key',
+    );
   return folder;
 }
 

@@ -85,11 +85,11 @@ export class Clients {
   add({ name, keys, kinds, may }: z.output<typeof newClient>): Client {
     if (this.#clients.some((client) => client.name === name))
       throw new MpcError('USAGE', `there is a client ${name} already`, {
-        hint: `take another name, or remove it first: ecdsa-mpc clients remove ${name}`,
+        hint: `take another name, or remove that client first: ecdsa-mpc clients remove ${name}`,
       });
     if (this.#clients.length >= MAX_CLIENTS)
       throw new MpcError('USAGE', `a daemon has at most ${MAX_CLIENTS} clients`, {
-        hint: 'remove one that is not used: ecdsa-mpc clients remove NAME',
+        hint: 'remove a client that is not used: ecdsa-mpc clients remove NAME',
       });
     if (keys.length === 0 && !may.includes('keygen'))
       throw new MpcError('USAGE', `the client ${name} would have no keys`, {
@@ -226,5 +226,5 @@ export type Order = z.output<typeof orderSchema>;
 export const forbidden = (
   { name }: Client,
   what: string,
-  hint = 'its rights are given by `ecdsa-mpc clients add`, where the daemon runs',
+  hint = "a client's rights are given by `ecdsa-mpc clients add`, where the daemon runs",
 ): MpcError => new MpcError('FORBIDDEN', `the client ${name} may not ${what}`, { hint });

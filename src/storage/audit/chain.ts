@@ -68,7 +68,7 @@ export class Chain {
     if (this.#head === undefined) return undefined;
     if (record.n !== this.#head.n + 1) return `has number ${record.n}, and should have ${this.#head.n + 1}`;
     if (record.previous !== this.#head.hash)
-      return 'does not follow the record before it: one was changed, removed, added or moved';
+      return 'does not follow the record before it: a record was changed, removed, added or moved';
     return undefined;
   }
 }

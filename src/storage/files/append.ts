@@ -17,7 +17,7 @@ export interface Line {
   readonly bytes: Uint8Array | undefined;
   /** Offset of its end in the file. */
   readonly end: number;
-  /** Whether it ends with a newline. Only the last line can lack one. */
+  /** Whether the line ends with a newline. Only the last line can lack one. */
   readonly isWhole: boolean;
 }
 
@@ -33,7 +33,7 @@ const bytesOf =
   (target) =>
     fs.readSync(handle, target, 0, target.length, null);
 
-/** The same in UTF-8 with LF, however the file was saved. */
+/** The file's text in UTF-8 with LF, however the file was saved. */
 function textOf(handle: number): Source {
   const clean = savedPieces();
   // UTF-8 takes up to three bytes for two of UTF-16.
@@ -118,7 +118,7 @@ export class AppendedFile implements Disposable {
   #handle: number | undefined;
   /** What was appended since the last change of the file: one write serves all of it. */
   #waiting: Uint8Array[] = [];
-  /** Of the file, and of what waits. */
+  /** The length of the file, and of what waits to be written. */
   #length: number;
   #failed = false;
   /** The running {@link syncInBackground}, which needs the open file. */
@@ -143,7 +143,9 @@ export class AppendedFile implements Disposable {
       try {
         const stats = fs.fstatSync(handle);
         if (!stats.isFile())
-          throw new MpcError('FILE', `${displayPath(path)} is not a plain file`, { hint: 'move it away' });
+          throw new MpcError('FILE', `${displayPath(path)} is not a plain file`, {
+            hint: 'move the file away',
+          });
         checkClosed(path, stats);
         // Even if the file was there: its maker may have been killed before it synced the folder.
         syncFolder(dirname(path));
@@ -181,7 +183,7 @@ export class AppendedFile implements Disposable {
     if (this.#waiting.length > 0 || this.#syncing !== undefined) this.#change(fs.fdatasyncSync);
   }
 
-  /** The same, while this process goes on. Call it again only when it has settled. Rejects as {@link sync} throws. */
+  /** Syncs the file while this process goes on. Call it again only when it has settled. Rejects as {@link sync} throws. */
   async syncInBackground(): Promise<void> {
     const handle = this.#checkUsable();
     if (this.#waiting.length === 0) return;
@@ -259,7 +261,7 @@ export class AppendedFile implements Disposable {
 
   #refusal(reason: string): MpcError {
     return new MpcError('FILE', `${displayPath(this.path)} ${reason}`, {
-      hint: 'put it back if it was moved, see that no other program touches it and that there is room, and start again',
+      hint: 'put the file back if it was moved, see that no other program touches it and that there is room, and start again',
     });
   }
 

@@ -31,7 +31,7 @@ const REASONS: Readonly<Record<string, string>> = {
   EEXIST: 'exists already',
   ENOSPC: 'does not fit: the disk is full',
   ELOOP: 'is a symbolic link',
-  EFBIG: 'is too large to be what it should be',
+  EFBIG: 'is too large for a file of its kind',
   EROFS: 'lies on a read-only disk',
 };
 
@@ -74,7 +74,7 @@ export const MAX_FILE_BYTES = 1024 * 1024;
 /** Most bytes of a file that is to be signed. */
 export const MAX_MESSAGE_BYTES = 256 * 1024 * 1024;
 
-export const READ_HINT = 'check the name and who may read it';
+export const READ_HINT = 'check the name and the permissions of the file';
 
 /**
  * The bytes of a file of at most {@link MAX_FILE_BYTES}. Throws `FILE`, or the given code, when it cannot be read. No other
@@ -126,7 +126,7 @@ export function readText(path: string, failure: ReadFailure = {}): string {
   return text;
 }
 
-/** The same for a file in PEM, in the form that OpenSSL reads. */
+/** Reads a file in PEM, in the form that OpenSSL reads. */
 export const readPem = (path: string, failure: ReadFailure = {}): string => savedPem(readText(path, failure));
 
 /** The names in a folder. Throws `FILE` when it cannot be read. */
@@ -204,7 +204,7 @@ export function renameToFree(from: string, to: string): void {
 }
 
 const WRITE_HINT = 'make room and see that this user may write there';
-const NEW_FILE_HINT = 'move it away or name another file';
+const NEW_FILE_HINT = 'move the file away or name another file';
 
 /** Writes a temporary file beside `path`, which `place` renames. */
 function writeAndPlace(
@@ -246,7 +246,7 @@ export const putInPlace = (
     return old;
   });
 
-/** The same as {@link putInPlace}, with the file at `from`. */
+/** Works as {@link putInPlace} does, with the file at `from`. */
 export const moveInPlace = (from: string, path: string, kept?: string): string | undefined =>
   withFile(path, WRITE_HINT, () => {
     const owner = ownerFor(path);
@@ -261,7 +261,7 @@ export const moveInPlace = (from: string, path: string, kept?: string): string |
 function keep(path: string, kept: string | undefined): string | undefined {
   if (kept === undefined || !exists(path)) return undefined;
   if (exists(kept))
-    throw new MpcError('FILE', `${displayPath(kept)} exists already`, { hint: 'move it away' });
+    throw new MpcError('FILE', `${displayPath(kept)} exists already`, { hint: 'move the file away' });
   try {
     fs.linkSync(path, kept);
   } catch (error) {

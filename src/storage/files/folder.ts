@@ -5,7 +5,7 @@ import { eraseFile, readPrivate } from './private.js';
 
 /** Changes are durable when they return. All methods throw `FILE` when they fail. */
 export interface SecretFolder {
-  /** How messages name it. */
+  /** How messages name the folder. */
   readonly path: string;
   /** Names of the files. */
   list(): readonly string[];
@@ -29,7 +29,7 @@ export const folderOnDisk = (path: string): SecretFolder => ({
   replace: (name, contents) => putInPlace(join(path, name), contents, SECRET),
   erase: (name) => eraseFile(join(path, name)),
   remove: (name) => removeFile(join(path, name)),
-  sync: () => withFile(path, 'see that its disk is sound', () => syncFolder(path)),
+  sync: () => withFile(path, 'check the disk that holds the folder', () => syncFolder(path)),
 });
 
 export function folderInMemory(): SecretFolder {

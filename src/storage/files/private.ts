@@ -64,7 +64,7 @@ export const closingHint = (path: string): string =>
 
 /** What to do about a file of another user. Root must not take it over: that user's daemon could not read it any more. */
 function ownerHint(shown: string, owner: number, user: number): string {
-  const asOwner = `run this as that user: sudo -u '#${owner}' ecdsa-mpc …`;
+  const asOwner = `run the command as that user: sudo -u '#${owner}' ecdsa-mpc …`;
   return user === 0 ? asOwner : `${asOwner}, or make it yours: sudo chown -R ${user} ${shown}`;
 }
 
@@ -161,7 +161,7 @@ export function shareWithGroup(path: string, group: string): void {
   const [, , id = group] = groups.find((line) => line.startsWith(`${group}:`))?.split(':') ?? [];
   if (!/^\d+$/.test(id))
     throw new MpcError('FILE', `there is no group ${printable(group)}`, {
-      hint: 'name one, or give its number',
+      hint: 'name an existing group, or give its number',
     });
   withFile(path, 'make the user of the daemon a member of that group', () => {
     fs.chownSync(path, fs.lstatSync(path).uid, Number(id));

@@ -56,7 +56,7 @@ export interface StoredKey {
   readonly backups: readonly BackupRecord[];
 }
 
-/** The same without what takes arithmetic to read: there may be thousands of keys. */
+/** A stored key without what takes arithmetic to read: there may be thousands of keys. */
 export interface ListedKey extends Omit<StoredKey, 'sharings'> {
   readonly sharings: readonly ListedSharing[];
 }
@@ -67,7 +67,7 @@ export interface ConfirmedSharing {
   readonly confirmation: Confirmation;
 }
 
-/** Told which shares are about to go, and whether none is left then. If it throws, nothing is changed. */
+/** Called with the shares that are about to go, and whether none is left then. If it throws, nothing is changed. */
 export type BeforeErasing = (replaced: readonly SharingInfo[], isAll: boolean) => void;
 
 /** A set-up to store. Its secrets stay the caller's. */
@@ -84,7 +84,7 @@ export type StoredSetup = NewSetup & Disposable;
 
 const SEED_BYTES = 32;
 
-/** One for each peer is enough. The others were cut off, as often as a peer likes. */
+/** One set-up for each peer is enough. The others were cut off, as often as a peer likes. */
 const MAX_SETUPS = MAX_PARTIES;
 
 const CLIENTS_FILE = 'clients';
@@ -386,7 +386,7 @@ export class Keystore implements Disposable {
 
   #unknown(what: string, id: Uint8Array): MpcError {
     return new MpcError('FILE', `${displayPath(this.folder)} holds no ${what} ${printId(id)}`, {
-      hint: 'list the stored keys to see what there is',
+      hint: 'list the stored keys: ecdsa-mpc keys',
     });
   }
 

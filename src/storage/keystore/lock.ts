@@ -145,9 +145,9 @@ async function isRenewed(path: string, millis: number): Promise<boolean> {
 function inUse(folder: string, path: string, holder: Holder): MpcError {
   const user = `${displayPath(folder)} is in use by process ${holder.pid}`;
   if (stateOf(holder) === 'running')
-    return new MpcError('FILE', user, { hint: 'wait until it has ended, or end it' });
+    return new MpcError('FILE', user, { hint: 'wait until that process has ended, or end it' });
   return new MpcError('FILE', `${user} on ${holder.host.replace(/[^ -~]/g, '?')}`, {
-    hint: `end it; if it no longer runs, delete ${displayPath(path)}`,
+    hint: `end that process; if it no longer runs, delete ${displayPath(path)}`,
   });
 }
 

@@ -48,7 +48,7 @@ export interface SharingInfo {
   readonly sharing: Sharing;
   /** Whether this party once had the proofs of all parties. */
   readonly confirmed: boolean;
-  /** Those proofs, to be handed on. Null if version 0.1.0 has seen them, or nobody has. */
+  /** The confirmation, to be handed on. Null if version 0.1.0 has seen the proofs, or nobody has. */
   readonly confirmation: Confirmation | null;
   readonly origin: (typeof ORIGINS)[number];
   /** Newest first. */
@@ -57,7 +57,7 @@ export interface SharingInfo {
 
 /** Proof for the key's other parties that they can use their new shares, kept by one that has none. */
 export interface Departure {
-  /** Of the new sharing. */
+  /** The record of the new sharing. */
   readonly record: Uint8Array;
   readonly confirmation: Confirmation;
 }

@@ -58,7 +58,7 @@ export function checkNewPassphrase(passphrase: Secret): void {
   const characters = clean.bytes.reduce((count, byte) => count + ((byte & 0xc0) === 0x80 ? 0 : 1), 0);
   if (characters >= MIN_CHARACTERS) return;
   throw new MpcError('USAGE', `the passphrase has fewer than ${MIN_CHARACTERS} characters`, {
-    hint: 'choose a longer one: a thief of the folder can try as many as they like',
+    hint: 'choose a longer passphrase: a thief of the folder can try as many as they like',
   });
 }
 
@@ -110,13 +110,13 @@ async function fromPrompt({ prompt, isNew }: PassphraseSources): Promise<Secret>
       'USAGE',
       'the passphrase of the stored keys is needed, and there is no terminal to ask on',
       {
-        hint: `write it into a file and name that with --passphrase-file or $${PASSPHRASE_VARIABLE}, or give the service a credential ${CREDENTIAL}`,
+        hint: `write the passphrase into a file and name the file with --passphrase-file or $${PASSPHRASE_VARIABLE}, or give the service a credential ${CREDENTIAL}`,
       },
     );
   if (!isNew) return await prompt('passphrase of the stored keys');
   const first = await prompt('new passphrase for the stored keys');
   try {
-    using second = await prompt('the same again');
+    using second = await prompt('the same passphrase again');
     if (equalBytes(first.bytes, second.bytes)) return first;
     throw new MpcError('USAGE', 'the two passphrases differ', { hint: 'run the command again' });
   } catch (error) {

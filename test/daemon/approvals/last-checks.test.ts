@@ -72,7 +72,7 @@ test('an approval ends with its time, its file and the suspension of its person'
     policyApprovals.confirm([request]);
     end();
     assert.throws(() => policyApprovals.confirm([request]), {
-      message: /does not allow it any more: two people: waits/,
+      message: /does not allow the request any more: two people: waits/,
     });
   }
 });
@@ -152,7 +152,7 @@ test('a change that is done cannot be rejected while its session closes', async 
       try {
         daemon.daemon[daemon === alice ? 'initiator' : 'participant'].refuse(
           event.id,
-          'cleo has rejected it',
+          'cleo has rejected the request',
         );
       } catch (error) {
         told.push((error as Error).message);
@@ -165,5 +165,5 @@ test('a change that is done cannot be rejected while its session closes', async 
   await approveAt(alice, bob);
   await changed;
   await until(() => recordsOf(daemons, 'bob', 'done').length === 1, 'the change at bob');
-  assert.deepEqual(told, Array(2).fill('it is too late: the request is done'));
+  assert.deepEqual(told, Array(2).fill('the rejection is too late: the request is done'));
 });

@@ -67,8 +67,8 @@ test('a person who rejects a request ends it everywhere, also after others have 
   const id = await waitingAt(bob);
   bob.daemon.exchange.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
   const { code, message } = await failure(signed);
-  assert.deepEqual([code, message], ['REJECTED', 'alice does not take part: cleo has rejected it']);
-  for (const self of ['alice', 'bob']) assert.equal(reasonAt(daemons, self), 'cleo has rejected it');
+  assert.deepEqual([code, message], ['REJECTED', 'alice does not take part: cleo has rejected the request']);
+  for (const self of ['alice', 'bob']) assert.equal(reasonAt(daemons, self), 'cleo has rejected the request');
   await assertAgreement(daemons);
 });
 
@@ -141,7 +141,7 @@ test('approvals that do not count are refused, each with its own words', async (
   const given = decisionAt(alice, 'ann', id);
   const others = [
     [decisionAt(alice, 'ann', '00'.repeat(32)), /ann has signed another request, decision or time$/],
-    [decisionAt(alice, 'ann', id, { until: Date.now() - 1 }), /its time is over$/],
+    [decisionAt(alice, 'ann', id, { until: Date.now() - 1 }), /it has expired$/],
     [decisionAt(alice, 'ann', id, { until: Date.now() + 1e11 }), /it would count for more than 31 days$/],
     [
       decisionAt(alice, 'ann', id, { policy: '00'.repeat(32) }),
@@ -187,7 +187,7 @@ test('what was approved under an earlier file is judged again before it begins',
   assert.equal(subject, 'failed');
   assert.match(
     JSON.stringify(body),
-    /the approval policy does not allow it any more: the same: waits for 2 more/,
+    /the approval policy does not allow the request any more: the same: waits for 2 more/,
   );
   assert.deepEqual(recordsOf(daemons, 'bob', 'signing'), []);
   await settled();
@@ -205,7 +205,7 @@ test('a request that was read with another list of tokens is read anew', async (
   const request = { id, from: 'alice', operation: 'sign', summary: '', messages };
   policyApprovals.confirm([request]);
   policyApprovals.install(JSON.stringify({ ...policyFile(), rules, tokens: [] }));
-  const message = 'the list of tokens has changed since it was read: ask again';
+  const message = 'the list of tokens has changed since the request was read: ask again';
   assert.throws(() => policyApprovals.confirm([request]), { code: 'DISAGREEMENT', message });
   assert.equal((await policyApprovals.wait(request, new AbortController().signal)).reason, message);
 });

@@ -100,7 +100,7 @@ test('a file that does not follow the one in force, or that nobody may change, i
     /^the new approval policy does not follow [0-9a-f]{64}, which is in force at alice$/,
   );
   const { message } = await failure(propose(alice, nextAt(alice)));
-  assert.match(message, /^alice does not take part: two people: it is for sign$/);
+  assert.match(message, /^alice does not take part: two people: the rule is for sign$/);
   assert.equal(policyOf(alice).text, policyWith(TWO_PEOPLE));
 });
 
@@ -167,7 +167,7 @@ test('a daemon whose record of a change is damaged says so, and goes on', async 
   await daemons.start('charlie');
   await inForce(daemons, policyOf(alice).text);
   await until(() => warnings.length > 0, 'a warning of alice');
-  assert.match(warnings[0]!, new RegExp(`^${name} in the state folder is damaged: remove it`));
+  assert.match(warnings[0]!, new RegExp(`^${name} in the state folder is damaged: remove the file`));
   assert.deepEqual(alice.faults, []);
 });
 

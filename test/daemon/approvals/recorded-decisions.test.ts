@@ -51,7 +51,7 @@ test('only approvals in their time and under the file in force count for a decis
     faultsWith(decisionOf('ann', { until: NOW })),
     faultsWith(decisionOf('ann'), NEXT),
   ])
-    assert.match(faults, /without the approvals that "one person" needs/);
+    assert.match(faults, /without the approvals that its rule needs; "one person"/);
 });
 
 test('a request is approved by a rule of the file', () => {

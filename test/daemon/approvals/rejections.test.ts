@@ -45,7 +45,7 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
 const POLICY = policyWith(TWO_PEOPLE);
-const REJECTED = ['REJECTED', 'alice does not take part: cleo has rejected it', 'ask cleo why'];
+const REJECTED = ['REJECTED', 'alice does not take part: cleo has rejected the request', 'ask cleo why'];
 
 async function started(settings: DaemonSettings = { policy: POLICY }) {
   const { daemons, sharing } = await shared.make();
@@ -167,7 +167,7 @@ test('the word of a peer that a person has rejected is not believed without the 
   // charlie has no part in this request.
   await tell('charlie', alice, id, rejectionAt(bob, id));
   assert.deepEqual(alice.waiting.waiting, [id]);
-  bob.waiting.reject(id, 'cleo has rejected it');
+  bob.waiting.reject(id, 'cleo has rejected the request');
   await approveAt(alice, charlie);
   assert.deepEqual([await end, ids.length], [['signed'], 2]);
 });
@@ -250,7 +250,10 @@ test('a rejection ends a request that waits for the operator of a participant', 
   rejectAt(bob, id);
   await settled();
   const decided = recordsOf(daemons, 'bob', 'decided').map((line) => JSON.parse(line).reason);
-  assert.deepEqual([decided, bob.daemon.participant.list(), bob.faults], [['cleo has rejected it'], [], []]);
+  assert.deepEqual(
+    [decided, bob.daemon.participant.list(), bob.faults],
+    [['cleo has rejected the request'], [], []],
+  );
 });
 
 test('a request that is rejected before it is read cannot be asked for again', async () => {
@@ -295,7 +298,9 @@ test('no approval takes the place of a rejection, and no share leaves after it',
   const request = approvalRequest(bob.daemon.participant.list()[0]!.valid!);
   for (const isInForce of [true, false]) {
     policyApprovals.isInForce = isInForce;
-    assert.throws(() => policyApprovals.confirm([request], true), { message: 'cleo has rejected it' });
+    assert.throws(() => policyApprovals.confirm([request], true), {
+      message: 'cleo has rejected the request',
+    });
   }
 });
 
@@ -353,7 +358,7 @@ for (const at of ['alice', 'bob'])
       await approveAt(alice, bob);
       const error = await failure(late);
       assert.ok(error instanceof MpcError);
-      assert.match(error.message, /^it is too late: this party has given out its share/);
+      assert.match(error.message, /^the rejection is too late: this party has given out its share/);
       await end;
       assert.deepEqual([alice.faults, bob.faults], [[], []]);
     });

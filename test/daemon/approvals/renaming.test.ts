@@ -63,7 +63,7 @@ test('one person cannot rename a key past its rule, and explain and the audit lo
   const withoutBea = records.filter((record) => record.event !== 'approval' || record.person !== 'bea');
   assert.match(
     faultsIn(withoutBea),
-    /without the approvals that "side" needs: it needs the people of a rule for approvals/,
+    /without the approvals that its rule needs; "side": needs the people of a rule for approvals/,
   );
   // A log of an earlier version does not say which names a request has changed.
   assert.equal(faultsIn(withoutBea.map((record) => ({ ...record, names: undefined }))), '');

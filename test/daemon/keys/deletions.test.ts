@@ -60,13 +60,13 @@ test('a start with a clock that is 31 days ahead erases nothing, though one peer
   holders.at('charlie').keystore.eraseKey(holders.sharing.keyId);
   for (const self of ['bob', 'alice']) await holders.daemons.restart(self, { ...settings, clock: ahead });
   await until(() => warnings.length > 1, 'the warnings of both', 10);
-  for (const warning of warnings) assert.match(warning, /but charlie says that they are not/);
+  for (const warning of warnings) assert.match(warning, /but charlie says that the period is not over/);
   assert.deepEqual(withShare(holders, HOLDERS), ['alice', 'bob']);
 });
 
 for (const [what, terms, words] of [
   ['cancelled', { state: 'enabled', deletedAt: null }, /but charlie says that the key is not deleted/],
-  ['put off', { deletedAt: '2200-01-01T00:00:00.000Z' }, /but charlie says that they are not/],
+  ['put off', { deletedAt: '2200-01-01T00:00:00.000Z' }, /but charlie says that the period is not over/],
 ] as const)
   test(`nobody erases a share while one party has ${what} the deletion`, async () => {
     const { holders, warnings, wait } = await deleted();

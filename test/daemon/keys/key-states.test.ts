@@ -115,7 +115,10 @@ test('a deleted key waits; one clock erases nothing, and the operator does so wh
   assert.match((await failure(erase())).message, /waits until 20/);
   clock.pass(HOUR);
   await settled();
-  assert.match(warnings.join(), /by the clock of this machine, but \w+ says that they are not.*keys erase/);
+  assert.match(
+    warnings.join(),
+    /by the clock of this machine, but \w+ says that the period is not over.*keys erase/,
+  );
   // Nothing is erased that an operation is using.
   const using = context.locks.of(printId(sharing.keyId)).join();
   const erased = erase();
@@ -136,7 +139,7 @@ test('a deletion is cancelled by a change that enables the key, and by no other'
   await remove(daemons, 7);
   assert.throws(() => terms.requestOf({ name: 'renamed' }, daemons.at('alice').context), {
     message: /is to be deleted/,
-    hint: /^cancel that first: ecdsa-mpc keys enable /,
+    hint: /^cancel the deletion first: ecdsa-mpc keys enable /,
   });
   assert.throws(() => operationOf('reshare').requestOf({}, daemons.at('alice').context), /is to be deleted/);
   await setState(daemons, 'enabled');

@@ -17,7 +17,7 @@ test('a request that is so old that it may have been signed and forgotten is ref
     signContent(sharing, { nonce: newNonce({ clock: { now: () => new Date(time) }, random: randomBytes }) });
   const { code, message } = await failure(daemons.at('alice').daemon.ask(madeAt(0), nobody()));
   assert.equal(code, 'REJECTED');
-  assert.match(message, /it was made too long ago: see that your clock is right/);
+  assert.match(message, /the request was made too long ago: see that your clock is right/);
   assert.equal(audit.head.n, n);
   const old = await daemons.at('alice').daemon.ask(madeAt(1), nobody());
   assert.equal(old.signatures?.length, 1);

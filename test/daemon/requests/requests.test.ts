@@ -205,7 +205,7 @@ describe('signatures', () => {
     await daemons.start('bob', { approval: undecided });
     const error = await failure(ask(daemons, 'alice', sharing));
     assert.equal(error.code, 'TIMEOUT');
-    assert.match(error.message, /bob did not approve it/);
+    assert.match(error.message, /bob did not approve the request/);
     assert.deepEqual(error.culprits, ['bob']);
   });
 

@@ -280,7 +280,10 @@ describe('a request that was approved', () => {
       await reject(bob, id);
       await until(() => bob.daemon.participant.list().length === 0, 'the end of the request');
       assert.deepEqual(posted.calls[0]!.arguments.slice(0, 2), ['alice', 'answer']);
-      assert.match(recordsOf(daemons, 'bob', 'failed')[0]!, /its approval was taken back here: a mistake/);
+      assert.match(
+        recordsOf(daemons, 'bob', 'failed')[0]!,
+        /the approval of the request was taken back here: a mistake/,
+      );
       begin(2);
       await assertOver(bob);
     });
@@ -295,7 +298,7 @@ describe('a request that was approved', () => {
     });
     begin(1);
     await until(() => bob.context.audit.begun('alice').has(toHex(id)), 'the signing');
-    await assert.rejects(reject(bob, id), { code: 'USAGE', message: /^it is too late/ });
+    await assert.rejects(reject(bob, id), { code: 'USAGE', message: /^the rejection is too late/ });
     ending.abort();
     await until(() => bob.daemon.participant.list().length === 0, 'the end of the request');
     await assertOver(bob);

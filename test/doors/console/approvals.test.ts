@@ -103,9 +103,9 @@ test('a payment that two people approve at two consoles is signed', { skip: NO_B
   const result = signed('ethereum', payment(5));
   await visit(ann!, 'alice');
   await ann!.decide('Approve', /^A payment of 0.5 ETH/);
-  await ann!.page.getByText('It needs more approvals').waitFor();
+  await ann!.page.getByText('The request needs more approvals').waitFor();
   await visit(ben!, 'bob');
-  await ben!.page.getByText('ann has approved it at the console of alice').waitFor();
+  await ben!.page.getByText('ann has approved the request at the console of alice').waitFor();
   await ben!.decide('Approve', /^A payment of 0.5 ETH/);
   assert.equal((await result).signatures?.length, 1);
   await ann!.page.getByText('Done: A payment of 0.5 ETH').waitFor();
@@ -115,7 +115,7 @@ test('a payment that two people approve at two consoles is signed', { skip: NO_B
 
 test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => {
   const cleo = people[2]!;
-  const refused = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected it/);
+  const refused = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected the request/);
   await visit(cleo, 'bob');
   await cleo.decide('Reject', /^The text "nonsense"/);
   await refused;

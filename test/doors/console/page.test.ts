@@ -34,7 +34,7 @@ before(async () => {
 
 test('requests appear, and end, without a reload, with all that they say', { skip: NO_BROWSER }, async () => {
   const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
-  await page.getByText('Nobody asks for anything.').waitFor();
+  await page.getByText('No requests are open.').waitFor();
   assert.equal(new URL(page.url()).hash, '', 'the secret of the link is not kept');
   const made = daemons.request('alice', 'keygen', { name: 'releases', kinds: ['text'] });
   await page.getByRole('heading', { name: /^Make a key named releases/ }).waitFor();
@@ -52,7 +52,7 @@ test('requests appear, and end, without a reload, with all that they say', { ski
     .waitFor();
   await daemons.approve(['bob']);
   await signed;
-  await page.getByText('Nobody asks for anything.').waitFor();
+  await page.getByText('No requests are open.').waitFor();
   await page.getByText('this party gives out its share').waitFor();
   assert.deepEqual(faults, []);
 });
@@ -84,7 +84,7 @@ test('a window whose link was used says what to do', { skip: NO_BROWSER }, async
   const first = await openPage(await newBrowser(), link, faults);
   await first.getByRole('heading', { name: 'Requests' }).waitFor();
   const second = await openPage(await newBrowser(), link, []);
-  await second.getByText('this link was used before').waitFor();
+  await second.getByText('someone has used this link before').waitFor();
   await first.getByText('you are signed out').waitFor();
   await first.getByText('ecdsa-mpc console').waitFor();
 });

@@ -91,7 +91,7 @@ test('a link opens one session, which ends when the link is used again', async (
   assert.equal((await ask('/state?seen=0', { headers })).status, 200);
   const again = await signIn(link);
   assert.equal(again.status, 403);
-  assert.match(again.body, /was used before/);
+  assert.match(again.body, /has used this link before/);
   assert.equal((await ask('/state?seen=0', { headers })).status, 403);
   assert.equal((await signIn('A'.repeat(43))).status, 403);
 });

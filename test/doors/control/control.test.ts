@@ -396,7 +396,7 @@ test('an answer that is not a daemon’s, or of another version, is an error', a
     text = given;
     return askFor(path);
   };
-  const strange = { code: 'BUG', message: /this version does not understand/, hint: /restart it/ };
+  const strange = { code: 'BUG', message: /this version does not understand/, hint: /restart the daemon/ };
   await assert.rejects(answer('hello\n'), strange);
   await assert.rejects(answer('null\n'), strange);
   await assert.rejects(answer('7\n'), strange);

@@ -196,8 +196,8 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/requests/participant',
     edits: [
       [
-        "this.#end(open, new MpcError('INTERRUPTED', `its approval",
-        "void (new MpcError('INTERRUPTED', `its approval",
+        "this.#end(open, new MpcError('INTERRUPTED', `the approval of the request",
+        "void (new MpcError('INTERRUPTED', `the approval of the request",
       ],
     ],
     test: 'daemon/approvals/rejections',

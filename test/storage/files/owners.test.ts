@@ -54,7 +54,7 @@ test('root is not told to take over what belongs to a user', { skip: !isRoot }, 
   for (const check of [checkPrivateFolder, checkUnalterable])
     assert.throws(() => check(state), {
       message: /belongs to another user \(id 12345\)/,
-      hint: "run this as that user: sudo -u '#12345' ecdsa-mpc …",
+      hint: "run the command as that user: sudo -u '#12345' ecdsa-mpc …",
     });
 });
 

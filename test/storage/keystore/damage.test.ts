@@ -417,7 +417,7 @@ test('files and folders of another user are refused', async (t) => {
   await assert.rejects(openKeystore(folder), {
     code: 'FILE',
     message: `${folder} belongs to another user (id ${user})`,
-    hint: `run this as that user: sudo -u '#${user}' ecdsa-mpc …, or make it yours: sudo chown -R ${user + 1} ${folder}`,
+    hint: `run the command as that user: sudo -u '#${user}' ecdsa-mpc …, or make it yours: sudo chown -R ${user + 1} ${folder}`,
   });
 });
 

@@ -153,7 +153,7 @@ test('a holder in another container that renews its lock is left alone', async (
   await assert.rejects(takeLock(folder, 1000), {
     code: 'FILE',
     message: `${folder} is in use by process 1 on pod-abc12`,
-    hint: `end it; if it no longer runs, delete ${path}`,
+    hint: `end that process; if it no longer runs, delete ${path}`,
   });
   assert.deepEqual(locks(folder), ['lock.1']);
 });
@@ -192,7 +192,7 @@ test('a holder on another machine that does not renew its lock is left alone, an
   await assert.rejects(takeLock(folder), {
     code: 'FILE',
     message: `${folder} is in use by process 1 on elsewhere?[2J`,
-    hint: `end it; if it no longer runs, delete ${path}`,
+    hint: `end that process; if it no longer runs, delete ${path}`,
   });
   assert.deepEqual(locks(folder), ['lock.1']);
 });

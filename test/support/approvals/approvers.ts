@@ -42,7 +42,7 @@ export class Approver {
     await page.getByLabel('New passkey for').fill(name);
     await page.getByRole('button', { name: 'Make a passkey' }).click();
     await page.getByRole('button', { name: 'Make the passkey' }).click();
-    await page.getByText('Now confirm it at the console of another party.').first().waitFor();
+    await page.getByText('Now confirm the passkey at the console of another party.').first().waitFor();
   }
 
   /** Confirms it at the console that is open, which is another one. */

@@ -11,7 +11,7 @@ export interface Question {
   readonly act: () => Promise<void>;
 }
 
-/** Returns when it is done, or the person has changed his mind. */
+/** Returns when the action is done, or the person has cancelled it. */
 export async function confirm({ title, content, verb, act }: Question): Promise<void> {
   const fault = element('p', { role: 'alert', class: 'warning' });
   const yes = element('button', { class: 'first' }, verb);

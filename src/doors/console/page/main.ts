@@ -47,7 +47,7 @@ function draw(state: ConsoleState): void {
       { 'aria-labelledby': 'requests' },
       element('h2', { id: 'requests', tabindex: '-1' }, 'Requests'),
       requests.length === 0
-        ? element('p', { class: 'quiet' }, 'Nobody asks for anything.')
+        ? element('p', { class: 'quiet' }, 'No requests are open.')
         : element(
             'ul',
             {},
@@ -80,7 +80,7 @@ const item = (request: Request, state: ConsoleState): HTMLElement =>
     element('div', { class: 'content' }, contentOf(request, state)),
     element('p', {}, stateText(request)),
     explanation(request),
-    // Nobody can approve what he cannot read.
+    // Nobody can approve what they cannot read.
     request.state !== 'waiting' || request.explanation === undefined || !read.has(request.id)
       ? undefined
       : element(
@@ -107,7 +107,7 @@ const ACTIONS: Readonly<Record<string, (value: string, state: ConsoleState) => P
       content: element(
         'p',
         {},
-        `Confirm it if you are ${person} and have made it at the console of ${offeredAt}. Then ${status.party} tells all ` +
+        `Confirm the passkey if you are ${person} and have made it at the console of ${offeredAt}. Then ${status.party} tells all ` +
           'parties that it is yours.',
       ),
       verb: 'Confirm with passkey',
@@ -125,17 +125,21 @@ function askToDecide(
   if (request === undefined) return undefined;
   const verb = decision === 'approved' ? 'Approve' : 'Reject';
   return confirm({
-    title: `${verb} this?`,
+    title: `${verb} this request?`,
     content: [
       element('h3', {}, title(request)),
       contentOf(request, state),
-      element('p', { class: 'quiet' }, 'Your device does not show this again when it asks for the passkey.'),
+      element(
+        'p',
+        { class: 'quiet' },
+        'Your device does not show the request again when it asks for the passkey.',
+      ),
     ],
     verb: `${verb} with passkey`,
     async act() {
       const { decision: stand } = await decide(id, decision, state.approvals.people);
       tell(
-        `${verb === 'Approve' ? 'Approved' : 'Rejected'}: ${title(request)}.${stand === 'waiting' ? ' It needs more approvals.' : ''}`,
+        `${verb === 'Approve' ? 'Approved' : 'Rejected'}: ${title(request)}.${stand === 'waiting' ? ' The request needs more approvals.' : ''}`,
       );
     },
   });
@@ -190,7 +194,7 @@ async function readMessages({ requests }: ConsoleState): Promise<void> {
       const { messages } = await ask<CommandResult<'request'>>(`/requests/${id}`);
       read.set(id, messages);
     } catch {
-      // It has ended in the meantime, or the next state tells what is wrong.
+      // The request has ended in the meantime, or the next state tells what is wrong.
     }
   }
 }
@@ -227,12 +231,15 @@ const signedOut = (...lines: readonly string[]): void =>
 
 async function start(): Promise<void> {
   const link = location.hash.slice(1);
-  // It is of no use any more, and no business of the browser's history.
+  // The link is of no use any more, and no business of the browser's history.
   history.replaceState(null, '', '/');
   try {
     if (link !== '') await signIn(link);
     if (isSignedIn()) await follow();
-    signedOut('Where the daemon runs, type this, and open the link that it prints:', 'ecdsa-mpc console');
+    signedOut(
+      "Run this command on the daemon's machine, and open the link that it prints:",
+      'ecdsa-mpc console',
+    );
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     signedOut(error.message, error.hint ?? '');

@@ -31,9 +31,9 @@ export const overview = ({ status, records }: ConsoleState): readonly HTMLElemen
         : [element('li', {}, `${count(status.moreKeys, 'other key')}: ecdsa-mpc keys`)]),
       ...(status.backups.keys === 0 ? [] : [coverage(status.backups)]),
     ],
-    'None yet.',
+    'No keys yet.',
   ),
-  section('Links to the other parties', status.links.map(link), 'There are no others.'),
+  section('Links to the other parties', status.links.map(link), 'There are no other parties.'),
   section('Audit log', records.toReversed().map(record), 'Empty.'),
 ];
 
@@ -119,7 +119,7 @@ const link = ({ peer, up, version, certificateExpires, problem }: Status['links'
     element('strong', {}, peer),
     up
       ? ` is connected${version === undefined ? '' : `, version ${version}`}`
-      : ` is not: ${problem ?? 'no connection yet'}`,
+      : ` is not connected: ${problem ?? 'no connection yet'}`,
     certificateExpires === undefined ? undefined : [', certificate until ', time(certificateExpires)],
   );
 
@@ -152,7 +152,7 @@ function sentence(record: AuditRecord): string {
     case 'decided':
       return `${record.decision} here by ${record.rule === undefined ? DECIDERS[record.by] : `the rule ${record.rule}`}${because(record)}`;
     case 'approval':
-      return `${record.person} has ${record.decision} it`;
+      return `${record.person} has ${record.decision} the request`;
     case 'approval-policy':
       return 'another approval policy is in force';
     case 'suspension':

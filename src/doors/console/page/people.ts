@@ -99,9 +99,9 @@ const next = ({
   person,
 }: Pick<Enrolment, 'confirmedAt' | 'fingerprint' | 'person'> & { readonly isSeenHere: boolean }): Part =>
   confirmedAt.length > 0
-    ? element('p', {}, 'Put it into the approval policy now.')
+    ? element('p', {}, 'Put the passkey into the approval policy now.')
     : isSeenHere
-      ? element('p', {}, 'Now confirm it at the console of another party.')
+      ? element('p', {}, 'Now confirm the passkey at the console of another party.')
       : element(
           'div',
           { class: 'buttons' },

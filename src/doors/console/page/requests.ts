@@ -44,7 +44,7 @@ export const title = ({ contents: [first], more = 0, contents, summary }: Reques
   capital(first === undefined || contents.length + more > 1 ? summary : first);
 
 export function stateText({ state, waitingFor, until, explanation }: Request): Part {
-  if (state === 'running') return 'Runs now.';
+  if (state === 'running') return 'The request is running.';
   if (state === 'waiting')
     return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
   return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
@@ -73,18 +73,20 @@ export function explanation({ explanation, waitingFor }: Request): Part {
         'p',
         {},
         element('strong', {}, person),
-        ` has ${decision} it at the console of ${console}, until `,
+        ` has ${decision} the request at the console of ${console}, until `,
         time(until),
         '.',
       ),
     ),
-    all && waitingFor.length > 0 ? element('p', { class: 'warning' }, 'No rule allows it.') : undefined,
+    all && waitingFor.length > 0
+      ? element('p', { class: 'warning' }, 'No rule allows the request.')
+      : undefined,
     refusing.length === 0
       ? undefined
       : element(
           'details',
           {},
-          element('summary', {}, `Why ${count(refusing.length, 'rule')} cannot allow it`),
+          element('summary', {}, `Why ${count(refusing.length, 'rule')} cannot allow the request`),
           element(
             'ul',
             {},

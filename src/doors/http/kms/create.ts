@@ -114,7 +114,10 @@ export async function CreateAlias(session: ClientSession, input: unknown, attemp
   const unguarded: Attempt = { ...attempt, checkFresh: async () => {} };
   const result = await answerOnce(session, unguarded, [name, uuidOf(key)], async () => {
     if (session.isNameTaken(name))
-      throw new KmsError('AlreadyExistsException', `a key has the alias ${AliasName} already: take another`);
+      throw new KmsError(
+        'AlreadyExistsException',
+        `a key has the alias ${AliasName} already: choose another alias`,
+      );
     checkKept(key);
     return await session.name(key, name);
   });
