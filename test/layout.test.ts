@@ -123,7 +123,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'service/clients/requests.ts',
     'doors/console/page/client.ts',
     'doors/control/client.ts',
-    'cli/commands/demo.ts',
+    'cli/actions/demo.ts',
     'cli/version.ts',
   ],
   // Hellos of other versions are read for their version only.

@@ -149,6 +149,21 @@ export const keyOption = (): Option =>
     'name of the key, or the first digits of its id; may be left out where there is one key',
   );
 
+export const withBackupOptions = (command: Command): Command =>
+  command
+    .option('--backup-to <file>', 'PEM public recovery key to encrypt a backup of the new share to')
+    .option('--backup-out <file>', 'where to write that backup; a file that does not exist yet');
+
+export function requestOption(text: string): string {
+  const id = text.toLowerCase();
+  if (!/^[0-9a-f]{64}$/.test(id))
+    throw new InvalidArgumentError('give all of its 64 hex digits, as `requests` shows them');
+  return id;
+}
+
+/** So many requests of one asker are listed at most, so that none can hide what others ask for. */
+export const LISTED_REQUESTS = 5;
+
 function kindsArgument(text: string): readonly KindName[] {
   const names = namesOption(text);
   if (names.every((name): name is KindName => (KIND_NAMES as readonly string[]).includes(name))) return names;

@@ -1,4 +1,7 @@
-/** The command line: all commands, and errors for a faulty command line. */
+/**
+ * The command line: all commands, and errors for a faulty command line. The files in `commands` declare flags and help, and
+ * import nothing heavy. Each command loads its module of `actions` when it runs.
+ */
 import { Command, CommanderError, Help, type Option } from 'commander';
 import { MpcError } from '../core/errors.js';
 import { approvalsCommand } from './commands/approvals.js';

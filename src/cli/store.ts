@@ -1,14 +1,16 @@
 /** Opens the state folder of `--self` for one command. */
-import { dirname, join } from 'node:path';
+
 import type { ClusterConfig } from '../config/cluster.js';
+import { clusterParty, loadCluster } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { terminalSafe } from '../core/untrusted.js';
-import type { Keystore } from '../storage/keystore/keystore.js';
+import { displayPath } from '../storage/files/files.js';
+import { checkStateFolder, isStateFolder, Keystore } from '../storage/keystore/keystore.js';
+import { readPassphrase } from '../storage/keystore/passphrase.js';
+import { isDue, nameOf } from '../storage/keystore/terms.js';
 import type { CommandContext, SharedOptions } from './options.js';
-
-/** Where the party `self` of the cluster file keeps its keys and its audit log. */
-export const stateFolder = ({ state }: SharedOptions, cluster: ClusterConfig, self: PartyName): string =>
-  state ?? join(dirname(cluster.path), 'state', self);
+import { stateFolder } from './party-files.js';
+import { terminalPrompt } from './prompt.js';
 
 export interface StoreOptions extends CommandContext {
   readonly self: PartyName;
@@ -24,21 +26,6 @@ export async function withStore<T>(
   { self, create = false, tellsDue = true, signal }: StoreOptions,
   body: (keystore: Keystore, cluster: ClusterConfig) => Promise<T>,
 ): Promise<T> {
-  const [
-    { clusterParty, loadCluster },
-    { checkStateFolder, isStateFolder, Keystore },
-    { readPassphrase },
-    { terminalPrompt },
-    { displayPath },
-    { isDue, nameOf },
-  ] = await Promise.all([
-    import('../config/cluster.js'),
-    import('../storage/keystore/keystore.js'),
-    import('../storage/keystore/passphrase.js'),
-    import('./prompt.js'),
-    import('../storage/files/files.js'),
-    import('../storage/keystore/terms.js'),
-  ]);
   const cluster = loadCluster(options.config, options);
   clusterParty(cluster, self);
   const folder = stateFolder(options, cluster, self);

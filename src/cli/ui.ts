@@ -20,6 +20,12 @@ export const printLine = (line: string): void => {
   process.stdout.write(`${terminalSafe(line)}\n`);
 };
 
+/** Lines that may hold words of others, which a terminal must not break where those want. */
+export const printFolded = (line: string, begin = ''): void => {
+  const indent = /^ */.exec(line)![0];
+  folded(line.trimStart(), `${indent}${begin}`, `${indent}  > `).forEach(printLine);
+};
+
 /** One line of JSON on standard output. */
 export const printJson = (value: object): void => {
   process.stdout.write(`${asciiJson(value)}\n`);

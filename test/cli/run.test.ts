@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { saveBackup } from '#src/cli/commands/run.js';
+import { saveBackup } from '#src/cli/actions/run.js';
 import { Secret } from '#src/core/bytes.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-run-'));
@@ -16,14 +16,14 @@ const secret = (text: string): Secret => Secret.own(new TextEncoder().encode(tex
 
 test('a backup is saved beside the key that opens it, and an earlier pair is kept', async () => {
   using first = secret('first key');
-  const { backup, recoveryKey } = await saveBackup('alice', { backupHex: 'first\n', recoveryKeyPem: first });
+  const { backup, recoveryKey } = saveBackup('alice', { backupHex: 'first\n', recoveryKeyPem: first });
   assert.deepEqual([backup, recoveryKey], ['backup-alice.hex', 'backup-alice.key.pem']);
   assert.equal(readFileSync('backup-alice.hex', 'utf8'), 'first\n');
   assert.equal(readFileSync('backup-alice.key.pem', 'utf8'), 'first key');
   assert.equal(statSync('backup-alice.key.pem').mode & 0o777, 0o600);
 
   // To somebody else's key: no private key exists here, and the old one does not stay beside the new backup.
-  const { kept = [], ...saved } = await saveBackup('alice', { backupHex: 'second\n' });
+  const { kept = [], ...saved } = saveBackup('alice', { backupHex: 'second\n' });
   assert.deepEqual([saved.backup, saved.recoveryKey], ['backup-alice.hex', undefined]);
   assert.equal(readFileSync('backup-alice.hex', 'utf8'), 'second\n');
   assert.deepEqual(readdirSync('.').sort(), [...kept, 'backup-alice.hex'].sort());
@@ -44,10 +44,10 @@ const KILLED = `
   import { syncBuiltinESMExports } from 'node:module';
   fs.linkSync = () => process.kill(process.pid, 'SIGKILL');
   syncBuiltinESMExports();
-  const { saveBackup } = await import(${JSON.stringify(import.meta.resolve('#src/cli/commands/run.js'))});
+  const { saveBackup } = await import(${JSON.stringify(import.meta.resolve('#src/cli/actions/run.js'))});
   const { Secret } = await import(${JSON.stringify(import.meta.resolve('#src/core/bytes.js'))});
   const recoveryKeyPem = Secret.own(new TextEncoder().encode('killed'));
-  await saveBackup('bob', { backupHex: 'killed', recoveryKeyPem });
+  saveBackup('bob', { backupHex: 'killed', recoveryKeyPem });
 `;
 
 test('what a killed process has left of its files goes with the next run, and nothing else does', async () => {
@@ -60,9 +60,9 @@ test('what a killed process has left of its files goes with the next run, and no
   writeFileSync(other, '');
 
   using key = secret('another key');
-  await saveBackup('charlie', { backupHex: 'another\n', recoveryKeyPem: key });
+  saveBackup('charlie', { backupHex: 'another\n', recoveryKeyPem: key });
   assert.ok(readdirSync('.').includes(left!), "another party's stays");
-  await saveBackup('bob', { backupHex: 'another\n', recoveryKeyPem: key });
+  saveBackup('bob', { backupHex: 'another\n', recoveryKeyPem: key });
   assert.deepEqual(
     readdirSync('.').filter((name) => name.endsWith('.tmp')),
     [other],

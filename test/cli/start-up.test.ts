@@ -21,7 +21,7 @@ test('help loads nothing but the command line', async () => {
   assert.equal(status, 0);
   assert.match(stdout, /Usage: ecdsa-mpc/);
   assert.deepEqual(packagesIn(stdout), ['commander']);
-  const others = modulesIn(stdout).filter((name) => !name.startsWith('cli/'));
+  const others = modulesIn(stdout).filter((name) => !/^cli\/(commands\/)?[^/]+$/.test(name));
   assert.deepEqual(others.sort(), [
     'core/bytes',
     'core/duration',
@@ -29,9 +29,6 @@ test('help loads nothing but the command line', async () => {
     'core/json',
     'core/saved-text',
     'core/untrusted',
-    'network/log',
-    'network/throttle',
-    'network/write-together',
   ]);
 });
 

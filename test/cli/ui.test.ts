@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { causeOf, type Failure } from '#src/cli/actions/demo.js';
 import { summary } from '#src/cli/ceremony/demo-display.js';
-import { causeOf, type Failure } from '#src/cli/commands/demo.js';
 import { type DoneEvent, humanSink, Narrator, printError } from '#src/cli/ui.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';
 import { terminalSafe } from '#src/core/untrusted.js';

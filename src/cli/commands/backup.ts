@@ -1,19 +1,8 @@
-/** `ecdsa-mpc backup`: makes recovery keys and backups. The other files `backup-*` use backups offline. */
+/** Flags and help of `ecdsa-mpc backup`. */
+
 import { Command, Option } from 'commander';
-import { MpcError } from '../../core/errors.js';
-import type { BackupDescription } from '../../protocol/backup/backup-file.js';
-import type { CommandOrder, OperationResult } from '../../service/schemas.js';
-import { backupPlace, findDaemon, type OperationOptions } from '../daemon.js';
 import { addExamples } from '../help.js';
-import { type CommandContext, keyOption, type SharedOptions } from '../options.js';
-import { asParty, requireSelf } from '../party-command.js';
-import { withStore } from '../store.js';
-import { printJson, printLine, tellResult } from '../ui.js';
-import { exportCommand } from './backup-export.js';
-import { readBackup } from './backup-files.js';
-import { openCommand } from './backup-open.js';
-import { recoverCommand } from './backup-recover.js';
-import { verifyCommand } from './backup-verify.js';
+import { type CommandContext, keyOption } from '../options.js';
 
 export function backupCommand(context: CommandContext): Command {
   return new Command('backup')
@@ -31,13 +20,6 @@ export function backupCommand(context: CommandContext): Command {
     .addCommand(exportCommand(context));
 }
 
-// keygen
-
-interface KeygenOptions extends SharedOptions {
-  readonly type: 'rsa-3072' | 'p256';
-  readonly out: string;
-}
-
 function keygenCommand({ signal }: CommandContext): Command {
   const command = new Command('keygen')
     .summary('make a recovery key pair')
@@ -52,7 +34,9 @@ function keygenCommand({ signal }: CommandContext): Command {
         .default('rsa-3072'),
     )
     .option('--out <prefix>', 'where to write the two files', 'recovery')
-    .action((_options, self: Command) => keygen(self.optsWithGlobals<KeygenOptions>(), signal));
+    .action(async (_options, self: Command) =>
+      (await import('../actions/backup-keygen.js')).keygen(self.optsWithGlobals(), signal),
+    );
   return addExamples(
     command,
     `  $ ecdsa-mpc backup keygen --type p256 --out safe/recovery
@@ -60,37 +44,6 @@ function keygenCommand({ signal }: CommandContext): Command {
   made safe/recovery.key.pem: whoever holds it can open the backups; without it they are lost
   $ ecdsa-mpc backup create --self alice --to safe/recovery.pub.pem --out alice.backup`,
   );
-}
-
-async function keygen({ type, out, json }: KeygenOptions, signal: AbortSignal): Promise<void> {
-  const [{ PUBLIC, SECRET, exists, writeNewFile }, { makeKeyPair }] = await Promise.all([
-    import('../../storage/files/files.js'),
-    import('../../party/backups/recovery-key.js'),
-  ]);
-  const publicKey = `${out}.pub.pem`;
-  const privateKey = `${out}.key.pem`;
-  // Before a key is made, and before one of the two files is written.
-  for (const path of [publicKey, privateKey])
-    if (exists(path))
-      throw new MpcError('FILE', `${path} exists already`, { hint: 'choose other names with --out PREFIX' });
-  const { publicPem, privatePem } = await makeKeyPair(type, signal);
-  try {
-    writeNewFile(privateKey, privatePem.bytes, SECRET);
-    writeNewFile(publicKey, publicPem, PUBLIC);
-  } finally {
-    privatePem.dispose();
-  }
-  if (json) return printJson({ event: 'recovery-key', type, publicKey, privateKey });
-  printLine(`made ${publicKey}`);
-  printLine(`made ${privateKey}: whoever holds it can open the backups; without it they are lost`);
-}
-
-// create
-
-interface CreateOptions extends SharedOptions {
-  readonly key?: string;
-  readonly to: string;
-  readonly out: string;
 }
 
 function createCommand(context: CommandContext): Command {
@@ -103,7 +56,9 @@ function createCommand(context: CommandContext): Command {
     .addOption(keyOption())
     .requiredOption('--to <file>', 'PEM public recovery key, or JSON list of trustees')
     .requiredOption('--out <file>', 'where to write the backup; a file that does not exist yet')
-    .action((_options, self: Command) => create(self.optsWithGlobals<CreateOptions>(), context));
+    .action(async (_options, self: Command) =>
+      (await import('../actions/backup-create.js')).create(self.optsWithGlobals(), context),
+    );
   return addExamples(
     command,
     `  $ ecdsa-mpc backup create --self alice --to recovery-alice.pub.pem --out alice.backup
@@ -114,43 +69,6 @@ function createCommand(context: CommandContext): Command {
   );
 }
 
-async function create(options: CreateOptions, context: CommandContext): Promise<void> {
-  const self = requireSelf(options);
-  await asParty(self, options, async (emit) => {
-    const { key, to, out } = options;
-    const order = { key, backup: await backupPlace(to, out) };
-    const result = await createBackup(order, { self, options, context, emit });
-    tellResult(result, [`  Backup of epoch ${result.epoch} written to ${out}`], options);
-  });
-}
-
-async function createBackup(
-  order: CommandOrder<'backup'>,
-  { self, options, context, emit }: OperationOptions,
-): Promise<OperationResult> {
-  const { signal } = context;
-  const socket = await findDaemon(options, self);
-  if (socket !== undefined) {
-    const { runCommand } = await import('../../doors/control/client.js');
-    return await runCommand({ socket, emit, signal }, 'backup', order);
-  }
-  return await withStore(options, { self, ...context }, async (store) => {
-    const [{ createBackup: create }, { systemClock }, { WorkerPool }] = await Promise.all([
-      import('../../service/create-backup.js'),
-      import('../../core/clock.js'),
-      import('../../protocol/compute/pool.js'),
-    ]);
-    const pool = new WorkerPool();
-    try {
-      return await create(order, { store, compute: pool.compute, signal, emit, clock: systemClock });
-    } finally {
-      await pool.close();
-    }
-  });
-}
-
-// inspect
-
 function inspectCommand(): Command {
   const command = new Command('inspect')
     .summary('print what a backup says, without any key')
@@ -158,7 +76,9 @@ function inspectCommand(): Command {
       'Print everything that a backup says about itself. This proves nothing: see `backup verify`.',
     )
     .argument('<file>', 'backup file')
-    .action((file: string, _options, self: Command) => inspect(file, self.optsWithGlobals<SharedOptions>()));
+    .action(async (file: string, _options, self: Command) =>
+      (await import('../actions/backup-inspect.js')).inspect(file, self.optsWithGlobals()),
+    );
   return addExamples(
     command,
     `  $ ecdsa-mpc backup inspect backup-alice.hex
@@ -168,44 +88,115 @@ function inspectCommand(): Command {
   );
 }
 
-async function inspect(file: string, { json }: SharedOptions): Promise<void> {
-  const { describeBackup } = await import('../../protocol/backup/backup-file.js');
-  const description = describeBackup(await readBackup(file));
-  if (json) return printJson(description);
-  for (const line of descriptionLines(description)) printLine(line);
+function verifyCommand(): Command {
+  const command = new Command('verify')
+    .summary('prove that backups can be opened to shares, without any secret')
+    .description(
+      'Check, without any secret, that the holder of the recovery key can open this backup to the share ' +
+        'that it claims. Compare it with what you know from elsewhere: the public key of the cluster, the ' +
+        "party, and the party's public share, which `backup inspect` shows in every other party's backup " +
+        'of the same epoch. Of several files this also says whether they rebuild the whole key together, or ' +
+        'what is missing. It does not rebuild it.',
+    )
+    .argument('<files...>', 'backup files')
+    .option('--public-key <key>', "the cluster's public key: a PEM file, or hex as the parties print it")
+    .option('--share-of <name>', 'the party whose share it must be')
+    .option('--public-share <hex>', 'the public share of that party')
+    .action(async (files: string[], _options, self: Command) =>
+      (await import('../actions/backup-verify.js')).verify(files, self.optsWithGlobals()),
+    );
+  return addExamples(
+    command,
+    `  $ ecdsa-mpc backup verify backup-alice.hex --public-key 04abc123… --share-of alice
+  ✓ The backup opens to alice's share of the key 04abc123… (epoch 1)
+    checked against: public key
+  $ ecdsa-mpc backup verify alice.backup bob.backup charlie.backup --public-key 04abc123…
+  ✓ Together the backups rebuild the key 04abc123… (epoch 1): alice + bob + charlie
+    checked against: public key`,
+  );
 }
 
-function descriptionLines(backup: BackupDescription): string[] {
-  const fields: [string, string][] = [
-    ['Label', backup.label],
-    ['Party', backup.party],
-    ['Public key', backup.publicKey],
-    ['Curve', backup.curve],
-    ['Key ID', backup.keyId],
-    ['Epoch', String(backup.epoch)],
-    ['Sharing', backup.shid],
-    ['Policy', backup.policy],
-    ...Object.entries(backup.publicShares).map(([name, X]): [string, string] => [
-      'Public share',
-      `${X} (${name})`,
-    ]),
-    ['Scheme', backup.scheme],
-    ...recipientFields(backup.recipient),
-    ['Instances', `${backup.instances}, closed: ${backup.closed.join(' ')}`],
-    ['Size', `${backup.bytes} bytes`],
-    ['Format', `${backup.format}, version ${backup.version}`],
-  ];
-  const pem = 'pem' in backup.recipient ? backup.recipient.pem.trimEnd().split('\n') : [];
-  return [...fields.map(([name, value]) => `${`${name}:`.padEnd(14)} ${value}`), ...pem];
+function recoverCommand(context: CommandContext): Command {
+  const command = new Command('recover')
+    .summary('open a backup with its recovery key, and store the share')
+    .description(
+      'Open a backup with the private recovery key, check the share in it, and store it in the state ' +
+        'folder of --self, which is made if there is none. The share is never shown. With --check nothing ' +
+        'is written. With --out the share is written as 64 hex digits to a new file that only its owner ' +
+        'can read, and not stored. If the backup has trustees, this shows what they have to do, and asks ' +
+        'for their answers.',
+    )
+    .argument('<file>', 'backup file')
+    .option('--recovery-key <file>', 'PEM private recovery key, without passphrase; not for trustees')
+    .addOption(decryptWithOption())
+    .option('--check', 'only say whether the backup opens')
+    .option('--out <file>', 'write the share there instead')
+    .action(async (file: string, _options, self: Command) =>
+      (await import('../actions/backup-recover.js')).recover(file, self.optsWithGlobals(), context),
+    );
+  return addExamples(
+    command,
+    `  $ ecdsa-mpc backup recover alice.backup --recovery-key recovery-alice.key.pem --self alice
+  new passphrase for the stored keys:
+  …
+  ✓ The backup opens to alice's share of the key 04abc123… (epoch 1)
+    stored in state/alice; next, refresh the key: ecdsa-mpc refresh --key 1f6c7d0a
+  $ ecdsa-mpc backup recover alice.backup --recovery-key recovery-alice.key.pem --check`,
+  );
 }
 
-const recipientFields = (recipient: BackupDescription['recipient']): [string, string][] =>
-  'pem' in recipient
-    ? [['Recovery key', `SHA-256 ${recipient.fingerprint}`]]
-    : [
-        ['Trustees', recipient.policy],
-        ...Object.entries(recipient.keys).map(([name, key]): [string, string] => [
-          'Trustee',
-          `SHA-256 ${key.fingerprint} (${name})`,
-        ]),
-      ];
+function openCommand({ signal }: CommandContext): Command {
+  const command = new Command('open')
+    .summary('as a trustee, help to open a backup')
+    .description(
+      'Decrypt your part of a backup that is encrypted to trustees, for the machine that recovers the ' +
+        'share. That machine runs `backup recover`, and shows the request. You see what the backup is of, ' +
+        'and confirm it. Your answer is encrypted: only that machine can read it.',
+    )
+    .argument('<file>', 'backup file')
+    .requiredOption('--recovery-key <file>', 'your PEM private recovery key, without passphrase')
+    .addOption(decryptWithOption())
+    .requiredOption('--request <hex>', 'the request that the recovering machine shows')
+    .action(async (file: string, _options, self: Command) =>
+      (await import('../actions/backup-open.js')).answer(file, self.optsWithGlobals(), signal),
+    );
+  return addExamples(
+    command,
+    `  $ ecdsa-mpc backup open alice.backup --recovery-key ann.key.pem --request 0004ab…
+  Party:       alice
+  …
+  Type "yes" to decrypt your part: yes
+  ann 04c1…`,
+  );
+}
+
+function exportCommand({ signal }: CommandContext): Command {
+  const command = new Command('export')
+    .summary('put the whole key into one file: the last resort')
+    .description(
+      'Rebuild the private key from the backups of parties that satisfy its policy, and write it to a new ' +
+        'file that only its owner can read, as PKCS #8 in PEM without a passphrase. Works offline. Whoever ' +
+        'has that file signs alone, for ever: no refresh takes it back. You confirm it with the first eight ' +
+        'digits of the key id.',
+    )
+    .argument('<files...>', 'backup files, one of each party')
+    .option('--recovery-key <files...>', 'PEM private recovery keys of these backups, in any order', [])
+    .requiredOption('--out <file>', 'where to write the key; a file that does not exist yet')
+    .action(async (files: string[], _options, self: Command) =>
+      (await import('../actions/backup-export.js')).exportKey(files, self.optsWithGlobals(), signal),
+    );
+  return addExamples(
+    command,
+    `  $ ecdsa-mpc backup export alice.backup bob.backup --out whole.pem --recovery-key alice.key.pem bob.key.pem
+  This puts the whole key 480f84ca050608d7a17899736cf248c0 into whole.pem.
+  After this, whoever has this file signs alone, for ever. No refresh and no resharing takes it back.
+  To go on, type the first eight digits of the key id: 480f84ca
+  ✓ The key 480f84ca050608d7a17899736cf248c0 is in whole.pem`,
+  );
+}
+
+const decryptWithOption = (): Option =>
+  new Option(
+    '--decrypt-with <program>',
+    'program that decrypts with the private key, in a hardware module for example; --recovery-key then names the public key',
+  );

@@ -1,14 +1,11 @@
-/** `ecdsa-mpc certs`: makes, signs, installs and checks the TLS certificates of the cluster. */
-import { Command, InvalidArgumentError } from 'commander';
-import type { CertificateFile } from '../../certificates/trial-ca.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
-import { addExamples } from '../help.js';
-import { daysOption, type SharedOptions } from '../options.js';
-import { printJson, printLine } from '../ui.js';
+/** Flags and help of `ecdsa-mpc certs`. */
 
-interface CertsOptions extends SharedOptions {
-  readonly ifNone?: boolean;
-}
+import { Command, InvalidArgumentError } from 'commander';
+import { MpcError } from '../../core/errors.js';
+import { addExamples } from '../help.js';
+import { daysOption } from '../options.js';
+
+const actions = () => import('../actions/certs.js');
 
 const EXAMPLES = `  $ ecdsa-mpc certs                      all of a cluster, on one machine, to try it out
   made certs/rootCA.pem, valid until 2035-11-20
@@ -36,7 +33,7 @@ export function certsCommand(): Command {
     )
     .option('--if-none', "without a subcommand: do nothing when the CA's certificate exists already")
     .hook('preSubcommand', (parent) => {
-      if (parent.opts<CertsOptions>().ifNone)
+      if (parent.opts().ifNone)
         throw new MpcError('USAGE', '--if-none does not go with a subcommand of certs', {
           hint: 'leave it out: the subcommands never replace a file',
         });
@@ -46,32 +43,9 @@ export function certsCommand(): Command {
     .addCommand(signCommand())
     .addCommand(installCommand())
     .addCommand(checkCommand())
-    .action(async (_options, self: Command) => makeCerts(self.optsWithGlobals<CertsOptions>()));
+    .action(async (_options, self: Command) => (await actions()).makeCerts(self.optsWithGlobals()));
   return addExamples(command, EXAMPLES);
 }
-
-async function makeCerts(options: CertsOptions): Promise<void> {
-  const [{ loadCluster }, { exists }] = await Promise.all([
-    import('../../config/cluster.js'),
-    import('../../storage/files/files.js'),
-  ]);
-  const cluster = loadCluster(options.config);
-  if (options.ifNone && exists(cluster.caCertPath)) return;
-  const { makeCertificates } = await import('../../certificates/trial-ca.js');
-  const files = await makeCertificates(cluster);
-  if (options.json) printJson({ event: 'certs', files });
-  else for (const file of files) printLine(await describe(file));
-}
-
-async function describe({ outcome, path, validTo }: CertificateFile): Promise<string> {
-  const { displayPath } = await import('../../storage/files/files.js');
-  if (outcome === 'absent') return `not here: ${displayPath(path)}`;
-  return `${outcome} ${displayPath(path)}${validTo === undefined ? '' : `, ${until(validTo)}`}`;
-}
-
-const until = (date: Date): string => `valid until ${date.toISOString().slice(0, 10)}`;
-
-// ca
 
 function caCommand(): Command {
   const command = new Command('ca')
@@ -81,7 +55,7 @@ function caCommand(): Command {
         'written to ca_cert of the cluster file. Nobody else needs its key, which is written beside it ' +
         '(mode 0600): its holder can admit parties to the cluster. Existing files are checked and kept.',
     )
-    .action((_options, self: Command) => makeCa(self.optsWithGlobals<SharedOptions>()));
+    .action(async (_options, self: Command) => (await actions()).makeCa(self.optsWithGlobals()));
   return addExamples(
     command,
     `  $ ecdsa-mpc certs ca
@@ -89,34 +63,6 @@ function caCommand(): Command {
   made certs/rootCA-key.pem
     CA:          SHA-256 52d1…b3, which every party compares`,
   );
-}
-
-async function makeCa({ config, json }: SharedOptions): Promise<void> {
-  const [{ loadCluster }, { makeAuthorityAlone }, { readCertificate }, { fingerprintOf }] = await Promise.all(
-    [
-      import('../../config/cluster.js'),
-      import('../../certificates/trial-ca.js'),
-      import('../../certificates/files.js'),
-      import('../../network/certificate.js'),
-    ],
-  );
-  const cluster = loadCluster(config);
-  const files = await makeAuthorityAlone(cluster);
-  const caFingerprint = fingerprintOf(readCertificate(cluster, cluster.caCertPath));
-  if (json) return printJson({ event: 'certs-ca', files, caFingerprint });
-  for (const file of files) printLine(await describe(file));
-  printLine(`${fingerprintLine('CA', caFingerprint)}, which every party compares`);
-}
-
-/** The SHA-256 of something, as people compare it. */
-const fingerprintLine = (what: string, fingerprint: string): string =>
-  `  ${`${what}:`.padEnd(12)} SHA-256 ${fingerprint}`;
-
-// request
-
-interface RequestOptions extends SharedOptions {
-  readonly out?: string;
-  readonly newKey?: boolean;
 }
 
 function requestCommand(): Command {
@@ -131,7 +77,7 @@ function requestCommand(): Command {
     )
     .option('--out <file>', 'where to write the request (default: NAME.csr beside the certificate)')
     .option('--new-key', 'ask for a certificate of a new key; the one in use stays until `certs install`')
-    .action((_options, self: Command) => request(self.optsWithGlobals<RequestOptions>()));
+    .action(async (_options, self: Command) => (await actions()).request(self.optsWithGlobals()));
   return addExamples(
     command,
     `  $ ecdsa-mpc certs request --self alice
@@ -146,41 +92,6 @@ function requestCommand(): Command {
   made certs/alice.csr: have it signed with \`certs sign\` where the CA's key is
   …`,
   );
-}
-
-async function request(options: RequestOptions): Promise<void> {
-  const self = partyOf(options, 'request');
-  const [{ loadCluster }, { makeRequest }, { displayPath }] = await Promise.all([
-    import('../../config/cluster.js'),
-    import('../../certificates/requests.js'),
-    import('../../storage/files/files.js'),
-  ]);
-  const { out, newKey } = options;
-  const made = await makeRequest(loadCluster(options.config), self, {
-    out,
-    newKey,
-  });
-  if (options.json) return printJson({ event: 'certs-request', ...made });
-  printLine(`${made.key.outcome} ${displayPath(made.key.path)}`);
-  printLine(`made ${displayPath(made.request)}: have it signed with \`certs sign\` where the CA's key is`);
-  printLine(`  ${'Party:'.padEnd(12)} ${self}`);
-  printLine(`${fingerprintLine('Public key', made.publicKey)}, to be compared there`);
-}
-
-/** The party --self, which the subcommand `name` needs. */
-function partyOf({ self }: SharedOptions, name: string): PartyName {
-  if (self !== undefined) return self;
-  throw new MpcError('USAGE', 'which party is this? --self is missing', {
-    hint: `say for example ecdsa-mpc certs ${name} --self alice`,
-  });
-}
-
-// sign
-
-interface SignOptions extends SharedOptions {
-  readonly out?: string;
-  readonly days?: number;
-  readonly publicKey?: string;
 }
 
 /** A SHA-256 in hex, as this program or openssl writes it. */
@@ -212,7 +123,9 @@ function signCommand(): Command {
       daysOption(1, 3_650),
     )
     .option('--public-key <sha256>', 'what the party says that `certs request` printed', sha256Option)
-    .action((files: string[], _options, self: Command) => sign(files, self.optsWithGlobals<SignOptions>()));
+    .action(async (files: string[], _options, self: Command) =>
+      (await actions()).sign(files, self.optsWithGlobals()),
+    );
   return addExamples(
     command,
     `  $ ecdsa-mpc certs sign alice.csr bob.csr
@@ -224,45 +137,6 @@ function signCommand(): Command {
   $ ecdsa-mpc certs sign alice.csr --public-key 9f86…08 --days 90 --out alice-2027.pem`,
   );
 }
-
-async function sign(files: readonly string[], options: SignOptions): Promise<void> {
-  const { out, days, publicKey } = options;
-  if (files.length > 1 && (out ?? publicKey) !== undefined)
-    throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single request`, {
-      hint: 'sign the requests one by one, or leave it out',
-    });
-  const [{ loadCluster }, { signRequests }, { makeBundles }, { displayPath }] = await Promise.all([
-    import('../../config/cluster.js'),
-    import('../../certificates/requests.js'),
-    import('../../certificates/bundle.js'),
-    import('../../storage/files/files.js'),
-  ]);
-  const cluster = loadCluster(options.config);
-  const signed = await signRequests(cluster, files, { out, days, publicKey });
-  // Bundles hold the certificates that the cluster file names, and so none of --out.
-  const { bundles = [], missing = [], clusterHash = '' } = out === undefined ? makeBundles(cluster) : {};
-  if (options.json) {
-    for (const each of signed) printJson({ event: 'certs-sign', ...each });
-    if (bundles.length > 0) printJson({ event: 'certs-bundles', bundles, clusterHash });
-    return;
-  }
-  for (const each of signed) {
-    if (each.kept !== undefined) printLine(`earlier one kept as ${displayPath(each.kept)}`);
-    printLine(`${each.outcome} ${displayPath(each.certificate)}, ${until(each.validTo)}`);
-    if (bundles.length === 0)
-      printLine(
-        `${fingerprintLine('Public key', each.publicKey)}, to be compared with what ${each.party} saw`,
-      );
-  }
-  for (const bundle of bundles) printLine(`made ${displayPath(bundle)}`);
-  if (bundles.length > 0) printLine(`${fingerprintLine('Cluster', clusterHash)}, which every party compares`);
-  else if (missing.length > 0)
-    printLine(
-      `no bundles yet, since ${missing.join(', ')} ${missing.length === 1 ? 'has' : 'have'} no certificate here`,
-    );
-}
-
-// install
 
 function installCommand(): Command {
   const command = new Command('install')
@@ -276,7 +150,9 @@ function installCommand(): Command {
         'last line with the other parties, over another channel. A certificate alone needs --self.',
     )
     .argument('<file>', 'bundle or certificate')
-    .action((file: string, _options, self: Command) => install(file, self.optsWithGlobals<SharedOptions>()));
+    .action(async (file: string, _options, self: Command) =>
+      (await actions()).install(file, self.optsWithGlobals()),
+    );
   return addExamples(
     command,
     `  $ ecdsa-mpc certs install alice.bundle
@@ -289,33 +165,6 @@ function installCommand(): Command {
   );
 }
 
-async function install(file: string, options: SharedOptions): Promise<void> {
-  const [{ loadCluster }, { installCertificate }, { isBundle, installBundle }, { displayPath }] =
-    await Promise.all([
-      import('../../config/cluster.js'),
-      import('../../certificates/install.js'),
-      import('../../certificates/bundle.js'),
-      import('../../storage/files/files.js'),
-    ]);
-  const bundle = isBundle(file) ? installBundle(options.config, file, options.self) : undefined;
-  const installed =
-    bundle ?? installCertificate(loadCluster(options.config), partyOf(options, `install ${file}`), file);
-  if (options.json) return printJson({ event: 'certs-install', ...installed });
-  for (const kept of installed.kept)
-    printLine(`earlier one kept as ${displayPath(kept)}: delete it when the new one has been used`);
-  printLine(`installed ${displayPath(installed.certificate)}, ${until(installed.validTo)}`);
-  if (bundle !== undefined)
-    return printLine(`${fingerprintLine('Cluster', bundle.clusterHash)}, which every party compares`);
-  printLine(fingerprintLine('Certificate', installed.fingerprint));
-  printLine(`${fingerprintLine('CA', installed.caFingerprint)}, which every party compares`);
-}
-
-// check
-
-interface CheckOptions extends SharedOptions {
-  readonly within?: number;
-}
-
 function checkCommand(): Command {
   const command = new Command('check')
     .summary('say whether the party --self can run with its certificate, and until when')
@@ -325,7 +174,7 @@ function checkCommand(): Command {
         'they expire: run it every day from cron.',
     )
     .option('--within <days>', 'fail when it expires sooner than this, such as 30d', daysOption(1, 3_650))
-    .action((_options, self: Command) => check(self.optsWithGlobals<CheckOptions>()));
+    .action(async (_options, self: Command) => (await actions()).check(self.optsWithGlobals()));
   return addExamples(
     command,
     `  $ ecdsa-mpc certs check --self alice --within 30d
@@ -333,18 +182,4 @@ function checkCommand(): Command {
     Certificate: SHA-256 60b3…75
     CA:          SHA-256 52d1…b3`,
   );
-}
-
-async function check(options: CheckOptions): Promise<void> {
-  const self = partyOf(options, 'check');
-  const [{ loadCluster }, { checkOwnCertificate }, { displayPath }] = await Promise.all([
-    import('../../config/cluster.js'),
-    import('../../certificates/install.js'),
-    import('../../storage/files/files.js'),
-  ]);
-  const own = checkOwnCertificate(loadCluster(options.config), self, options.within);
-  if (options.json) return printJson({ event: 'certs-check', ...own });
-  printLine(`${displayPath(own.certificate)} is ${until(own.validTo)} (${own.days} days)`);
-  printLine(fingerprintLine('Certificate', own.fingerprint));
-  printLine(fingerprintLine('CA', own.caFingerprint));
 }

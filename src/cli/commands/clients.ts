@@ -1,19 +1,11 @@
-/** `ecdsa-mpc clients`: which programs may use the daemon over the network, and for what. */
-import { Command, InvalidArgumentError, Option } from 'commander';
-import type { KindName } from '../../content/content.js';
-import type { Permission } from '../../service/clients/clients.js';
-import type { CommandName, CommandOrder, CommandResult } from '../../service/schemas.js';
-import { requireDaemon } from '../daemon.js';
-import { addExamples } from '../help.js';
-import { type CommandContext, kindsOption, namesOption, type SharedOptions } from '../options.js';
-import { requireSelf } from '../party-command.js';
-import { printJson, printLine } from '../ui.js';
+/** Flags and help of `ecdsa-mpc clients`. */
 
-interface AddOptions extends SharedOptions {
-  readonly keys?: string[];
-  readonly kinds?: KindName[];
-  readonly may: Permission[];
-}
+import { Command, InvalidArgumentError, Option } from 'commander';
+import type { Permission } from '../../service/clients/clients.js';
+import { addExamples } from '../help.js';
+import { type CommandContext, kindsOption, namesOption } from '../options.js';
+
+const actions = () => import('../actions/clients.js');
 
 const EXAMPLES = `  $ ecdsa-mpc clients add shop --self alice --keys treasury --kinds ethereum
   access key id:      MPCK…
@@ -43,17 +35,6 @@ function rightsArgument(text: string): Permission[] {
 }
 
 export function clientsCommand(context: CommandContext): Command {
-  const run = async <N extends CommandName>(self: Command, name: N, order: CommandOrder<N>) => {
-    const options = self.optsWithGlobals<SharedOptions>();
-    const socket = await requireDaemon(options, requireSelf(options));
-    const { runCommand } = await import('../../doors/control/client.js');
-    return await runCommand({ socket, signal: context.signal }, name, order);
-  };
-  const tell = (self: Command, result: object, lines: readonly string[]): void => {
-    if (self.optsWithGlobals<SharedOptions>().json) printJson(result);
-    else lines.forEach(printLine);
-  };
-
   const add = new Command('add')
     .summary('let a program use the daemon, and print its secret')
     .description(
@@ -73,30 +54,24 @@ export function clientsCommand(context: CommandContext): Command {
         .argParser(rightsArgument)
         .default(['sign'], 'sign'),
     )
-    .action(async (name: string, _options, self: Command) => {
-      const { keys = [], kinds, may } = self.optsWithGlobals<AddOptions>();
-      const added = await run(self, 'add-client', { name, keys, kinds: kinds && [...kinds], may });
-      const { accessKeyId, secretAccessKey } = added;
-      tell(self, added, [`access key id:      ${accessKeyId}`, `secret access key:  ${secretAccessKey}`]);
-    });
+    .action(async (name: string, _options, self: Command) =>
+      (await actions()).add(name, self.optsWithGlobals(), context),
+    );
 
   const list = new Command('list')
     .summary('list the programs that may use the daemon')
     .description(
       'List the programs that may use the daemon of --self over the network, and what each may do.',
     )
-    .action(async (_options, self: Command) => {
-      const found = await run(self, 'clients', {});
-      tell(self, found, found.clients.map(clientLine));
-    });
+    .action(async (_options, self: Command) => (await actions()).list(self.optsWithGlobals(), context));
 
   const remove = new Command('remove')
     .summary('refuse a program from now on')
     .description('Refuse a program from now on, and end its open requests.')
     .argument('<name>', 'the name of the program')
-    .action(async (name: string, _options, self: Command) => {
-      tell(self, await run(self, 'remove-client', { name }), [`removed ${name}`]);
-    });
+    .action(async (name: string, _options, self: Command) =>
+      (await actions()).remove(name, self.optsWithGlobals(), context),
+    );
 
   const command = new Command('clients')
     .summary('choose which programs may use the daemon over the network')
@@ -109,6 +84,3 @@ export function clientsCommand(context: CommandContext): Command {
     .addCommand(remove);
   return addExamples(command, EXAMPLES);
 }
-
-const clientLine = ({ name, accessKeyId, keys, kinds, may }: CommandResult<'clients'>['clients'][number]) =>
-  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ')}`;

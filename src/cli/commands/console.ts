@@ -1,10 +1,8 @@
-/** `ecdsa-mpc console`: a link to the web page of this party's daemon. */
+/** Flags and help of `ecdsa-mpc console`. */
+
 import { Command } from 'commander';
-import { requireDaemon } from '../daemon.js';
 import { addExamples } from '../help.js';
-import type { CommandContext, SharedOptions } from '../options.js';
-import { requireSelf } from '../party-command.js';
-import { printJson, printLine } from '../ui.js';
+import type { CommandContext } from '../options.js';
 
 export function consoleCommand(context: CommandContext): Command {
   const command = new Command('console')
@@ -14,18 +12,12 @@ export function consoleCommand(context: CommandContext): Command {
         'daemon does and is asked for; to decide, he needs a passkey. `console` in the settings of the daemon says where it ' +
         'serves the page.',
     )
-    .action((_options, self: Command) => link(self.optsWithGlobals<SharedOptions>(), context));
+    .action(async (_options, self: Command) =>
+      (await import('../actions/console.js')).link(self.optsWithGlobals(), context),
+    );
   return addExamples(
     command,
     `  $ ecdsa-mpc console --self alice
   http://localhost:9001/#…`,
   );
-}
-
-async function link(options: SharedOptions, { signal }: CommandContext): Promise<void> {
-  const socket = await requireDaemon(options, requireSelf(options));
-  const { runCommand } = await import('../../doors/control/client.js');
-  const opened = await runCommand({ socket, signal }, 'console', {});
-  if (options.json) printJson(opened);
-  else printLine(opened.link);
 }

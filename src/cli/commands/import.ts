@@ -1,21 +1,8 @@
-/** `ecdsa-mpc import`: a private key from elsewhere becomes a key of all parties. */
-import { Command, Option } from 'commander';
-import type { KindName } from '../../content/content.js';
-import { MpcError } from '../../core/errors.js';
-import type { CurveName } from '../../crypto/curve/curve.js';
-import { requireDaemon, runOperation } from '../daemon.js';
-import { addExamples } from '../help.js';
-import { type CommandContext, kindsOption, parseJson, type SharedOptions } from '../options.js';
-import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
-import { inFile } from './backup-files.js';
+/** Flags and help of `ecdsa-mpc import`. */
 
-interface ImportOptions extends SharedOptions {
-  readonly name?: string;
-  readonly curve?: CurveName;
-  readonly policy?: string;
-  readonly kinds?: readonly KindName[];
-}
+import { Command, Option } from 'commander';
+import { addExamples } from '../help.js';
+import { type CommandContext, kindsOption } from '../options.js';
 
 const EXAMPLES = `  $ ecdsa-mpc import UTC--2019-03-04.json --self alice --name treasury --kinds ethereum
   passphrase of the Ethereum keystore:
@@ -41,49 +28,8 @@ export function importCommand(context: CommandContext): Command {
     )
     .option('--policy <json>', 'who can sign, as in the cluster file (default: the policy there)')
     .addOption(kindsOption('bytes'))
-    .action((file: string, _options, self: Command) =>
-      importKey(file, self.optsWithGlobals<ImportOptions>(), context),
+    .action(async (file: string, _options, self: Command) =>
+      (await import('../actions/import.js')).importKey(file, self.optsWithGlobals(), context),
     );
   return addExamples(command, EXAMPLES);
-}
-
-async function importKey(file: string, options: ImportOptions, context: CommandContext): Promise<void> {
-  const self = requireSelf(options);
-  const { name, policy, kinds } = options;
-  await asParty(self, options, async (emit) => {
-    // Before the user is asked for a passphrase.
-    await requireDaemon(options, self);
-    const [{ readPrivateKey }, { terminalPrompt }] = await Promise.all([
-      import('../private-key-file.js'),
-      import('../prompt.js'),
-    ]);
-    using read = await inFile(file, () => readPrivateKey(file, terminalPrompt(context.signal)));
-    const { privateKey, chainCode, warning } = read;
-    if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`);
-    const order = {
-      ...{ privateKey, chainCode, name },
-      curve: curveOf(file, read.curve, options.curve),
-      policy: policy && parseJson(policy),
-      kinds: kinds && [...kinds],
-    };
-    const result = await runOperation('import', order, { self, options, context, emit });
-    tellResult(
-      result,
-      [`✓ Imported. Back up all shares; then destroy ${file} and every other copy`],
-      options,
-    );
-  });
-}
-
-/** The curve that the file or the user names. */
-function curveOf(file: string, read: CurveName | undefined, named: CurveName | undefined): CurveName {
-  if (read !== undefined && named !== undefined && read !== named)
-    throw new MpcError('USAGE', `${file} has a key on ${read}, not on ${named}`, {
-      hint: 'leave out --curve',
-    });
-  const curve = read ?? named;
-  if (curve !== undefined) return curve;
-  throw new MpcError('USAGE', `${file} does not say on which curve its key is`, {
-    hint: 'add --curve secp256k1 for Ethereum and Bitcoin, or --curve P-256',
-  });
 }

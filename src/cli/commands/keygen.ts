@@ -1,19 +1,8 @@
-/** `ecdsa-mpc keygen`: a key of all parties, kept in their state folders. */
-import { Command, Option } from 'commander';
-import type { KindName } from '../../content/content.js';
-import type { CurveName } from '../../crypto/curve/curve.js';
-import { runOperation } from '../daemon.js';
-import { addExamples } from '../help.js';
-import { type CommandContext, kindsOption, parseJson, type SharedOptions } from '../options.js';
-import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+/** Flags and help of `ecdsa-mpc keygen`. */
 
-interface KeygenOptions extends SharedOptions {
-  readonly name?: string;
-  readonly curve?: CurveName;
-  readonly policy?: string;
-  readonly kinds?: readonly KindName[];
-}
+import { Command, Option } from 'commander';
+import { addExamples } from '../help.js';
+import { type CommandContext, kindsOption } from '../options.js';
 
 const EXAMPLES = `  $ ecdsa-mpc keygen --self alice          the other parties run theirs
   new passphrase for the stored keys:
@@ -42,16 +31,8 @@ export function keygenCommand(context: CommandContext): Command {
     )
     .option('--policy <json>', 'who can sign, as in the cluster file (default: the policy there)')
     .addOption(kindsOption('bytes'))
-    .action((_options, self: Command) => keygen(self.optsWithGlobals<KeygenOptions>(), context));
+    .action(async (_options, self: Command) =>
+      (await import('../actions/keygen.js')).keygen(self.optsWithGlobals(), context),
+    );
   return addExamples(command, EXAMPLES);
-}
-
-async function keygen(options: KeygenOptions, context: CommandContext): Promise<void> {
-  const self = requireSelf(options);
-  const { name, curve, policy, kinds } = options;
-  await asParty(self, options, async (emit) => {
-    const order = { name, curve, policy: policy && parseJson(policy), kinds: kinds && [...kinds] };
-    const result = await runOperation('keygen', order, { self, options, context, emit, create: true });
-    tellResult(result, [], options);
-  });
 }

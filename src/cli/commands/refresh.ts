@@ -1,15 +1,8 @@
-/** `ecdsa-mpc refresh`: new shares of a stored key, under the same public key. */
-import { Command } from 'commander';
-import { backupLines, backupOf, type NewShareOptions, withBackupOptions } from '../backup-options.js';
-import { runOperation } from '../daemon.js';
-import { addExamples } from '../help.js';
-import { type CommandContext, keyOption, type SharedOptions } from '../options.js';
-import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+/** Flags and help of `ecdsa-mpc refresh`. */
 
-interface RefreshCommandOptions extends SharedOptions, NewShareOptions {
-  readonly key?: string;
-}
+import { Command } from 'commander';
+import { addExamples } from '../help.js';
+import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
 
 const EXAMPLES = `  $ ecdsa-mpc refresh --self alice --backup-to recovery-alice.pub.pem --backup-out alice-epoch-1.backup
   …
@@ -28,15 +21,8 @@ export function refreshCommand(context: CommandContext): Command {
         'verified, before the old share is erased.',
     )
     .addOption(keyOption())
-    .action((_options, self: Command) => refresh(self.optsWithGlobals<RefreshCommandOptions>(), context));
+    .action(async (_options, self: Command) =>
+      (await import('../actions/refresh.js')).refresh(self.optsWithGlobals(), context),
+    );
   return addExamples(withBackupOptions(command), EXAMPLES);
-}
-
-async function refresh(options: RefreshCommandOptions, context: CommandContext): Promise<void> {
-  const self = requireSelf(options);
-  await asParty(self, options, async (emit) => {
-    const order = { key: options.key, backup: await backupOf(options) };
-    const result = await runOperation('refresh', order, { self, options, context, emit });
-    tellResult(result, backupLines(result, options), options);
-  });
 }

@@ -1,17 +1,8 @@
-/** `ecdsa-mpc reshare`: other holders of a key, under the same public key. */
-import { Command } from 'commander';
-import { backupLines, backupOf, type NewShareOptions, withBackupOptions } from '../backup-options.js';
-import { runOperation } from '../daemon.js';
-import { addExamples } from '../help.js';
-import { type CommandContext, keyOption, parseJson, type SharedOptions } from '../options.js';
-import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+/** Flags and help of `ecdsa-mpc reshare`. */
 
-interface ReshareOptions extends SharedOptions, NewShareOptions {
-  readonly key?: string;
-  readonly policy?: string;
-  readonly lost?: string;
-}
+import { Command } from 'commander';
+import { addExamples } from '../help.js';
+import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
 
 const EXAMPLES = `  $ ecdsa-mpc reshare --self alice --key treasury --policy '{"threshold":2,"of":["alice","erin","frank"]}'
   …
@@ -30,21 +21,8 @@ export function reshareCommand(context: CommandContext): Command {
     .addOption(keyOption())
     .option('--policy <json>', 'who will hold the key, as in the cluster file (default: as now)')
     .option('--lost <parties>', 'parties whose shares are gone for good, separated by commas')
-    .action((_options, self: Command) => reshare(self.optsWithGlobals<ReshareOptions>(), context));
+    .action(async (_options, self: Command) =>
+      (await import('../actions/reshare.js')).reshare(self.optsWithGlobals(), context),
+    );
   return addExamples(withBackupOptions(command), EXAMPLES);
-}
-
-async function reshare(options: ReshareOptions, context: CommandContext): Promise<void> {
-  const self = requireSelf(options);
-  const { key, policy, lost } = options;
-  await asParty(self, options, async (emit) => {
-    const order = {
-      key,
-      policy: policy && parseJson(policy),
-      lost: lost?.split(','),
-      backup: await backupOf(options),
-    };
-    const result = await runOperation('reshare', order, { self, options, context, emit });
-    tellResult(result, backupLines(result, options), options);
-  });
 }

@@ -1,18 +1,20 @@
 /** What the commands on backup files have in common. */
+
 import { spawnSync } from 'node:child_process';
-import { Option } from 'commander';
 import { MpcError } from '../../core/errors.js';
-import type { Backup } from '../../protocol/backup/backup-file.js';
-import type { RecipientPrivateKey } from '../../protocol/backup/recipient.js';
+import { type Backup, parseBackup } from '../../protocol/backup/backup-file.js';
+import {
+  privateKeyFromPem,
+  type RecipientPrivateKey,
+  recipientFromPem,
+  recoveryKeyOf,
+} from '../../protocol/backup/recipient.js';
+import { readBytes, readText } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 
 /** Reads a backup file. Nothing in it is proved yet. */
-export async function readBackup(file: string): Promise<Backup> {
-  const [{ readText }, { parseBackup }] = await Promise.all([
-    import('../../storage/files/files.js'),
-    import('../../protocol/backup/backup-file.js'),
-  ]);
+export function readBackup(file: string): Backup {
   return parseBackup(readText(file));
 }
 
@@ -29,7 +31,7 @@ export function printOutcome(backup: Backup, { json }: SharedOptions, outcome: o
 }
 
 /** Runs `action`, and begins the message of its error with the name of the file. */
-export async function inFile<T>(file: string, action: () => Promise<T>): Promise<T> {
+export async function inFile<T>(file: string, action: () => T | Promise<T>): Promise<T> {
   try {
     return await action();
   } catch (error) {
@@ -38,17 +40,8 @@ export async function inFile<T>(file: string, action: () => Promise<T>): Promise
   }
 }
 
-export const decryptWithOption = (): Option =>
-  new Option(
-    '--decrypt-with <program>',
-    'program that decrypts with the private key, in a hardware module for example; --recovery-key then names the public key',
-  );
-
 /** The private recovery key in a PEM file; or the public one there, if a program uses the private one. */
-export async function readRecoveryKey(file: string, program?: string): Promise<RecipientPrivateKey> {
-  const [{ readBytes, readText }, { privateKeyFromPem, recipientFromPem, recoveryKeyOf }] = await Promise.all(
-    [import('../../storage/files/files.js'), import('../../protocol/backup/recipient.js')],
-  );
+export function readRecoveryKey(file: string, program?: string): RecipientPrivateKey {
   if (program !== undefined)
     return recoveryKeyOf(recipientFromPem(readText(file)), (input) => runWith(program, input));
   const pem = readBytes(file);

@@ -1,13 +1,18 @@
 /** `ecdsa-mpc backup recover`: opens a backup, and stores the share. */
-import { Command } from 'commander';
+
 import type { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { checkOwner, storeRecovered } from '../../party/backups/stored-backup.js';
+import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
-import { addExamples } from '../help.js';
+import { isTrusteeBackup } from '../../protocol/backup/opening.js';
+import { printId } from '../../protocol/key-share.js';
+import { displayPath, SECRET, writeNewFile } from '../../storage/files/files.js';
+import { Answers } from '../answers.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { withStore } from '../store.js';
-import { decryptWithOption, printOutcome, readBackup, readRecoveryKey } from './backup-files.js';
+import { printOutcome, readBackup, readRecoveryKey } from './backup-files.js';
 import { openWithTrustees } from './backup-open.js';
 
 interface RecoverOptions extends SharedOptions {
@@ -17,47 +22,17 @@ interface RecoverOptions extends SharedOptions {
   readonly out?: string;
 }
 
-export function recoverCommand(context: CommandContext): Command {
-  const command = new Command('recover')
-    .summary('open a backup with its recovery key, and store the share')
-    .description(
-      'Open a backup with the private recovery key, check the share in it, and store it in the state ' +
-        'folder of --self, which is made if there is none. The share is never shown. With --check nothing ' +
-        'is written. With --out the share is written as 64 hex digits to a new file that only its owner ' +
-        'can read, and not stored. If the backup has trustees, this shows what they have to do, and asks ' +
-        'for their answers.',
-    )
-    .argument('<file>', 'backup file')
-    .option('--recovery-key <file>', 'PEM private recovery key, without passphrase; not for trustees')
-    .addOption(decryptWithOption())
-    .option('--check', 'only say whether the backup opens')
-    .option('--out <file>', 'write the share there instead')
-    .action((file: string, _options, self: Command) =>
-      recover(file, self.optsWithGlobals<RecoverOptions>(), context),
-    );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup recover alice.backup --recovery-key recovery-alice.key.pem --self alice
-  new passphrase for the stored keys:
-  …
-  ✓ The backup opens to alice's share of the key 04abc123… (epoch 1)
-    stored in state/alice; next, refresh the key: ecdsa-mpc refresh --key 1f6c7d0a
-  $ ecdsa-mpc backup recover alice.backup --recovery-key recovery-alice.key.pem --check`,
-  );
-}
-
-async function recover(file: string, options: RecoverOptions, context: CommandContext): Promise<void> {
+export async function recover(file: string, options: RecoverOptions, context: CommandContext): Promise<void> {
   const { check, out } = options;
   if (check && out !== undefined)
     throw new MpcError('USAGE', '--check writes nothing, and --out does', { hint: 'leave one of them out' });
   const self = check || out !== undefined ? undefined : requireSelf(options, RECOVER_ELSEWHERE);
-  const backup = await readBackup(file);
-  if (self !== undefined)
-    (await import('../../party/backups/stored-backup.js')).checkOwner(backup.subject, self);
+  const backup = readBackup(file);
+  if (self !== undefined) checkOwner(backup.subject, self);
   using share = await openBackup(file, backup, options, context);
   if (self !== undefined) await recoverIntoStore(self, backup, share, options, context);
   else if (out !== undefined) {
-    await writeShare(out, share);
+    writeShare(out, share);
     printOutcome(backup, options, { recovered: true, out }, `written to ${out}`);
   } else printOutcome(backup, options, { recovered: true }, 'not written, because of --check');
 }
@@ -68,20 +43,15 @@ async function openBackup(
   { recoveryKey, decryptWith }: RecoverOptions,
   { signal }: CommandContext,
 ): Promise<Secret> {
-  const [{ isTrusteeBackup }, { recoverShare }] = await Promise.all([
-    import('../../protocol/backup/opening.js'),
-    import('../../protocol/backup/backup.js'),
-  ]);
   if (isTrusteeBackup(backup)) {
     if (recoveryKey !== undefined)
       throw new MpcError('USAGE', 'this backup has trustees, and --recovery-key opens none of these', {
         hint: 'leave it out: each trustee uses his own key, with `ecdsa-mpc backup open`',
       });
-    const { Answers } = await import('../answers.js');
     using answers = new Answers(signal);
     return await openWithTrustees(file, backup, answers);
   }
-  if (recoveryKey !== undefined) return recoverShare(backup, await readRecoveryKey(recoveryKey, decryptWith));
+  if (recoveryKey !== undefined) return recoverShare(backup, readRecoveryKey(recoveryKey, decryptWith));
   throw new MpcError('USAGE', 'this backup is encrypted to a recovery key, and --recovery-key is missing', {
     hint: 'name the file of the private recovery key',
   });
@@ -96,11 +66,6 @@ async function recoverIntoStore(
   options: RecoverOptions,
   context: CommandContext,
 ): Promise<void> {
-  const [{ storeRecovered }, { displayPath }, { printId }] = await Promise.all([
-    import('../../party/backups/stored-backup.js'),
-    import('../../storage/files/files.js'),
-    import('../../protocol/key-share.js'),
-  ]);
   await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
     storeRecovered(keystore, cluster, backup.subject, share);
     const keyId = printId(backup.subject.keyId);
@@ -110,8 +75,7 @@ async function recoverIntoStore(
   });
 }
 
-async function writeShare(file: string, share: Secret): Promise<void> {
-  const { SECRET, writeNewFile } = await import('../../storage/files/files.js');
+function writeShare(file: string, share: Secret): void {
   const text = hexLine(share);
   try {
     writeNewFile(file, text, SECRET);

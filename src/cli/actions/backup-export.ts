@@ -1,12 +1,17 @@
 /** `ecdsa-mpc backup export`: the whole key, from the backups of a quorum. */
-import { Command } from 'commander';
+
 import type { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { privateKeyPem } from '../../crypto/curve/ecdsa.js';
+import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
-import type { RecipientPrivateKey } from '../../protocol/backup/recipient.js';
-import type { Answers } from '../answers.js';
-import { addExamples } from '../help.js';
-import type { CommandContext, SharedOptions } from '../options.js';
+import { isTrusteeBackup } from '../../protocol/backup/opening.js';
+import { fingerprint, type RecipientPrivateKey } from '../../protocol/backup/recipient.js';
+import { quorumOf, rebuildKey } from '../../protocol/backup/whole-key.js';
+import { printId } from '../../protocol/key-share.js';
+import { checkNewFile, SECRET, writeNewFile } from '../../storage/files/files.js';
+import { Answers } from '../answers.js';
+import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 import { inFile, readBackup, readRecoveryKey } from './backup-files.js';
 import { openWithTrustees } from './backup-open.js';
@@ -16,50 +21,17 @@ interface ExportOptions extends SharedOptions {
   readonly out: string;
 }
 
-export function exportCommand({ signal }: CommandContext): Command {
-  const command = new Command('export')
-    .summary('put the whole key into one file: the last resort')
-    .description(
-      'Rebuild the private key from the backups of parties that satisfy its policy, and write it to a new ' +
-        'file that only its owner can read, as PKCS #8 in PEM without a passphrase. Works offline. Whoever ' +
-        'has that file signs alone, for ever: no refresh takes it back. You confirm it with the first eight ' +
-        'digits of the key id.',
-    )
-    .argument('<files...>', 'backup files, one of each party')
-    .option('--recovery-key <files...>', 'PEM private recovery keys of these backups, in any order', [])
-    .requiredOption('--out <file>', 'where to write the key; a file that does not exist yet')
-    .action((files: string[], _options, self: Command) =>
-      exportKey(files, self.optsWithGlobals<ExportOptions>(), signal),
-    );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup export alice.backup bob.backup --out whole.pem --recovery-key alice.key.pem bob.key.pem
-  This puts the whole key 480f84ca050608d7a17899736cf248c0 into whole.pem.
-  After this, whoever has this file signs alone, for ever. No refresh and no resharing takes it back.
-  To go on, type the first eight digits of the key id: 480f84ca
-  ✓ The key 480f84ca050608d7a17899736cf248c0 is in whole.pem`,
-  );
-}
-
-async function exportKey(
+export async function exportKey(
   files: readonly string[],
   { recoveryKey, out, json }: ExportOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const [{ checkNewFile, SECRET, writeNewFile }, { privateKeyPem }, { quorumOf, rebuildKey }, { printId }] =
-    await Promise.all([
-      import('../../storage/files/files.js'),
-      import('../../crypto/curve/ecdsa.js'),
-      import('../../protocol/backup/whole-key.js'),
-      import('../../protocol/key-share.js'),
-    ]);
   checkNewFile(out);
   const backups = await Promise.all(files.map((file) => inFile(file, () => readBackup(file))));
-  const keys = await Promise.all(recoveryKey.map((key) => readRecoveryKey(key)));
+  const keys = recoveryKey.map((key) => readRecoveryKey(key));
   const quorum = quorumOf(backups);
   const { subject } = backups[0]!;
   const keyId = printId(subject.keyId);
-  const { Answers } = await import('../answers.js');
   using answers = new Answers(signal);
   await confirm(keyId, out, answers);
 
@@ -89,11 +61,6 @@ async function openBackup(
   keys: readonly RecipientPrivateKey[],
   answers: Answers,
 ): Promise<Secret> {
-  const [{ isTrusteeBackup }, { recoverShare }, { fingerprint }] = await Promise.all([
-    import('../../protocol/backup/opening.js'),
-    import('../../protocol/backup/backup.js'),
-    import('../../protocol/backup/recipient.js'),
-  ]);
   if (isTrusteeBackup(backup)) return openWithTrustees(file, backup, answers);
   const wanted = fingerprint(backup.recipient);
   const key = keys.find(({ recipient }) => fingerprint(recipient) === wanted);

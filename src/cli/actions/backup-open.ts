@@ -1,13 +1,24 @@
 /** Opening a backup that is encrypted to trustees: the command of each trustee, and the side that collects answers. */
-import { Command } from 'commander';
-import type { Secret } from '../../core/bytes.js';
+
+import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
-import type { Opening, OpeningRequest, TrusteeBackup } from '../../protocol/backup/opening.js';
-import type { Answers } from '../answers.js';
-import { addExamples } from '../help.js';
-import type { CommandContext, SharedOptions } from '../options.js';
+import { formatPolicy } from '../../crypto/access/policy.js';
+import {
+  answerRequest,
+  areEnough,
+  isTrusteeBackup,
+  Opening,
+  type OpeningRequest,
+  requestFromText,
+  requestToText,
+  type TrusteeBackup,
+  trusteeOf,
+} from '../../protocol/backup/opening.js';
+import { fingerprint } from '../../protocol/backup/recipient.js';
+import { Answers } from '../answers.js';
+import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
-import { decryptWithOption, readBackup, readRecoveryKey } from './backup-files.js';
+import { readBackup, readRecoveryKey } from './backup-files.js';
 
 interface OpenOptions extends SharedOptions {
   readonly recoveryKey: string;
@@ -15,52 +26,14 @@ interface OpenOptions extends SharedOptions {
   readonly request: string;
 }
 
-export function openCommand({ signal }: CommandContext): Command {
-  const command = new Command('open')
-    .summary('as a trustee, help to open a backup')
-    .description(
-      'Decrypt your part of a backup that is encrypted to trustees, for the machine that recovers the ' +
-        'share. That machine runs `backup recover`, and shows the request. You see what the backup is of, ' +
-        'and confirm it. Your answer is encrypted: only that machine can read it.',
-    )
-    .argument('<file>', 'backup file')
-    .requiredOption('--recovery-key <file>', 'your PEM private recovery key, without passphrase')
-    .addOption(decryptWithOption())
-    .requiredOption('--request <hex>', 'the request that the recovering machine shows')
-    .action((file: string, _options, self: Command) =>
-      answer(file, self.optsWithGlobals<OpenOptions>(), signal),
-    );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup open alice.backup --recovery-key ann.key.pem --request 0004ab…
-  Party:       alice
-  …
-  Type "yes" to decrypt your part: yes
-  ann 04c1…`,
-  );
-}
-
-async function answer(file: string, options: OpenOptions, signal: AbortSignal): Promise<void> {
-  const [
-    { answerRequest, isTrusteeBackup, requestFromText, trusteeOf },
-    { fingerprint },
-    { formatPolicy },
-    { randomBytes, toHex },
-    { Answers },
-  ] = await Promise.all([
-    import('../../protocol/backup/opening.js'),
-    import('../../protocol/backup/recipient.js'),
-    import('../../crypto/access/policy.js'),
-    import('../../core/bytes.js'),
-    import('../answers.js'),
-  ]);
-  const backup = await readBackup(file);
+export async function answer(file: string, options: OpenOptions, signal: AbortSignal): Promise<void> {
+  const backup = readBackup(file);
   if (!isTrusteeBackup(backup))
     throw new MpcError('USAGE', 'this backup has no trustees, but one recovery key', {
       hint: 'open it with `ecdsa-mpc backup recover --recovery-key`',
     });
   const request = requestFromText(backup, options.request);
-  const key = await readRecoveryKey(options.recoveryKey, options.decryptWith);
+  const key = readRecoveryKey(options.recoveryKey, options.decryptWith);
   const trustee = trusteeOf(backup, key.recipient);
   const { party, publicKey, epoch, label } = backup.subject;
   const facts = [
@@ -87,13 +60,12 @@ export async function openWithTrustees(
   backup: TrusteeBackup,
   answers: Answers,
 ): Promise<Secret> {
-  const { areEnough, Opening } = await import('../../protocol/backup/opening.js');
   const say = (text: string): boolean => process.stderr.write(`${text}\n`);
   using opening = await Opening.start(backup);
-  await showRequest(file, backup, opening.request);
+  showRequest(file, backup, opening.request);
   for (;;) {
     const line = await nextAnswer(answers, opening);
-    if (line === undefined) throw await tooFew(backup, opening.answered);
+    if (line === undefined) throw tooFew(backup, opening.answered);
     const trustee = line === 'next' ? undefined : opening.take(line);
     if (trustee !== undefined) {
       say(`✓ ${trustee} has answered`);
@@ -115,7 +87,7 @@ export async function openWithTrustees(
         hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a sound one',
       });
     say('Ask all trustees again, about another row.');
-    await showRequest(file, backup, opening.request);
+    showRequest(file, backup, opening.request);
   }
 }
 
@@ -132,16 +104,7 @@ async function nextAnswer(answers: Answers, opening: Opening): Promise<string | 
   return text;
 }
 
-async function showRequest(
-  file: string,
-  { recipient }: TrusteeBackup,
-  request: OpeningRequest,
-): Promise<void> {
-  const [{ requestToText }, { fingerprint }, { formatPolicy }] = await Promise.all([
-    import('../../protocol/backup/opening.js'),
-    import('../../protocol/backup/recipient.js'),
-    import('../../crypto/access/policy.js'),
-  ]);
+function showRequest(file: string, { recipient }: TrusteeBackup, request: OpeningRequest): void {
   process.stderr.write(
     `This backup opens with ${formatPolicy(recipient.policy)}. Give each of them the file, and have them run:\n` +
       `  ecdsa-mpc backup open ${file} --recovery-key YOUR.key.pem --request ${requestToText(request)}\n` +
@@ -150,8 +113,7 @@ async function showRequest(
   );
 }
 
-async function tooFew({ recipient }: TrusteeBackup, answered: ReadonlySet<string>): Promise<MpcError> {
-  const { formatPolicy } = await import('../../crypto/access/policy.js');
+function tooFew({ recipient }: TrusteeBackup, answered: ReadonlySet<string>): MpcError {
   const who = [...answered].join(' + ') || 'nobody';
   return new MpcError(
     'BACKUP',

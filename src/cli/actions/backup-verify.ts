@@ -1,10 +1,14 @@
 /** `ecdsa-mpc backup verify`: proves what backups hold, without any secret. */
-import { Command } from 'commander';
+
+import { randomBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedHex, unwrapped } from '../../core/saved-text.js';
 import type { Curve, Point } from '../../crypto/curve/curve.js';
-import type { Expected, VerifiedAgainst } from '../../protocol/backup/backup.js';
-import { addExamples } from '../help.js';
+import { publicKeyFromPem } from '../../crypto/curve/ecdsa.js';
+import { type Expected, type VerifiedAgainst, verifyBackup } from '../../protocol/backup/backup.js';
+import { quorumOf } from '../../protocol/backup/whole-key.js';
+import { inlineCompute } from '../../protocol/compute/inline.js';
+import { readPem } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 import { inFile, printOutcome, readBackup } from './backup-files.js';
@@ -15,48 +19,15 @@ interface VerifyOptions extends SharedOptions {
   readonly publicShare?: string;
 }
 
-export function verifyCommand(): Command {
-  const command = new Command('verify')
-    .summary('prove that backups can be opened to shares, without any secret')
-    .description(
-      'Check, without any secret, that the holder of the recovery key can open this backup to the share ' +
-        'that it claims. Compare it with what you know from elsewhere: the public key of the cluster, the ' +
-        "party, and the party's public share, which `backup inspect` shows in every other party's backup " +
-        'of the same epoch. Of several files this also says whether they rebuild the whole key together, or ' +
-        'what is missing. It does not rebuild it.',
-    )
-    .argument('<files...>', 'backup files')
-    .option('--public-key <key>', "the cluster's public key: a PEM file, or hex as the parties print it")
-    .option('--share-of <name>', 'the party whose share it must be')
-    .option('--public-share <hex>', 'the public share of that party')
-    .action((files: string[], _options, self: Command) =>
-      verify(files, self.optsWithGlobals<VerifyOptions>()),
-    );
-  return addExamples(
-    command,
-    `  $ ecdsa-mpc backup verify backup-alice.hex --public-key 04abc123… --share-of alice
-  ✓ The backup opens to alice's share of the key 04abc123… (epoch 1)
-    checked against: public key
-  $ ecdsa-mpc backup verify alice.backup bob.backup charlie.backup --public-key 04abc123…
-  ✓ Together the backups rebuild the key 04abc123… (epoch 1): alice + bob + charlie
-    checked against: public key`,
-  );
-}
-
-async function verify(files: readonly string[], options: VerifyOptions): Promise<void> {
+export async function verify(files: readonly string[], options: VerifyOptions): Promise<void> {
   const several = files.length > 1;
   if (several && (options.shareOf ?? options.publicShare) !== undefined)
     throw new MpcError('USAGE', '--share-of and --public-share are for one backup', {
       hint: 'compare several with --public-key',
     });
-  const [{ verifyBackup }, { inlineCompute }, { randomBytes }] = await Promise.all([
-    import('../../protocol/backup/backup.js'),
-    import('../../protocol/compute/inline.js'),
-    import('../../core/bytes.js'),
-  ]);
   const verifyFile = async (file: string) => {
-    const backup = await readBackup(file);
-    const expected = await expectation(backup.subject.curve, options);
+    const backup = readBackup(file);
+    const expected = expectation(backup.subject.curve, options);
     return { backup, against: await verifyBackup(inlineCompute(randomBytes), backup, expected) };
   };
   const verified: Awaited<ReturnType<typeof verifyFile>>[] = [];
@@ -66,7 +37,6 @@ async function verify(files: readonly string[], options: VerifyOptions): Promise
   const [{ backup, against }] = verified as [(typeof verified)[number]];
   const note = `checked against: ${AGAINST[against]}`;
   if (!several) return printOutcome(backup, options, { verified: true, against }, note);
-  const { quorumOf } = await import('../../protocol/backup/whole-key.js');
   const quorum = quorumOf(verified.map((each) => each.backup));
   const { publicKey, epoch } = backup.subject;
   const hex = Buffer.from(publicKey.toUncompressed()).toString('hex');
@@ -82,24 +52,17 @@ const AGAINST: Readonly<Record<VerifiedAgainst, string>> = {
 };
 
 /** What the options say that the backup must be of. */
-async function expectation(
-  curve: Curve,
-  { publicKey, shareOf, publicShare }: VerifyOptions,
-): Promise<Expected> {
+function expectation(curve: Curve, { publicKey, shareOf, publicShare }: VerifyOptions): Expected {
   return {
-    publicKey: publicKey === undefined ? undefined : await readPublicKey(curve, publicKey),
+    publicKey: publicKey === undefined ? undefined : readPublicKey(curve, publicKey),
     shareOf,
     publicShare: publicShare === undefined ? undefined : (pointOfHex(curve, publicShare) ?? notAPoint(curve)),
   };
 }
 
-async function readPublicKey(curve: Curve, fileOrHex: string): Promise<Point> {
+function readPublicKey(curve: Curve, fileOrHex: string): Point {
   if (/^(?:0x)?[0-9a-f]{66,}$/i.test(unwrapped(fileOrHex)))
     return pointOfHex(curve, fileOrHex) ?? notAPoint(curve);
-  const [{ readPem }, { publicKeyFromPem }] = await Promise.all([
-    import('../../storage/files/files.js'),
-    import('../../crypto/curve/ecdsa.js'),
-  ]);
   const text = readPem(fileOrHex);
   if (savedHex(text) === undefined) return publicKeyFromPem(text).point;
   return pointOfHex(curve, text) ?? notAPoint(curve);

@@ -1,0 +1,57 @@
+/** `ecdsa-mpc approvals check`: what a file with an approval policy allows. Needs no daemon. */
+
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { readApprovalPolicy } from '../../approvals/rules.js';
+import { summaryOf } from '../../approvals/summary.js';
+import { warningsOf } from '../../approvals/warnings.js';
+import { loadCluster } from '../../config/cluster.js';
+import { MpcError } from '../../core/errors.js';
+import { terminalSafe } from '../../core/untrusted.js';
+import type { Policy } from '../../crypto/access/policy.js';
+import { readText } from '../../storage/files/files.js';
+import type { SharedOptions } from '../options.js';
+import { printFolded, printJson, printLine } from '../ui.js';
+
+export async function checkFile(file: string, options: SharedOptions): Promise<void> {
+  const policy = soundFile(file);
+  tellStraySpace(file, policy);
+  const { hash, previous, tests } = policy;
+  const warnings = [...warningsOf(policy, signersOf(options))];
+  if (options.json)
+    return printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
+  printLine(`hash ${hash}, ${tests.length === 1 ? '1 test holds' : `${tests.length} tests hold`}`);
+  for (const line of summaryOf(policy)) printFolded(line);
+  for (const warning of warnings) printFolded(warning, 'warning: ');
+}
+
+/** Who signs by the cluster file. A file can be checked without one. */
+function signersOf({ config }: SharedOptions): Policy | undefined {
+  try {
+    return loadCluster(config).policy;
+  } catch (error) {
+    if (error instanceof MpcError) return undefined;
+    throw error;
+  }
+}
+
+/** The approval policy in a file, if it is sound and its tests hold. */
+export function soundFile(file: string): ApprovalPolicy {
+  return readApprovalPolicy(readText(file), file);
+}
+
+/**
+ * Names white space that a copy has probably gained or lost on its way. It cannot be taken out: it counts for the hash, and
+ * the file may be in force with it at other parties.
+ */
+export function tellStraySpace(file: string, { text }: ApprovalPolicy): void {
+  const lines = text.replace(/\n$/, '').split('\n');
+  const causes = [
+    lines.some((line) => line.trim() === '') && 'blank lines',
+    lines.some((line) => line.trim() !== '' && line !== line.trimEnd()) && 'spaces at the ends of lines',
+    /^[ \t]/.test(text) && 'an indented first line',
+    lines.length > 1 && !text.endsWith('\n') && 'no newline at its end',
+  ].filter((cause) => cause !== false);
+  if (causes.length === 0) return;
+  const note = `note: ${file} has ${causes.join(', and ')}. White space counts for the hash: all parties need the same`;
+  process.stderr.write(`${terminalSafe(note)}\n`);
+}

@@ -1,0 +1,138 @@
+/** `ecdsa-mpc audit`: reads and verifies the logs of what parties were asked, decided and signed. */
+
+import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
+import { clusterParty, loadCluster } from '../../config/cluster.js';
+import { MpcError } from '../../core/errors.js';
+import { Chain, readLog } from '../../storage/audit/chain.js';
+import { auditFiles } from '../../storage/audit/log.js';
+import type { AuditRecord } from '../../storage/audit/record.js';
+import { type Fault, type LogReport, type Verdict, verifyLogs } from '../../storage/audit/verify.js';
+import { displayPath } from '../../storage/files/files.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { stateFolder } from '../party-files.js';
+import { printJson, printLine } from '../ui.js';
+
+interface VerifyOptions extends SharedOptions {
+  readonly contains?: readonly string[];
+  readonly lost?: ReadonlyMap<string, string>;
+}
+
+interface ShowOptions extends SharedOptions {
+  readonly request?: string;
+}
+
+/** The named files, or those of the log of the party --self. */
+function logFiles(files: readonly string[], options: SharedOptions): readonly string[] {
+  if (files.length > 0) return files;
+  if (options.state !== undefined) return auditFiles(options.state);
+  const self = requireSelf(options, ', or name a file');
+  const cluster = loadCluster(options.config);
+  clusterParty(cluster, self);
+  return auditFiles(stateFolder(options, cluster, self));
+}
+
+export async function verify(
+  files: readonly string[],
+  options: VerifyOptions,
+  { signal }: CommandContext,
+): Promise<void> {
+  const { contains: heads, lost } = options;
+  const peopleChecker = () => new RecordedApprovals();
+  const verdict = await verifyLogs(logFiles(files, options), { heads, lost, signal, peopleChecker });
+  if (options.json) printJson({ event: 'audit-verify', ...verdict });
+  else tellVerdict(verdict);
+  const { faults, missing } = verdict;
+  if (faults.length > 0)
+    throw new MpcError(
+      'FILE',
+      `${faults.length === 1 ? '1 fault' : `${faults.length} faults`} in the audit logs`,
+      {
+        hint: 'keep the files as they are, and compare them with copies and with the logs of the other parties',
+      },
+    );
+  if (missing.length === 0) return;
+  const accepted = missing.map(({ party, until }) => `--lost ${party}=${until}`);
+  throw new MpcError('INCOMPLETE', `records of ${missing.map(({ party }) => party).join(', ')} are missing`, {
+    hint: `copy the logs again, with all earlier files; for what is lost for good, add ${accepted.join(' ')}`,
+  });
+}
+
+function tellVerdict({ logs, faults, missing, signatures }: Verdict): void {
+  for (const log of logs) {
+    printLine(displayPath(log.file));
+    for (const [name, value] of factsOf(log)) printLine(`  ${`${name}:`.padEnd(12)} ${value}`);
+  }
+  const placeOf = ({ file, line }: Fault): string =>
+    file === undefined ? '' : `${displayPath(file)}${line === undefined ? '' : `, line ${line}`}: `;
+  for (const fault of faults) printLine(`✗ ${placeOf(fault)}${fault.fault}`);
+  for (const { party, what } of missing) printLine(`! Missing in the log of ${party}: ${what}`);
+  if (signatures !== undefined) {
+    const { made, confirmed, undecided } = signatures;
+    for (const id of undecided)
+      printLine(`! Undecided: shares were given out for ${id}, and no log has its signature`);
+    printLine(`${confirmed} of ${made} signatures are confirmed by the logs of all their signers`);
+  }
+  if (faults.length + missing.length === 0)
+    printLine(logs.length > 1 ? '✓ The logs are sound, and agree' : '✓ The log is sound');
+}
+
+const factsOf = ({
+  party,
+  records,
+  requests,
+  signatures,
+  undecided,
+  head,
+  unfinishedBytes,
+}: LogReport): string[][] => [
+  ['Party', party ?? 'not known: there is no first record'],
+  ['Records', String(records)],
+  ['Requests', String(requests)],
+  ['Signatures', String(signatures)],
+  ...(undecided === 0 ? [] : [['Undecided', `${undecided}: another party may have a signature`]]),
+  ...(head === undefined ? [] : [['Head', `${head.n} ${head.hash}`]]),
+  ...(unfinishedBytes === 0
+    ? []
+    : [['Unfinished', `${unfinishedBytes} bytes of a record that is being written, or was at a crash`]]),
+];
+
+export async function show(
+  files: readonly string[],
+  options: ShowOptions,
+  { signal }: CommandContext,
+): Promise<void> {
+  const { request, json } = options;
+  for (const path of logFiles(files, options)) {
+    for await (const { number, record, fault } of readLog(path, new Chain(), signal)) {
+      if (fault !== undefined)
+        throw new MpcError('FILE', `${displayPath(path)}, line ${number}: ${fault}`, {
+          hint: `see all faults with \`ecdsa-mpc audit verify ${displayPath(path)}\``,
+        });
+      if (record === undefined || !isOf(record, request)) continue;
+      if (json) printJson(record);
+      else printLine(lineOf(record));
+    }
+  }
+}
+
+const isOf = (record: AuditRecord, request: string | undefined): boolean =>
+  request === undefined || ('id' in record && record.id.startsWith(request.toLowerCase()));
+
+/** Fields for programs: with --json they are shown. */
+const LONG: ReadonlySet<string> = new Set([
+  'text',
+  'approvals',
+  'rejections',
+  'credential',
+  'authenticatorData',
+  'clientData',
+]);
+
+/** A record in a line for people; texts in quotation marks. */
+function lineOf({ n, time, event, previous: _previous, hash: _hash, ...fields }: AuditRecord): string {
+  const told = Object.entries(fields)
+    .filter(([name]) => !LONG.has(name))
+    .map(([name, value]) => `${name}=${name === 'reason' ? JSON.stringify(value) : String(value)}`);
+  return [n, time, event, ...told].join(' ');
+}

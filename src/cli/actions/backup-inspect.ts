@@ -1,0 +1,47 @@
+/** `ecdsa-mpc backup inspect`: prints what a backup says about itself. */
+
+import { type BackupDescription, describeBackup } from '../../protocol/backup/backup-file.js';
+import type { SharedOptions } from '../options.js';
+import { printJson, printLine } from '../ui.js';
+import { readBackup } from './backup-files.js';
+
+export async function inspect(file: string, { json }: SharedOptions): Promise<void> {
+  const description = describeBackup(readBackup(file));
+  if (json) return printJson(description);
+  for (const line of descriptionLines(description)) printLine(line);
+}
+
+function descriptionLines(backup: BackupDescription): string[] {
+  const fields: [string, string][] = [
+    ['Label', backup.label],
+    ['Party', backup.party],
+    ['Public key', backup.publicKey],
+    ['Curve', backup.curve],
+    ['Key ID', backup.keyId],
+    ['Epoch', String(backup.epoch)],
+    ['Sharing', backup.shid],
+    ['Policy', backup.policy],
+    ...Object.entries(backup.publicShares).map(([name, X]): [string, string] => [
+      'Public share',
+      `${X} (${name})`,
+    ]),
+    ['Scheme', backup.scheme],
+    ...recipientFields(backup.recipient),
+    ['Instances', `${backup.instances}, closed: ${backup.closed.join(' ')}`],
+    ['Size', `${backup.bytes} bytes`],
+    ['Format', `${backup.format}, version ${backup.version}`],
+  ];
+  const pem = 'pem' in backup.recipient ? backup.recipient.pem.trimEnd().split('\n') : [];
+  return [...fields.map(([name, value]) => `${`${name}:`.padEnd(14)} ${value}`), ...pem];
+}
+
+const recipientFields = (recipient: BackupDescription['recipient']): [string, string][] =>
+  'pem' in recipient
+    ? [['Recovery key', `SHA-256 ${recipient.fingerprint}`]]
+    : [
+        ['Trustees', recipient.policy],
+        ...Object.entries(recipient.keys).map(([name, key]): [string, string] => [
+          'Trustee',
+          `SHA-256 ${key.fingerprint} (${name})`,
+        ]),
+      ];

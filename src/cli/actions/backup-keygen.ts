@@ -1,0 +1,31 @@
+/** `ecdsa-mpc backup keygen`: makes a recovery key pair. */
+
+import { MpcError } from '../../core/errors.js';
+import { makeKeyPair } from '../../party/backups/recovery-key.js';
+import { exists, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.js';
+import type { SharedOptions } from '../options.js';
+import { printJson, printLine } from '../ui.js';
+
+interface KeygenOptions extends SharedOptions {
+  readonly type: 'rsa-3072' | 'p256';
+  readonly out: string;
+}
+
+export async function keygen({ type, out, json }: KeygenOptions, signal: AbortSignal): Promise<void> {
+  const publicKey = `${out}.pub.pem`;
+  const privateKey = `${out}.key.pem`;
+  // Before a key is made, and before one of the two files is written.
+  for (const path of [publicKey, privateKey])
+    if (exists(path))
+      throw new MpcError('FILE', `${path} exists already`, { hint: 'choose other names with --out PREFIX' });
+  const { publicPem, privatePem } = await makeKeyPair(type, signal);
+  try {
+    writeNewFile(privateKey, privatePem.bytes, SECRET);
+    writeNewFile(publicKey, publicPem, PUBLIC);
+  } finally {
+    privatePem.dispose();
+  }
+  if (json) return printJson({ event: 'recovery-key', type, publicKey, privateKey });
+  printLine(`made ${publicKey}`);
+  printLine(`made ${privateKey}: whoever holds it can open the backups; without it they are lost`);
+}

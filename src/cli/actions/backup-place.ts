@@ -1,0 +1,32 @@
+/** Where a command writes a backup, and for which recovery key. */
+import { resolve } from 'node:path';
+import { MpcError } from '../../core/errors.js';
+import { readRecipientText } from '../../party/backups/recipient-text.js';
+import type { CommandOrder, OperationResult } from '../../service/schemas.js';
+
+type Place = CommandOrder<'backup'>['backup'];
+
+/** The recovery key as text, and an absolute path: a daemon runs in another folder, and may not read its user's files. */
+export const backupPlace = (to: string, out: string): Place => ({
+  to: readRecipientText(to),
+  file: resolve(out),
+});
+
+/** The options of commands that make a new share, and back it up before it is in force. */
+export interface NewShareOptions {
+  readonly backupTo?: string;
+  readonly backupOut?: string;
+}
+
+export function backupOf({ backupTo, backupOut }: NewShareOptions): Place | undefined {
+  if (backupTo === undefined && backupOut === undefined) return undefined;
+  if (backupTo === undefined || backupOut === undefined)
+    throw new MpcError('USAGE', '--backup-to and --backup-out belong together', {
+      hint: 'say both to whom the backup is encrypted and where it is written',
+    });
+  return backupPlace(backupTo, backupOut);
+}
+
+/** Tells where the new share was backed up: as the user has named the file, or as the settings of the daemon have. */
+export const backupLines = ({ epoch, backup }: OperationResult, { backupOut }: NewShareOptions): string[] =>
+  backup === undefined ? [] : [`  Backup of epoch ${epoch} written to ${backupOut ?? backup.file}`];

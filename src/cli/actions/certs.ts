@@ -1,0 +1,136 @@
+/** `ecdsa-mpc certs`: makes, signs, installs and checks the TLS certificates of the cluster. */
+
+import { installBundle, isBundle, makeBundles } from '../../certificates/bundle.js';
+import { readCertificate } from '../../certificates/files.js';
+import { checkOwnCertificate, installCertificate } from '../../certificates/install.js';
+import { makeRequest, signRequests } from '../../certificates/requests.js';
+import { type CertificateFile, makeAuthorityAlone, makeCertificates } from '../../certificates/trial-ca.js';
+import { loadCluster } from '../../config/cluster.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { fingerprintOf } from '../../network/certificate.js';
+import { displayPath, exists } from '../../storage/files/files.js';
+import type { SharedOptions } from '../options.js';
+import { printJson, printLine } from '../ui.js';
+
+interface CertsOptions extends SharedOptions {
+  readonly ifNone?: boolean;
+}
+
+export async function makeCerts(options: CertsOptions): Promise<void> {
+  const cluster = loadCluster(options.config);
+  if (options.ifNone && exists(cluster.caCertPath)) return;
+  const files = await makeCertificates(cluster);
+  if (options.json) printJson({ event: 'certs', files });
+  else for (const file of files) printLine(describe(file));
+}
+
+function describe({ outcome, path, validTo }: CertificateFile): string {
+  if (outcome === 'absent') return `not here: ${displayPath(path)}`;
+  return `${outcome} ${displayPath(path)}${validTo === undefined ? '' : `, ${until(validTo)}`}`;
+}
+
+const until = (date: Date): string => `valid until ${date.toISOString().slice(0, 10)}`;
+
+export async function makeCa({ config, json }: SharedOptions): Promise<void> {
+  const cluster = loadCluster(config);
+  const files = await makeAuthorityAlone(cluster);
+  const caFingerprint = fingerprintOf(readCertificate(cluster, cluster.caCertPath));
+  if (json) return printJson({ event: 'certs-ca', files, caFingerprint });
+  for (const file of files) printLine(describe(file));
+  printLine(`${fingerprintLine('CA', caFingerprint)}, which every party compares`);
+}
+
+/** The SHA-256 of something, as people compare it. */
+const fingerprintLine = (what: string, fingerprint: string): string =>
+  `  ${`${what}:`.padEnd(12)} SHA-256 ${fingerprint}`;
+
+interface RequestOptions extends SharedOptions {
+  readonly out?: string;
+  readonly newKey?: boolean;
+}
+
+export async function request(options: RequestOptions): Promise<void> {
+  const self = partyOf(options, 'request');
+  const { out, newKey } = options;
+  const made = await makeRequest(loadCluster(options.config), self, {
+    out,
+    newKey,
+  });
+  if (options.json) return printJson({ event: 'certs-request', ...made });
+  printLine(`${made.key.outcome} ${displayPath(made.key.path)}`);
+  printLine(`made ${displayPath(made.request)}: have it signed with \`certs sign\` where the CA's key is`);
+  printLine(`  ${'Party:'.padEnd(12)} ${self}`);
+  printLine(`${fingerprintLine('Public key', made.publicKey)}, to be compared there`);
+}
+
+/** The party --self, which the subcommand `name` needs. */
+function partyOf({ self }: SharedOptions, name: string): PartyName {
+  if (self !== undefined) return self;
+  throw new MpcError('USAGE', 'which party is this? --self is missing', {
+    hint: `say for example ecdsa-mpc certs ${name} --self alice`,
+  });
+}
+
+interface SignOptions extends SharedOptions {
+  readonly out?: string;
+  readonly days?: number;
+  readonly publicKey?: string;
+}
+
+export async function sign(files: readonly string[], options: SignOptions): Promise<void> {
+  const { out, days, publicKey } = options;
+  if (files.length > 1 && (out ?? publicKey) !== undefined)
+    throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single request`, {
+      hint: 'sign the requests one by one, or leave it out',
+    });
+  const cluster = loadCluster(options.config);
+  const signed = await signRequests(cluster, files, { out, days, publicKey });
+  // Bundles hold the certificates that the cluster file names, and so none of --out.
+  const { bundles = [], missing = [], clusterHash = '' } = out === undefined ? makeBundles(cluster) : {};
+  if (options.json) {
+    for (const each of signed) printJson({ event: 'certs-sign', ...each });
+    if (bundles.length > 0) printJson({ event: 'certs-bundles', bundles, clusterHash });
+    return;
+  }
+  for (const each of signed) {
+    if (each.kept !== undefined) printLine(`earlier one kept as ${displayPath(each.kept)}`);
+    printLine(`${each.outcome} ${displayPath(each.certificate)}, ${until(each.validTo)}`);
+    if (bundles.length === 0)
+      printLine(
+        `${fingerprintLine('Public key', each.publicKey)}, to be compared with what ${each.party} saw`,
+      );
+  }
+  for (const bundle of bundles) printLine(`made ${displayPath(bundle)}`);
+  if (bundles.length > 0) printLine(`${fingerprintLine('Cluster', clusterHash)}, which every party compares`);
+  else if (missing.length > 0)
+    printLine(
+      `no bundles yet, since ${missing.join(', ')} ${missing.length === 1 ? 'has' : 'have'} no certificate here`,
+    );
+}
+
+export async function install(file: string, options: SharedOptions): Promise<void> {
+  const bundle = isBundle(file) ? installBundle(options.config, file, options.self) : undefined;
+  const installed =
+    bundle ?? installCertificate(loadCluster(options.config), partyOf(options, `install ${file}`), file);
+  if (options.json) return printJson({ event: 'certs-install', ...installed });
+  for (const kept of installed.kept)
+    printLine(`earlier one kept as ${displayPath(kept)}: delete it when the new one has been used`);
+  printLine(`installed ${displayPath(installed.certificate)}, ${until(installed.validTo)}`);
+  if (bundle !== undefined)
+    return printLine(`${fingerprintLine('Cluster', bundle.clusterHash)}, which every party compares`);
+  printLine(fingerprintLine('Certificate', installed.fingerprint));
+  printLine(`${fingerprintLine('CA', installed.caFingerprint)}, which every party compares`);
+}
+
+interface CheckOptions extends SharedOptions {
+  readonly within?: number;
+}
+
+export async function check(options: CheckOptions): Promise<void> {
+  const self = partyOf(options, 'check');
+  const own = checkOwnCertificate(loadCluster(options.config), self, options.within);
+  if (options.json) return printJson({ event: 'certs-check', ...own });
+  printLine(`${displayPath(own.certificate)} is ${until(own.validTo)} (${own.days} days)`);
+  printLine(fingerprintLine('Certificate', own.fingerprint));
+  printLine(fingerprintLine('CA', own.caFingerprint));
+}

@@ -1,0 +1,42 @@
+/** `ecdsa-mpc clients`: which programs may use the daemon over the network, and for what. */
+
+import type { KindName } from '../../content/content.js';
+import type { Permission } from '../../service/clients/clients.js';
+import type { CommandResult } from '../../service/schemas.js';
+import { askDaemon } from '../daemon.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { printJson, printLine } from '../ui.js';
+
+interface AddOptions extends SharedOptions {
+  readonly keys?: string[];
+  readonly kinds?: KindName[];
+  readonly may: Permission[];
+}
+
+export async function add(name: string, options: AddOptions, context: CommandContext): Promise<void> {
+  const { keys = [], kinds, may } = options;
+  const added = await askDaemon(
+    'add-client',
+    { name, keys, kinds: kinds && [...kinds], may },
+    options,
+    context,
+  );
+  if (options.json) return printJson(added);
+  printLine(`access key id:      ${added.accessKeyId}`);
+  printLine(`secret access key:  ${added.secretAccessKey}`);
+}
+
+export async function list(options: SharedOptions, context: CommandContext): Promise<void> {
+  const found = await askDaemon('clients', {}, options, context);
+  if (options.json) printJson(found);
+  else found.clients.map(clientLine).forEach(printLine);
+}
+
+export async function remove(name: string, options: SharedOptions, context: CommandContext): Promise<void> {
+  const removed = await askDaemon('remove-client', { name }, options, context);
+  if (options.json) printJson(removed);
+  else printLine(`removed ${name}`);
+}
+
+const clientLine = ({ name, accessKeyId, keys, kinds, may }: CommandResult<'clients'>['clients'][number]) =>
+  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ')}`;

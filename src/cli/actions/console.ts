@@ -1,0 +1,10 @@
+/** `ecdsa-mpc console`: a link to the web page of this party's daemon. */
+import { askDaemon } from '../daemon.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { printJson, printLine } from '../ui.js';
+
+export async function link(options: SharedOptions, context: CommandContext): Promise<void> {
+  const opened = await askDaemon('console', {}, options, context);
+  if (options.json) printJson(opened);
+  else printLine(opened.link);
+}

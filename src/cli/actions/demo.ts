@@ -1,0 +1,217 @@
+/**
+ * `ecdsa-mpc demo`: runs every party of the cluster file as a process of its own on this machine, in one terminal. Each
+ * process is `ecdsa-mpc run --json`; the display is made from its events.
+ */
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
+import { fileURLToPath } from 'node:url';
+import { loadIdentity } from '../../certificates/identity.js';
+import { type ClusterConfig, loadCluster } from '../../config/cluster.js';
+import { type ErrorCode, exitStatus, MpcError, type PartyName } from '../../core/errors.js';
+import type { PartyEvent } from '../../party/events.js';
+import { resolveQuorum } from '../../party/quorum.js';
+import { createDisplay, type Display, summary } from '../ceremony/demo-display.js';
+import { certifyExample, temporaryExample } from '../example-cluster.js';
+import { type CeremonyOptions, type CommandContext, isForDevelopers } from '../options.js';
+import { printToStandardError } from '../standard-error.js';
+import { type DoneEvent, printLine } from '../ui.js';
+
+/** After one party has failed, the others have so many milliseconds to end by themselves. */
+const GRACE_MILLIS = 2_000;
+
+/** An interrupted party is killed after so many milliseconds. Less than main.ts gives this process. */
+const STOP_MILLIS = 400;
+
+export async function demo(
+  options: CeremonyOptions,
+  configNamed: boolean,
+  { signal }: CommandContext,
+): Promise<void> {
+  if (options.self !== undefined)
+    throw new MpcError('USAGE', 'demo runs all parties, not --self alone', {
+      hint: `leave --self out, or run one party: ecdsa-mpc --self ${options.self}`,
+    });
+  const config =
+    configNamed || existsSync(options.config) ? options.config : await exampleInstead(options.config);
+  const cluster = await loadChecked(config, options, signal);
+  signal.throwIfAborted();
+  const display = await createDisplay(
+    cluster.parties.map(({ name }) => name),
+    options,
+  );
+  const members = cluster.parties.map(({ name }) => new Member(name, options, cluster, display));
+  const done = await finish(members, signal).finally(() => display.end());
+  if (!options.json) for (const line of summary(done)) printLine(line);
+}
+
+/** The path of a temporary cluster file that stands in for the `missing` one. */
+async function exampleInstead(missing: string): Promise<string> {
+  printToStandardError(
+    'info',
+    `ecdsa-mpc: this folder has no ${missing}: four example parties run, with temporary certificates`,
+  );
+  return temporaryExample();
+}
+
+/** The cluster of the file `config`, checked for faults that would make every party fail. */
+async function loadChecked(
+  config: string,
+  options: CeremonyOptions,
+  signal: AbortSignal,
+): Promise<ClusterConfig> {
+  const cluster = loadCluster(config, options);
+  const names = cluster.parties.map(({ name }) => name);
+  resolveQuorum(names, cluster.policy, options.quorum, options.receiver);
+  await certifyExample(cluster, signal);
+  for (const name of names) loadIdentity(cluster, name);
+  return cluster;
+}
+
+/** Waits until all members have ended. Throws the interruption, or the error of the member that caused the failure. */
+async function finish(members: readonly Member[], signal: AbortSignal): Promise<DoneEvent[]> {
+  const stopAll = () => {
+    for (const member of members) member.stop();
+  };
+  signal.addEventListener('abort', stopAll);
+  let grace: NodeJS.Timeout | undefined;
+  await Promise.all(
+    members.map(async (member) => {
+      await member.ended;
+      if (member.done === undefined) grace ??= setTimeout(stopAll, GRACE_MILLIS);
+    }),
+  );
+  clearTimeout(grace);
+  signal.removeEventListener('abort', stopAll);
+  if (signal.aborted) throw signal.reason;
+  const cause = causeOf(members.flatMap(({ failure }) => failure ?? []));
+  if (cause !== undefined) throw new MpcError(cause.code, `${cause.party}: ${cause.message}`, cause);
+  return members.map(({ done }) => done!);
+}
+
+/** The failure of a member. */
+export interface Failure {
+  readonly party: PartyName;
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly hint?: string | undefined;
+  readonly culprits: readonly PartyName[];
+  /** When it was learnt, by `performance.now()`. */
+  readonly at: number;
+  /** Whether it was interrupted because another had failed. */
+  readonly stopped: boolean;
+}
+
+/** Codes that another party's failure can cause, from the least to the most likely effect. */
+const VICTIMS: readonly ErrorCode[] = ['INTERRUPTED', 'UNREACHABLE', 'TIMEOUT', 'PEER_ABORTED', 'PEER_LEFT'];
+
+/** The failure that most likely caused the others; of several, the earliest. */
+export function causeOf(failures: readonly Failure[]): Failure | undefined {
+  const rank = ({ party, code, culprits, stopped }: Failure) =>
+    stopped ? VICTIMS.length : culprits.includes(party) ? -1 : VICTIMS.indexOf(code);
+  return [...failures].sort((a, b) => rank(a) - rank(b) || a.at - b.at)[0];
+}
+
+/** The process of one party, and its result so far. */
+class Member {
+  /** Resolves when the process has ended and its whole output has been read. */
+  readonly ended: Promise<void>;
+  done: DoneEvent | undefined;
+  failure: Failure | undefined;
+  #stopped = false;
+  #lastWords = '';
+  readonly #child: ChildProcess;
+
+  constructor(
+    readonly name: PartyName,
+    options: CeremonyOptions,
+    cluster: ClusterConfig,
+    private readonly display: Display,
+  ) {
+    const main = fileURLToPath(new URL('../main.js', import.meta.url));
+    // The channel tells the party when this process ends, even if it is killed.
+    this.#child = spawn(process.execPath, [main, ...partyArguments(name, options, cluster)], {
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    });
+    this.#read(this.#child.stdout!, (line) => this.#hear(line));
+    this.#read(this.#child.stderr!, (line) => this.#overhear(line, isForDevelopers(options.logLevel)));
+    this.ended = new Promise((resolve) => {
+      this.#child.once('error', (error) => this.#fail('FILE', `cannot be started: ${error.message}`));
+      this.#child.once('close', (status, signal) => {
+        this.#close(status, signal);
+        resolve();
+      });
+    });
+  }
+
+  /** Interrupts the party, and kills it if it does not end. */
+  stop(): void {
+    if (this.#stopped || this.#child.exitCode !== null || this.#child.signalCode !== null) return;
+    this.#stopped = true;
+    this.#child.kill('SIGINT');
+    const kill = setTimeout(() => this.#child.kill('SIGKILL'), STOP_MILLIS);
+    this.#child.once('exit', () => clearTimeout(kill));
+  }
+
+  #read(stream: Readable, hear: (line: string) => void): void {
+    createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY }).on('line', hear);
+  }
+
+  /** A line of standard output: an event. */
+  #hear(line: string): void {
+    const event: PartyEvent | DoneEvent = JSON.parse(line);
+    if (event.event === 'done') this.done = event;
+    if (event.event === 'error') this.failure = { ...event, at: performance.now(), stopped: this.#stopped };
+    this.display.show(this.name, event, line);
+  }
+
+  /** A line of standard error: a log line, or part of an error that came as an event already. */
+  #overhear(line: string, debug: boolean): void {
+    if (line.startsWith('{') || debug) this.display.log(line);
+    else this.#lastWords = line;
+  }
+
+  #close(status: number | null, signal: NodeJS.Signals | null): void {
+    // A party may end without an event if it is interrupted early.
+    if (this.#stopped || status === exitStatus('INTERRUPTED')) this.#fail('INTERRUPTED', 'interrupted');
+    else if (signal !== null) this.#fail('PEER_LEFT', `was killed by ${signal}`);
+    else if (status !== 0) this.#fail('BUG', `ended with status ${status}: ${this.#lastWords}`);
+    else if (this.done === undefined) this.#fail('BUG', 'ended without a result');
+    if (this.failure !== undefined) this.done = undefined;
+  }
+
+  /** Records a failure that the party has not reported itself. */
+  #fail(code: ErrorCode, message: string): void {
+    if (this.failure !== undefined) return;
+    const { name: party } = this;
+    const hint = `run this party by itself to see more: ecdsa-mpc --self ${party} --log-level debug`;
+    const at = performance.now();
+    this.failure = { party, code, message, hint, culprits: [party], at, stopped: this.#stopped };
+    this.display.fail(party, message);
+  }
+}
+
+/** The command line of one party. */
+function partyArguments(
+  name: PartyName,
+  options: CeremonyOptions,
+  { path, parties }: ClusterConfig,
+): string[] {
+  const { message, multiplication, quorum, receiver, backupKey, timeout, connectTimeout } = options;
+  // More threads than cores finish no sooner, and each has to load and compile the program.
+  const threads = options.threads ?? Math.max(1, Math.floor(availableParallelism() / parties.length));
+  return [
+    ...[`--self=${name}`, '--json', `--config=${path}`, `--log-level=${options.logLevel}`],
+    `--message=${message}`,
+    `--threads=${threads}`,
+    ...(multiplication === undefined ? [] : [`--multiplication=${multiplication}`]),
+    ...(timeout === undefined ? [] : [`--timeout=${timeout}ms`]),
+    ...(connectTimeout === undefined ? [] : [`--connect-timeout=${connectTimeout}ms`]),
+    ...(quorum === undefined ? [] : [`--quorum=${quorum.join(',')}`]),
+    ...(receiver === undefined ? [] : [`--receiver=${receiver}`]),
+    ...(backupKey === undefined ? [] : [`--backup-key=${backupKey}`]),
+  ];
+}

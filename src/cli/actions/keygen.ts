@@ -1,0 +1,25 @@
+/** `ecdsa-mpc keygen`: a key of all parties, kept in their state folders. */
+
+import type { KindName } from '../../content/content.js';
+import type { CurveName } from '../../crypto/curve/curve.js';
+import { runOperation } from '../daemon-or-store.js';
+import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
+import { asParty, requireSelf } from '../party-command.js';
+import { tellResult } from '../ui.js';
+
+interface KeygenOptions extends SharedOptions {
+  readonly name?: string;
+  readonly curve?: CurveName;
+  readonly policy?: string;
+  readonly kinds?: readonly KindName[];
+}
+
+export async function keygen(options: KeygenOptions, context: CommandContext): Promise<void> {
+  const self = requireSelf(options);
+  const { name, curve, policy, kinds } = options;
+  await asParty(self, options, async (emit) => {
+    const order = { name, curve, policy: policy && parseJson(policy), kinds: kinds && [...kinds] };
+    const result = await runOperation('keygen', order, { self, options, context, emit, create: true });
+    tellResult(result, [], options);
+  });
+}

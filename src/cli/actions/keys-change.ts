@@ -1,0 +1,66 @@
+/** The subcommands of `ecdsa-mpc keys` that change a key or erase a share. */
+
+import type { KindName } from '../../content/content.js';
+import { MpcError } from '../../core/errors.js';
+import type { OrderOf } from '../../party/operations/table.js';
+import { askDaemon } from '../daemon.js';
+import { runOperation, withDaemonOrStore } from '../daemon-or-store.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { asParty, requireSelf } from '../party-command.js';
+import { printJson, printLine, tellResult } from '../ui.js';
+
+interface TermsOptions extends SharedOptions {
+  readonly name?: string;
+  readonly kinds?: readonly KindName[];
+}
+
+interface DeleteOptions extends SharedOptions {
+  readonly days?: number;
+}
+
+/** Has all parties of a key change its terms. */
+export async function change<N extends 'terms' | 'delete'>(
+  operation: N,
+  order: OrderOf<N>,
+  done: string,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<void> {
+  const self = requireSelf(options);
+  await asParty(self, options, async (emit) => {
+    const result = await runOperation(operation, order, { self, options, context, emit });
+    tellResult(result, [done], options);
+  });
+}
+
+export async function changeTerms(
+  key: string,
+  options: TermsOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { name, kinds } = options;
+  if (name === undefined && kinds === undefined)
+    throw new MpcError('USAGE', 'what is to change?', { hint: 'give --name or --kinds' });
+  await change('terms', { key, name, kinds: kinds && [...kinds] }, '✓ Terms changed', options, context);
+}
+
+export async function deleteKey(key: string, options: DeleteOptions, context: CommandContext): Promise<void> {
+  const done = `✓ To be deleted: \`ecdsa-mpc keys\` says when, and \`ecdsa-mpc keys enable ${key}\` cancels it`;
+  await change('delete', { key, days: options.days }, done, options, context);
+}
+
+export async function forget(key: string, options: SharedOptions, context: CommandContext): Promise<void> {
+  const forgotten = await askDaemon('forget', { key }, options, context);
+  if (options.json) printJson(forgotten);
+  else
+    printLine(`✓ Forgotten: others hold the key ${forgotten.keyId} now, and this party has erased its share`);
+}
+
+export async function erase(key: string, options: SharedOptions, context: CommandContext): Promise<void> {
+  const self = requireSelf(options);
+  const erased = await withDaemonOrStore({ self, options, context, tellsDue: false }, (party) =>
+    party.run('erase', { key }),
+  );
+  if (options.json) printJson(erased);
+  else printLine(`✓ Erased: this party has no share of the key ${erased.keyId} any more`);
+}

@@ -1,0 +1,137 @@
+/** `ecdsa-mpc keys`: what the state folder holds. */
+
+import type { PartyName } from '../../core/errors.js';
+import type { CommandOrder, CommandResult, KeyDescription } from '../../service/schemas.js';
+import { displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
+import { type PartyKeys, withDaemonOrStore } from '../daemon-or-store.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { printJson, printLine } from '../ui.js';
+
+interface ExportOptions extends SharedOptions {
+  readonly out?: string;
+}
+
+interface ListOptions extends SharedOptions {
+  readonly key?: string;
+  readonly derive?: string;
+  readonly all?: boolean;
+}
+
+/** Lists the keys, or shows one if --key or --derive names it. */
+export async function keys(options: ListOptions, context: CommandContext): Promise<void> {
+  if (options.key !== undefined || options.derive !== undefined) return await showKey(options, context);
+  const self = requireSelf(options);
+  await withDaemonOrStore({ self, options, context }, (party) => printAll(self, options, party));
+}
+
+/** Prints all keys. The command `keys` gives them page by page. */
+async function printAll(self: PartyName, { json, all }: ListOptions, party: PartyKeys): Promise<void> {
+  const keys: KeyDescription[] = [];
+  let list: CommandResult<'keys'>;
+  do {
+    list = await party.run('keys', { after: keys.at(-1)?.keyId });
+    keys.push(...list.keys);
+  } while (list.moreKeys !== undefined);
+  const { damagedKeys = [] } = list;
+  const listed = keys.filter(({ state }) => all || state !== 'archived');
+  if (json) return printJson({ event: 'keys', party: self, keys: listed, damagedKeys: list.damagedKeys });
+  if (keys.length + damagedKeys.length === 0) printLine('no keys yet: make one with `ecdsa-mpc keygen`');
+  if (keys.length > 0 && listed.length === 0) printLine('all keys are archived: list them with --all');
+  printKeys(listed);
+  for (const fault of damagedKeys) printLine(`${'Damaged:'.padEnd(14)} ${fault}`);
+}
+
+async function showKey(
+  { key, derive: path, ...options }: ListOptions,
+  context: CommandContext,
+): Promise<void> {
+  const found = await publicKeyOf({ key, path }, options, context);
+  if (options.json) return printJson(found);
+  const fields: (readonly [string, string | undefined])[] = [
+    ['Key ID', found.keyId],
+    ['Path', found.path],
+    ['Curve', found.curve],
+    ['Public key', found.publicKey],
+    ['Ethereum', found.ethereum],
+    ['Bitcoin', found.bitcoin],
+    ['xpub', found.xpub],
+    ['zpub', found.zpub],
+  ];
+  for (const [name, value] of fields) if (value !== undefined) printLine(`${`${name}:`.padEnd(14)} ${value}`);
+}
+
+function printKeys(keys: readonly KeyDescription[]): void {
+  for (const [index, key] of keys.entries()) {
+    if (index > 0) printLine('');
+    const backups = key.backups.map((backup) => ({ ...backup, file: displayPath(backup.file) }));
+    keyLines({ ...key, backups }).forEach(printLine);
+  }
+}
+
+const SHARES: Readonly<Record<KeyDescription['share'], string | undefined>> = {
+  complete: undefined,
+  pending: 'pending: not all parties have confirmed it; run `keygen` or `import` again to complete it',
+  recovered: 'recovered from a backup; run `ecdsa-mpc refresh` at all parties',
+};
+
+function keyLines(key: KeyDescription): string[] {
+  const [state, share] = [stateText(key), SHARES[key.share]];
+  const fields: [string, string][] = [
+    ['Key ID', key.keyId],
+    ...(key.name === undefined ? [] : [['Name', key.name] as [string, string]]),
+    ...(state === undefined ? [] : [['State', state] as [string, string]]),
+    ...(share === undefined ? [] : [['Share', share] as [string, string]]),
+    ...(key.publicKey === undefined ? [] : [['Public key', key.publicKey] as [string, string]]),
+    ['Curve', key.curve],
+    ['Policy', key.policy],
+    ['Signs', key.kinds.join(', ')],
+    ['Epoch', epochText(key)],
+    ...(key.onceWhole
+      ? [['Once whole', 'yes: whoever has a copy of the private key signs alone'] as [string, string]]
+      : []),
+    ...backupTexts(key).map((text): [string, string] => ['Backup', text]),
+  ];
+  return fields.map(([name, value]) => `${`${name}:`.padEnd(14)} ${value}`);
+}
+
+function stateText({ state, deletedAt, name, keyId }: KeyDescription): string | undefined {
+  if (state === 'enabled') return undefined;
+  const what = deletedAt === undefined ? `${state}: it signs nothing` : `to be deleted on ${deletedAt}`;
+  return `${what}; \`ecdsa-mpc keys enable ${name ?? keyId}\` ${deletedAt === undefined ? 'has it sign again' : 'cancels that'}`;
+}
+
+const epochText = ({ epoch, unfinished }: KeyDescription): string =>
+  unfinished === undefined
+    ? String(epoch)
+    : `${epoch}; a refresh to epoch ${unfinished} was cut off, and the next command will find which is in force`;
+
+function backupTexts({ backups }: KeyDescription): string[] {
+  if (backups.length === 0) return ['none is known here'];
+  return backups.map(
+    ({ file, epoch, madeAt, void: isVoid }) =>
+      `${file} (epoch ${epoch}, made ${madeAt}${isVoid ? '; void since a refresh' : ''})`,
+  );
+}
+
+export async function exportPublic(
+  name: string | undefined,
+  options: ExportOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { out, json } = options;
+  const key = await publicKeyOf({ key: name }, options, context);
+  if (out !== undefined) writeNewFile(out, key.pem, PUBLIC);
+  if (json) printJson({ ...key, out });
+  else if (out === undefined) process.stdout.write(key.pem);
+  else printLine(`made ${out}: the public key of ${key.keyId}`);
+}
+
+async function publicKeyOf(
+  order: CommandOrder<'public-key'>,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<CommandResult<'public-key'>> {
+  const self = requireSelf(options);
+  return await withDaemonOrStore({ self, options, context }, (party) => party.run('public-key', order));
+}

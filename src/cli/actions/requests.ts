@@ -1,0 +1,142 @@
+/** `ecdsa-mpc requests`, `approve`, `reject`: what waits at this party's daemon, and its user's decisions. */
+
+import { describe } from '../../content/content.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { asciiJson, folded } from '../../core/untrusted.js';
+import type { CommandResult, RequestDescription } from '../../service/schemas.js';
+import { Answers } from '../answers.js';
+import { askDaemon } from '../daemon.js';
+import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
+import { askerOf, printJson, printLine } from '../ui.js';
+
+interface FromOptions extends SharedOptions {
+  readonly from?: PartyName;
+}
+
+interface RejectOptions extends FromOptions {
+  readonly reason?: string;
+}
+
+export async function list(options: FromOptions, context: CommandContext): Promise<void> {
+  const { from } = options;
+  const found = await askDaemon('requests', { from }, options, context);
+  if (options.json) return await printWhole(found, (id) => askDaemon('request', { id }, options, context));
+  if (found.requests.length === 0) return printLine('no requests');
+  const counts = new Map<PartyName, number>();
+  for (const request of found.requests) {
+    const count = (counts.get(request.from) ?? 0) + 1;
+    counts.set(request.from, count);
+    if (count <= LISTED_REQUESTS || from !== undefined) requestLines(request).forEach(printLine);
+  }
+  if (from !== undefined) return;
+  for (const [asker, count] of counts)
+    if (count > LISTED_REQUESTS)
+      printLine(
+        `${count - LISTED_REQUESTS} more of ${asker}: ecdsa-mpc requests --from ${asker} --self ${found.party}`,
+      );
+}
+
+/**
+ * Prints the list as one line of JSON, with the messages that the daemon had no room for: a program that looks for forbidden
+ * words must see them all. The line is written in parts, since it may be too long for one string.
+ */
+async function printWhole(
+  { requests, ...head }: CommandResult<'requests'>,
+  ask: (id: string) => Promise<CommandResult<'request'>>,
+): Promise<void> {
+  const whole: RequestDescription[] = [];
+  for (const request of requests) {
+    try {
+      whole.push(request.shortened ? (await ask(request.id)).request : request);
+    } catch (error) {
+      // The request has ended in the meantime.
+      if (!(error instanceof MpcError && error.code === 'USAGE')) throw error;
+    }
+  }
+  process.stdout.write(`${asciiJson(head).slice(0, -1)},"requests":[`);
+  for (const [at, request] of whole.entries())
+    process.stdout.write(`${at > 0 ? ',' : ''}${asciiJson(request)}`);
+  process.stdout.write(']}\n');
+}
+
+export async function show(id: string, options: SharedOptions, context: CommandContext): Promise<void> {
+  const found = await askDaemon('request', { id }, options, context);
+  if (options.json) return printJson(found);
+  requestLines({ ...found.request, contents: [], more: undefined }).forEach(printLine);
+  for (const { kind, path, summary, fields } of found.messages) {
+    printLine(`  ${kind}${path === undefined ? '' : `, signed by the derived key ${path}`}`);
+    for (const line of describe({ summary, fields }, 76)) printLine(`    ${line}`);
+  }
+}
+
+export async function approve(id: string, options: SharedOptions, context: CommandContext): Promise<void> {
+  const approved = await askDaemon('approve', { id }, options, context);
+  if (options.json) return printJson(approved);
+  printLine(`approved ${id}`);
+  const { request } = approved;
+  if (request !== undefined) [...askedLines(request), ...contentLines(request)].forEach(printLine);
+}
+
+/** Shows the one request that waits for this party, and approves it if the user says so. */
+export async function askToApprove(options: SharedOptions, context: CommandContext): Promise<void> {
+  if (options.json)
+    throw new MpcError('USAGE', 'which request? with --json nobody is asked', { hint: 'give its id' });
+  const { party, requests } = await askDaemon('requests', {}, options, context);
+  const waiting = requests.filter(({ waitingFor }) => waitingFor.includes(party));
+  const [request] = waiting;
+  if (request === undefined) return printLine(`nothing waits for ${party}`);
+  if (waiting.length > 1)
+    throw new MpcError('USAGE', `${waiting.length} requests wait for ${party}`, {
+      hint: `see them with ecdsa-mpc requests --self ${party}, and approve one by its id`,
+    });
+  const { id } = request;
+  await show(id, options, context);
+  using answers = new Answers(context.signal);
+  const answer = await answers.ask('Approve it? Type yes or no: ');
+  if (answer?.toLowerCase() !== 'yes') return printLine('nothing was decided; to refuse it, use `reject`');
+  await askDaemon('approve', { id }, options, context);
+  printLine(`approved ${id}`);
+}
+
+export async function reject(
+  id: string | undefined,
+  options: RejectOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { from, reason } = options;
+  if ((id === undefined) === (from === undefined))
+    throw new MpcError('USAGE', 'what is to be rejected? give the id of a request, or --from', {
+      hint: 'see what waits: ecdsa-mpc requests',
+    });
+  const order = id === undefined ? { from: from!, reason } : { id, reason };
+  const rejected = await askDaemon('reject', order, options, context);
+  if (options.json) return printJson(rejected);
+  if (rejected.ids.length === 0) printLine(`nothing of ${from} waits for a decision`);
+  for (const each of rejected.ids) printLine(`rejected ${each}`);
+}
+
+const requestLines = (request: RequestDescription): string[] => [
+  request.id,
+  ...askedLines(request),
+  `  ${stateText(request)}, since ${request.since}`,
+  ...contentLines(request),
+];
+
+const askedLines = ({ summary, quorum, receivers, ...asker }: RequestDescription): string[] => [
+  `  ${askerOf(asker)} asks to ${summary}`,
+  ...(quorum === undefined ? [] : [`  signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
+];
+
+/** The texts of peers, which the daemon has made printable. */
+const contentLines = ({ contents, more }: RequestDescription): string[] => [
+  ...contents.flatMap((content) => folded(content, '  - ', '  > ')),
+  ...(more === undefined ? [] : [`  - and ${more} more: \`ecdsa-mpc requests ID\` shows all`]),
+];
+
+function stateText({ state, waitingFor, until, keyTakenBy }: RequestDescription): string {
+  if (until !== undefined) return `approved until ${until}`;
+  if (keyTakenBy !== undefined) return `approved, waits until the request ${keyTakenBy} is done with the key`;
+  return state === 'waiting' ? `waits for ${names(waitingFor)}` : state;
+}
+
+const names = (parties: readonly PartyName[]): string => parties.join(', ');

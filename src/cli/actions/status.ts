@@ -1,0 +1,124 @@
+/** `ecdsa-mpc status`: how this party's daemon is, and what it does. */
+
+import { loadIdentity } from '../../certificates/identity.js';
+import { clusterParty, loadCluster } from '../../config/cluster.js';
+import type { PartyName } from '../../core/errors.js';
+import { runCommand } from '../../doors/control/client.js';
+import type { Status } from '../../service/schemas.js';
+import { findDaemon, noDaemon } from '../daemon.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { printJson, printLine } from '../ui.js';
+
+export async function status(options: SharedOptions, { signal }: CommandContext): Promise<void> {
+  const self = requireSelf(options);
+  const socket = await findDaemon(options, self);
+  if (socket === undefined) {
+    offline(options, self);
+    throw noDaemon(self);
+  }
+  const found = await runCommand({ socket, signal }, 'status', {});
+  if (options.json) printJson(found);
+  else statusLines(found).forEach(printLine);
+}
+
+function offline(options: SharedOptions, self: PartyName): void {
+  const cluster = loadCluster(options.config, options);
+  const { address } = clusterParty(cluster, self);
+  const certificateExpires = loadIdentity(cluster, self).expires.toISOString();
+  if (options.json) printJson({ event: 'status', party: self, running: false, address, certificateExpires });
+  else
+    [
+      field('Party', self),
+      field('Address', address),
+      field('Certificate', `until ${date(certificateExpires)}`),
+    ].forEach(printLine);
+}
+
+const field = (name: string, text: string): string => `${`${name}:`.padEnd(14)} ${text}`;
+
+const date = (iso: string): string => iso.slice(0, 10);
+
+function statusLines(event: Status): string[] {
+  const { party, version, since, certificateExpires, approval, links, operations, presignatures } = event;
+  const { keys, moreKeys, damagedKeys = [] } = event;
+  return [
+    field('Party', `${party}, version ${version}, up since ${since}`),
+    field('Address', event.address),
+    field('Certificate', `until ${date(certificateExpires)}`),
+    field('Approval', approval),
+    ...policyLines(event),
+    ...links.map((link) => field('Link', linkText(link))),
+    ...operations.map(({ id, operation, key, stage, done, total }) =>
+      field(
+        'Running',
+        `${operation} ${id.slice(0, 16)}${key === undefined ? '' : `, key ${key}`}: ${stage} ${done}/${total}`,
+      ),
+    ),
+    ...event.reservations.map(({ key, request, from, since }) =>
+      field(
+        'Reserved',
+        `${key === undefined ? 'the making of keys' : `key ${key}`}, for the request ${request.slice(0, 16)} of ${from}, since ${since}`,
+      ),
+    ),
+    field(
+      'Requests',
+      event.requests === 0
+        ? 'none'
+        : `${event.requests}, of which ${event.waitingHere} wait for a decision here: see \`ecdsa-mpc requests\``,
+    ),
+    ...keys.map((key) => field('Key', `${key.keyId}, epoch ${key.epoch}, ${keyText(key)}`)),
+    ...(moreKeys === undefined ? [] : [field('Keys', `${moreKeys} more: see \`ecdsa-mpc keys\``)]),
+    ...damagedKeys.map((fault) => field('Damaged', fault)),
+    ...(event.backups.keys === 0 ? [] : [field('Backups', backupsText(event.backups))]),
+    ...presignatures.map(({ key, quorum, ready, wanted }) =>
+      field('Presignatures', `${ready} of ${wanted}, key ${key}, quorum ${quorum.join(' + ')}`),
+    ),
+    field('Audit log', `${event.audit.n} records, the last one ${event.audit.hash}`),
+  ];
+}
+
+/** The approval policy, and a warning where peers have another one. */
+function policyLines({ approvalPolicy: { hash, otherAt, consolesElsewhere } }: Status): string[] {
+  if (hash === undefined && otherAt.length === 0) return [];
+  const differs =
+    otherAt.length === 0 ? '' : `; not that of ${otherAt.join(', ')}: see \`ecdsa-mpc approvals show\``;
+  return [
+    field('Policy', `${hash ?? 'no approval policy'}${differs}`),
+    ...consolesElsewhere.map((party) =>
+      field('Console', `that of ${party} is not where the approval policy says: nobody can approve there`),
+    ),
+  ];
+}
+
+function backupsText({ keys, complete, missing }: Status['backups']): string {
+  const text = `all shares of ${complete} of ${keys} ${keys === 1 ? 'key' : 'keys'} have a verified backup`;
+  if (missing.length === 0) return text;
+  const more = keys - complete - missing.length;
+  const named = missing.map(({ key, name = key, parties }) => `${name} (${parties.join(', ')})`);
+  return `${text}; missing: ${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}`;
+}
+
+function keyText({ state, deletedAt, share, backedUp }: Status['keys'][number]): string {
+  const backup = backedUp === undefined ? 'no valid backup' : `backed up ${date(backedUp)}`;
+  const text = share === 'complete' ? backup : share;
+  if (deletedAt !== undefined) return `deleted on ${date(deletedAt)}, ${text}`;
+  return state === 'enabled' ? text : `${state}, ${text}`;
+}
+
+function linkText({
+  peer,
+  up,
+  version,
+  roundTripMillis,
+  certificateExpires,
+  problem,
+}: Status['links'][number]): string {
+  if (!up) return `${peer} is down: ${problem ?? 'no connection yet'}`;
+  const facts = [
+    ...(roundTripMillis === undefined ? [] : [`${roundTripMillis.toFixed(1)} ms`]),
+    version === undefined ? 'no daemon' : `version ${version}`,
+    ...(certificateExpires === undefined ? [] : [`certificate until ${date(certificateExpires)}`]),
+  ];
+  return `${peer} is up, ${facts.join(', ')}`;
+}

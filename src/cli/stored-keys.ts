@@ -1,0 +1,75 @@
+/** What commands do with the keys in a state folder when no daemon is up: see daemon-or-store.ts. */
+import { systemClock } from '../core/clock.js';
+import { checkDue, chooseKey } from '../party/choose-key.js';
+import { CommandLog } from '../party/key-log.js';
+import { KeyRing } from '../party/key-ring.js';
+import { WorkerPool } from '../protocol/compute/pool.js';
+import { printId } from '../protocol/key-share.js';
+import { createBackup } from '../service/create-backup.js';
+import { describeKeys, describeOutcome, describePublicKey } from '../service/describe.js';
+import type { CommandOrder, CommandResult } from '../service/schemas.js';
+import type { Keystore } from '../storage/keystore/keystore.js';
+import type { KeyCommand, PartyAccess, PartyKeys } from './daemon-or-store.js';
+import { partyOptions } from './party-command.js';
+import { withStore } from './store.js';
+import { programVersion } from './version.js';
+
+type Handlers = {
+  readonly [N in KeyCommand]: (
+    store: Keystore,
+    order: CommandOrder<N>,
+    access: PartyAccess,
+  ) => Promise<CommandResult<N>>;
+};
+
+const HANDLERS: Handlers = {
+  keys: async (store, { after }) => ({
+    event: 'keys',
+    party: store.party,
+    ...describeKeys(store, store.list(), after),
+  }),
+  'public-key': async (store, { key, path }) => describePublicKey(store.party, chooseKey(store, key), path),
+  async backup(store, order, { context: { signal }, emit = () => {} }) {
+    const pool = new WorkerPool();
+    try {
+      return await createBackup(order, { store, compute: pool.compute, signal, emit, clock: systemClock });
+    } finally {
+      await pool.close();
+    }
+  },
+  async erase(store, { key }) {
+    const stored = chooseKey(store, key);
+    checkDue(stored, new Date());
+    using log = new CommandLog(store, programVersion(), () => {});
+    new KeyRing(store, log).erase(stored.keyId, 'operator');
+    return { event: 'erased', party: store.party, keyId: printId(stored.keyId) };
+  },
+};
+
+/** Opens the state folder of the party, runs `body` with its keys, and closes the folder. */
+export async function withStoredKeys<T>(
+  access: PartyAccess,
+  body: (party: PartyKeys) => Promise<T>,
+): Promise<T> {
+  const { self, options, context, emit = () => {}, create = false, tellsDue = true } = access;
+  return await withStore(options, { self, create, tellsDue, ...context }, (store, cluster) =>
+    body({
+      run: (name, order) => HANDLERS[name](store, order, access),
+      async operate(name, order) {
+        // Only operations need the network.
+        const { runOneShot } = await import('../party/one-shot.js');
+        const party = partyOptions({ self, cluster, emit }, options, context);
+        return describeOutcome(
+          self,
+          name,
+          await runOneShot(name, order, { ...party, store, version: programVersion() }),
+        );
+      },
+      async findKey(key, path) {
+        const stored = chooseKey(store, key);
+        const { keyId, publicKey } = await describePublicKey(self, stored, path);
+        return { keyId, publicKey, kinds: stored.terms.kinds };
+      },
+    }),
+  );
+}
