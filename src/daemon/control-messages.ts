@@ -114,7 +114,10 @@ export const CONTROL_SCHEMAS = {
   failed: z.strictObject({ id, attempt: z.int().min(0).max(MAX_ATTEMPTS), code, reason }),
   /** Start nothing new on the key of this request, and report when your own operations on it are over. Or go on. */
   reserve: z.strictObject({ id, turn, on: z.boolean() }),
-  /** The operations on the key are over. Or the key is reserved for another request (`busy`), or this one is not approved here (`unknown`). */
+  /**
+   * The sender's operations on the key are over. Or the key is reserved for another request (`busy`), or this request is not
+   * approved here (`unknown`).
+   */
   reserved: z.strictObject({ id, turn, answer: z.enum(['reserved', 'busy', 'unknown']) }),
   /** The sender's request is over: done, or given up. */
   end: z.strictObject({ id, done: z.boolean(), code, reason }),

@@ -64,7 +64,7 @@ export interface PeerState {
 }
 
 /**
- * Chooses the quorum for a daemon's user: of the parties that can be reached, those who sign with `self`. Parties that have failed
+ * The quorum for a daemon's user: the reachable parties that sign with `self`. Parties that have failed
  * lately are chosen last. The receiver is `self` by default. Throws `USAGE` for a quorum that cannot sign or is without `self`, `UNREACHABLE` when too few can be reached.
  */
 export function chooseQuorum(

@@ -29,6 +29,7 @@ export function timedOut(
  */
 export function withRemovalHint(error: MpcError, self: PartyName, key: string | undefined): MpcError {
   const { code, message, culprits } = error;
+  // Peers send these words, so they must stay as they are.
   const signs = [` has no key ${key}`, `: ${self} takes no part in it`];
   const isOfPeer = culprits.some((name) => name !== self);
   if (key === undefined || !isOfPeer || !signs.some((sign) => message.includes(sign))) return error;

@@ -49,7 +49,7 @@ export const DEFAULT_LIMITS: ControlLimits = {
   lingerMillis: 5_000,
 };
 
-/** The most requests that begin in one turn of the event loop. Then peers work on the first of a burst while the rest is read here. */
+/** The most requests that begin in one turn of the event loop. Peers start on a burst while its rest is read here. */
 const REQUESTS_PER_TURN = 8;
 
 /** The client of a request. */
