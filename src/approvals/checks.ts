@@ -1,6 +1,7 @@
 /** What the schema of the approval policy cannot say: names that must lead somewhere, and conditions that need others. */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { type Fault, show } from '../config/json-file.js';
+import { OPERATION_NAMES, OPERATION_ROWS } from '../config/operations.js';
 import { checksumFault, tokenFaults } from '../config/token-list.js';
 import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
@@ -183,7 +184,7 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
         hint: 'use the field only in rules for sign',
       };
   }
-  if (rule.key !== undefined && (operation === 'keygen' || operation === 'approvals'))
+  if (rule.key !== undefined && !OPERATION_ROWS[operation].hasKey)
     yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove the field' };
   if (rule.wildcards !== undefined && rule.names === undefined)
     yield { what: `${field}.wildcards stands without names`, hint: 'add the names, such as "*.example.com"' };
@@ -268,12 +269,15 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
   }
 }
 
+/** The operations whose tests can give the key a name. */
+const NAMING = OPERATION_NAMES.filter((name) => OPERATION_ROWS[name].keyName === 'set');
+
 function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fault> {
   for (const [index, { request }] of tests.entries())
-    if (request.name !== undefined && !['terms', 'import'].includes(request.operation))
+    if (request.name !== undefined && !NAMING.includes(request.operation))
       yield {
         what: `tests[${index}].request.name names the key anew, and ${request.operation} cannot`,
-        hint: 'use the field only in tests of terms and import',
+        hint: `use the field only in tests of ${NAMING.join(' and ')}`,
       };
   for (const [index, { approvals }] of tests.entries())
     for (const [person, places] of Object.entries(approvals)) {

@@ -203,7 +203,7 @@ const functionName = z.enum(['transfer', 'transferFrom', 'approve', 'permit']);
  * Every fact needs a row of its own name, with the schema by which a test of the policy writes the fact. Only `expires` has none:
  * `days` judges it. Three conditions are about no single fact.
  */
-type ContentConditions = {
+export type ContentConditions = {
   readonly [K in Exclude<keyof Facts, 'expires'>]: Condition<unknown> & {
     readonly fact: K;
     readonly example: z.ZodType<Facts[K]>;

@@ -1,4 +1,5 @@
 /** A draft of the next approval policy: the one in force, or an example, with the people who have enrolled since. */
+import { OPERATION_NAMES, OPERATION_ROWS, type OperationName } from '../config/operations.js';
 import type { Token } from '../content/kind.js';
 import type { PartyName } from '../core/errors.js';
 import { asciiOnly } from '../core/untrusted.js';
@@ -23,7 +24,7 @@ export function firstDraft(consoles: ReadonlyMap<PartyName, string>, tokens: rea
     lists: { payees: [] },
     tokens,
     rules: [
-      { name: 'any signature', operation: 'sign', approvals: 2 },
+      ...draftRulesOf('sign'),
       {
         name: 'small payments to known payees',
         operation: 'sign',
@@ -37,12 +38,7 @@ export function firstDraft(consoles: ReadonlyMap<PartyName, string>, tokens: rea
         fee: '0.01',
         approvals: 1,
       },
-      { name: 'new keys', operation: 'keygen', approvals: 2 },
-      { name: 'terms of keys', operation: 'terms', approvals: 2 },
-      { name: 'deletion of keys', operation: 'delete', approvals: 2 },
-      { name: 'new shares', operation: 'refresh', approvals: 0 },
-      { name: 'other holders of keys', operation: 'reshare', approvals: 2 },
-      { name: 'changes of this file', operation: 'approvals', approvals: 2 },
+      ...OPERATION_NAMES.filter((operation) => operation !== 'sign').flatMap(draftRulesOf),
     ],
     tests: [
       {
@@ -52,6 +48,11 @@ export function firstDraft(consoles: ReadonlyMap<PartyName, string>, tokens: rea
       },
     ],
   });
+}
+
+function draftRulesOf(operation: OperationName): readonly object[] {
+  const { draft } = OPERATION_ROWS[operation];
+  return draft === null ? [] : [{ name: draft.name, operation, approvals: draft.approvals }];
 }
 
 /** The text of a file that can replace `policy`, with new passkeys and their people. */

@@ -3,6 +3,7 @@
  * or gives up such a name comes under other rules, and the people who can change the rules must agree.
  */
 
+import { OPERATION_ROWS, type OperationName } from '../config/operations.js';
 import type { KeyTerms } from '../storage/keystore/terms.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
@@ -24,10 +25,13 @@ export interface KeyNames {
  */
 export function namesOf(
   stored: Pick<KeyTerms, 'name'> | undefined,
-  operation: string,
+  operation: OperationName,
   after: Name | undefined,
 ): KeyNames {
-  if (stored === undefined || (operation === 'reshare' && after !== undefined))
+  if (
+    stored === undefined ||
+    (OPERATION_ROWS[operation].keyName === 'set at new holders' && after !== undefined)
+  )
     return { keyName: after ?? undefined, names: [] };
   const { name } = stored;
   const isKept = after === undefined || after === name;
@@ -35,14 +39,18 @@ export function namesOf(
 }
 
 /**
- * Those of `names` that need the people of a rule for `approvals`, beside the people of `rule`. A rule for `delete` that names
- * its keys needs nobody else: its authors have agreed that these keys go, and their names with them.
+ * Whether the rule frees the names of keys that it names itself, as a rule for `delete` may. Such a rule needs nobody else: its
+ * authors have agreed that these keys go, and their names with them.
  */
+export const freesOwnNames = (rule: Rule): boolean =>
+  OPERATION_ROWS[rule.operation].keyName === 'freed' && rule.key !== undefined;
+
+/** The names among `names` that need the people of a rule for `approvals`, beside the people of `rule`. */
 export function guardedNames(
   { rules }: ApprovalPolicy,
   rule: Rule,
   names: readonly string[] = [],
 ): readonly string[] {
-  if (rule.operation === 'delete' && rule.key !== undefined) return [];
+  if (freesOwnNames(rule)) return [];
   return names.filter((name) => rules.some(({ key }) => key?.includes(name)));
 }

@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 import { type FileWords, faultyFile, parseFields, parseJson, rule, within } from '../config/json-file.js';
+import { OPERATION_NAMES } from '../config/operations.js';
 import { tokenList, tokenSchema } from '../config/token-list.js';
 import { readObject } from '../content/json.js';
 import type { Token } from '../content/kind.js';
@@ -42,18 +43,6 @@ export const MAX_POLICY_BYTES = 128 * 1024;
 /** Also most tests. Each is judged by all rules, when a peer proposes the file. */
 const MAX_RULES = 100;
 
-/** What rules can allow: the operations on keys, and changes of this file. */
-export const OPERATIONS = [
-  'sign',
-  'keygen',
-  'import',
-  'refresh',
-  'reshare',
-  'terms',
-  'delete',
-  'approvals',
-] as const;
-
 // The schema. Its descriptions are those of docs/approvals.md.
 
 export const passkeySchema = z.strictObject({
@@ -80,7 +69,7 @@ type OtherField = 'name' | 'operation' | 'approvals' | 'of' | 'consoles';
 
 export const ruleSchema = z.strictObject({
   name: title.describe('title, which people and logs read'),
-  operation: z.enum(OPERATIONS).describe(`${OPERATIONS.map((name) => `\`${name}\``).join(', ')}`),
+  operation: z.enum(OPERATION_NAMES).describe(`${OPERATION_NAMES.map((name) => `\`${name}\``).join(', ')}`),
   ...askerShape,
   ...ruleShapeOf(CONTENT_CONDITIONS),
   hours,
@@ -96,7 +85,7 @@ export const ruleSchema = z.strictObject({
 
 /** The request of a test has at most one message, whose facts stand beside what every request has. */
 export const testRequestSchema = z.strictObject({
-  operation: z.enum(OPERATIONS),
+  operation: z.enum(OPERATION_NAMES),
   from: partyName,
   client: personName.optional(),
   key: keyName.optional(),

@@ -4,6 +4,7 @@
  */
 
 import { type Fault, faultyFile } from '../config/json-file.js';
+import { OPERATION_ROWS } from '../config/operations.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 import { approversOf, checksumFaults, consolesOf } from './checks.js';
@@ -261,7 +262,7 @@ function judgeTest(policy: ApprovalPolicy, { request, approvals, at, spent }: Po
     from,
     client,
     key,
-    ...namesOf(stored, operation, operation === 'delete' ? null : name),
+    ...namesOf(stored, operation, OPERATION_ROWS[operation].keyName === 'freed' ? null : name),
     messages: kind === undefined ? [] : [{ kind, facts }],
   };
   const given = Object.entries(approvals).flatMap(([person, places]) =>

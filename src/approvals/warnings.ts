@@ -1,9 +1,11 @@
 /** What an approval policy allows and its authors may not have meant. */
+import { OPERATION_ROWS } from '../config/operations.js';
 import type { Policy, PolicyNode } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 import { approversOf, consolesOf, listedOf } from './checks.js';
 import { itemsOf } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
+import { freesOwnNames } from './key-names.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
 /**
@@ -74,10 +76,8 @@ function fewestOf(node: PolicyNode | undefined): number {
 function* warningsWithoutPeople(rule: Rule): Generator<string> {
   const { operation, approvals, asset, perDay } = rule;
   if (approvals > 0) return;
-  if (operation === 'terms')
-    yield "lets keys be disabled, or their kinds changed, without a person's approval";
-  if (operation === 'reshare') yield "lets keys be given to other holders without a person's approval";
-  if (operation === 'delete') yield "lets keys be deleted without a person's approval";
+  const { unseen } = OPERATION_ROWS[operation];
+  if (unseen !== null) yield `${unseen} without a person's approval`;
   if (operation !== 'sign' || perDay !== undefined) return;
   if (asset !== undefined) yield 'pays without a person, as often as anybody asks: add perDay';
   else if (!hasContent(rule)) yield "lets everything be signed without a person's approval";
@@ -85,20 +85,12 @@ function* warningsWithoutPeople(rule: Rule): Generator<string> {
     yield 'has no limit, and needs no person';
 }
 
-/** What the people of a rule for each of these operations can do to a key, without those who approve its signatures. */
-const SIDE_DOORS: Partial<Record<Rule['operation'], string>> = {
-  terms: 'enable its key, or change what the key signs',
-  reshare: 'give its key to holders who ask nobody',
-  import: 'bring in a key that they know, under a name that the rule covers',
-  keygen: 'make a key for other holders, under a name that the rule covers',
-};
-
 function* warningsOfSideDoor(
   { operation, key, approvals }: Rule,
   { rules }: ApprovalPolicy,
 ): Generator<string> {
-  const danger = SIDE_DOORS[operation];
-  if (danger === undefined) return;
+  const danger = OPERATION_ROWS[operation].sideDoor;
+  if (danger === null) return;
   const keys = key && new Set(key);
   const [strictest] = rules
     .filter((rule) => rule.operation === 'sign' && rule.approvals > approvals)
@@ -141,8 +133,7 @@ function isWithin(narrow: Rule, wide: Rule, people: ReadonlyMap<Rule, ReadonlySe
     [...REQUEST_ROWS, ...CONTENT_ROWS].every(({ field, covers }) =>
       covers(wide[field], narrow[field], rules),
     ) &&
-    // A rule for delete that names its keys needs no people of a rule for approvals.
-    !(narrow.operation === 'delete' && narrow.key !== undefined && wide.key === undefined) &&
+    !(freesOwnNames(narrow) && !freesOwnNames(wide)) &&
     wide.approvals <= narrow.approvals &&
     consolesOf(wide) <= consolesOf(narrow) &&
     (wide.approvals === 0 || [...people.get(narrow)!].every((person) => people.get(wide)!.has(person)))

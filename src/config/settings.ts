@@ -14,6 +14,7 @@ import { checkProgram, displayPath, exists, isPlainFile, readText } from '../sto
 import { checkUnalterable } from '../storage/files/private.js';
 import { parseListenAddress } from './cluster.js';
 import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
+import { GRAVE } from './operations.js';
 
 /** The output of the schema that a function makes for a folder. Paths in the output are absolute. */
 type Output<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
@@ -220,10 +221,6 @@ const sshAgentSchema = (folder: string) =>
           "must be able to enter the socket's folder",
       ),
   });
-
-/** What a person has to approve, unless the settings say otherwise: bare digests, and these operations. */
-export const GRAVE = ['digests', 'reshare', 'import', 'delete'] as const;
-export type Grave = (typeof GRAVE)[number];
 
 /** The schema of a settings file in `folder`. A file whose `approval` is an object has {@link commandSchema} for that field. */
 export const settingsSchema = (folder: string) =>

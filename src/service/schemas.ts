@@ -23,7 +23,7 @@ const time = z.iso.datetime();
 const id = z.string().regex(/^[0-9a-f]{64}$/, 'is not the id of a request: give all of its 64 hex digits');
 const key = z.string().max(80).optional();
 
-/** SEC 1 uncompressed, hex. */
+/** A public key: SEC 1 uncompressed, hex. */
 const publicKey = z.string();
 
 const keyDescription = z.strictObject({
@@ -31,13 +31,13 @@ const keyDescription = z.strictObject({
   name: z.string().optional(),
   /** Kinds of content that the key signs. */
   kinds: z.array(z.string()),
-  /** Missing while the key is pending: nothing must be done with it. */
+  /** The public key is missing while the key is pending: nobody may use it yet. */
   publicKey: publicKey.optional(),
   /** Only an enabled key signs. */
   state: z.enum(KEY_STATES),
   /** When this party erases its share of a key that is to be deleted. */
   deletedAt: time.optional(),
-  /** This party's: `pending`: made, and not known to be stored by all; `recovered`: from a backup, and not refreshed since. */
+  /** The state of this party's share. `pending`: made, and not known to be stored by all; `recovered`: from a backup, and not refreshed since. */
   share: z.enum(['complete', 'pending', 'recovered']),
   parties,
   /** Whether the private key has existed in one piece: whoever has a copy signs alone. */
@@ -54,7 +54,7 @@ const keyDescription = z.strictObject({
       /** SHA-256 of the recovery key, hex. */
       recipient: z.string(),
       madeAt: time,
-      /** A refresh has made it worthless. */
+      /** Whether a refresh has made the backup worthless. */
       void: z.boolean(),
     }),
   ),
@@ -64,7 +64,7 @@ export type KeyDescription = z.output<typeof keyDescription>;
 /** Keys, sorted by their ids. There may be thousands: an answer has at most {@link MAX_DESCRIBED}. */
 const keyList = {
   keys: z.array(keyDescription),
-  /** How many more there are. */
+  /** How many more keys there are. */
   moreKeys: z.int().optional(),
   /** Why keys cannot be used, an error for each of the first ones, which names its file. */
   damagedKeys: z.array(z.string()).optional(),
@@ -77,12 +77,12 @@ const requestDescription = z.strictObject({
   /** The client in whose name `from` asks, as it tells. */
   client: z.string().optional(),
   since: time,
-  /** `waiting` for the decisions of `waitingFor`; `approved`: its initiator is to begin it. */
+  /** `waiting` for the decisions of `waitingFor`; `approved`: the initiator is to begin the request. */
   state: z.enum(['waiting', 'approved', 'running']),
   waitingFor: parties,
   /** When this party's approval of a peer's request ends, unless it has begun. */
   until: time.optional(),
-  /** Another request that has its key reserved or to itself: this one waits for its end. */
+  /** The id of another request that has reserved or locked the key. This request waits for its end. */
   keyTakenBy: z.string().optional(),
   operation: z.string(),
   summary: z.string(),
@@ -103,14 +103,14 @@ const requestDescription = z.strictObject({
 /** A message to sign, as this party has read it. */
 const messageDescription = z.strictObject({
   kind: z.string(),
-  /** Of a derived key. */
+  /** The path of a derived key. */
   path: z.string().optional(),
-  /** Base64. */
+  /** The message, base64. */
   message: z.string(),
   summary: z.string(),
   /** Everything that the message says. */
   fields: z.array(z.strictObject({ name: z.string(), value: z.string() })),
-  /** The same for programs; see docs/content.md. */
+  /** The facts of the message, for programs; see docs/content.md. */
   facts: z.record(z.string(), z.unknown()),
 });
 
@@ -126,18 +126,18 @@ const status = z.strictObject({
   certificateExpires: time,
   approval: z.string(),
   approvalPolicy: z.strictObject({
-    /** Missing: there is none. */
+    /** The hash of the approval policy, if there is one. */
     hash: z.string().optional(),
-    /** Peers that have another one, or none. */
+    /** Peers that have another approval policy, or none. */
     otherAt: parties,
-    /** Parties whose consoles have another address than it says: no approval that is given there counts. */
+    /** Parties whose consoles have another address than the approval policy says: no approval that is given there counts. */
     consolesElsewhere: parties,
   }),
   links: z.array(
     z.strictObject({
       peer: party,
       up: z.boolean(),
-      /** Of the peer's program, once it has told it; a one-shot command tells nothing. */
+      /** The version of the peer's program, once the peer has told it. A one-shot command tells none. */
       version: z.string().optional(),
       roundTripMillis: z.number().optional(),
       certificateExpires: time.optional(),
@@ -164,12 +164,12 @@ const status = z.strictObject({
   requests: z.int(),
   waitingHere: z.int(),
   ...keyList,
-  /** As the parties tell of their backups. */
+  /** The backups, as the parties report them. */
   backups: z.strictObject({
     keys: z.int(),
-    /** How many of them have a verified backup of every share in force. */
+    /** How many keys have a verified backup of every share in force. */
     complete: z.int(),
-    /** The first others, and the parties without a backup. */
+    /** The first of the other keys, and the parties without a backup. */
     missing: z.array(z.strictObject({ key: z.string(), name: z.string().optional(), parties })),
   }),
   presignatures: z.array(
@@ -188,11 +188,11 @@ const millis = z
   .max(2 ** 31 - 1)
   .optional();
 
-/** Of an operation, beside its order: a client's limits, milliseconds from the request on. */
+/** The time limits that a caller gives beside the order of an operation, in milliseconds from the request on. */
 export const limitsSchema = z.strictObject({
-  /** Until it is done. */
+  /** The time until the operation is done. */
   timeout: millis,
-  /** Until all participants are connected. */
+  /** The time until all participants are connected. */
   connectTimeout: millis,
 });
 
@@ -273,7 +273,7 @@ export const COMMANDS = {
       party,
       name: z.string(),
       accessKeyId: z.string(),
-      /** Told this once. */
+      /** The secret is shown only in this result. */
       secretAccessKey: z.string(),
     }),
   },
@@ -287,7 +287,7 @@ export const COMMANDS = {
       event: z.literal('approved'),
       party,
       id,
-      /** What was approved. */
+      /** The request that was approved. */
       request: requestDescription.optional(),
     }),
   },
@@ -310,7 +310,7 @@ export const COMMANDS = {
     result: z.strictObject({
       event: z.literal('approval-policy'),
       party,
-      /** Missing, like the file itself, when none is installed. */
+      /** Hash and text are missing when no approval policy is installed. */
       hash: z.string().optional(),
       text: z.string().optional(),
       /** Hash of the file that this one has replaced. */
@@ -330,7 +330,7 @@ export const COMMANDS = {
           ignored: z.array(party).optional(),
         }),
       ),
-      /** Their names. */
+      /** The names of the rules. */
       rules: z.array(z.string()),
       /** Tests of the file that fail, and addresses with a wrong checksum. */
       warnings: z.array(z.string()).optional(),
@@ -342,7 +342,7 @@ export const COMMANDS = {
           person: z.string(),
           passkey: passkeyField,
           fingerprint: z.string(),
-          /** The party at whose console it was made, and those at which it was used since. */
+          /** The party at whose console the passkey was made, and the parties at which it was used since. */
           offeredAt: party,
           confirmedAt: parties,
         }),
@@ -365,12 +365,12 @@ export const COMMANDS = {
           reasons: z.array(z.string()),
         }),
       ),
-      /** Who could still approve it. */
+      /** The people who could still approve the request. */
       people: z.array(z.string()),
       given: z.array(
         z.strictObject({
           person: z.string(),
-          /** The party at whose console it was given. */
+          /** The party at whose console the approval was given. */
           console: party,
           decision: z.enum(['approved', 'rejected']),
           until: time,
@@ -392,7 +392,7 @@ export const COMMANDS = {
     }),
   },
   /**
-   * Tells all parties that a person has used a new passkey at the console of this one. The first party offers it so, and the
+   * Tells all parties that a person has used a new passkey at the console of this party. The first party offers the passkey, and the
    * second confirms it.
    */
   enrol: {
@@ -401,7 +401,7 @@ export const COMMANDS = {
       event: z.literal('enrolled'),
       party,
       person: z.string(),
-      /** For people to compare. */
+      /** The fingerprint of the passkey, for people to compare. */
       fingerprint: z.string(),
     }),
   },
@@ -426,7 +426,7 @@ export const COMMANDS = {
     order: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('forgotten'), party, keyId: z.string() }),
   },
-  /** Has no approval of a person count at any daemon, or lifts that: this party's suspension everywhere, others here. */
+  /** Suspends a person at all daemons, or lifts suspensions: this party's own everywhere, and those of peers here. */
   suspend: {
     order: z.strictObject({
       person: personField,

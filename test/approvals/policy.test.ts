@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createPublicKey, ECDH, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { OPERATIONS, parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy, ruleSchema } from '#src/approvals/policy.js';
 import { requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, PEOPLE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
@@ -54,7 +54,7 @@ test('rules can be made for every operation that a party knows', () => {
   const { oneOf = [] } = z.toJSONSchema(requestSchema, { unrepresentable: 'any' });
   const operations = oneOf.map(({ properties = {} }) => (properties.operation as { const: string }).const);
   assert.ok(operations.includes('sign'));
-  assert.deepEqual([...new Set([...operations, 'approvals'])].sort(), [...OPERATIONS].sort());
+  assert.deepEqual(operations.sort(), ruleSchema.shape.operation.options.toSorted());
 });
 
 test('text that has two meanings, or hides something, is refused', () => {

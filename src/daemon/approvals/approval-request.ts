@@ -1,4 +1,5 @@
 /** A request as an approver gets it, and the decision on it. */
+import type { OperationName } from '../../config/operations.js';
 import type { PartyName } from '../../core/errors.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
 
@@ -8,14 +9,14 @@ export interface ApprovalRequest {
   readonly from: PartyName;
   /** The client in whose name `from` asks, as it tells. */
   readonly client?: string | undefined;
-  readonly operation: string;
+  readonly operation: OperationName;
   /** One line that says what is asked for. */
   readonly summary: string;
-  /** Of a stored key, hex. */
+  /** The id of a stored key, hex. */
   readonly key?: string | undefined;
   /** The name that the request gives the key, if it can give one; `null`: none. A resharing gives it at new holders only. */
   readonly name?: string | null | undefined;
-  /** All who take part. */
+  /** All participants. */
   readonly parties?: readonly PartyName[] | undefined;
   readonly quorum?: readonly PartyName[] | undefined;
   readonly receivers?: readonly PartyName[] | undefined;
@@ -23,13 +24,13 @@ export interface ApprovalRequest {
   readonly messages: readonly ReadMessage[];
 }
 
-/** What a party decides, and by whom. */
+/** The decision of a party, and who has made it. */
 export interface Decision {
   readonly decision: 'approved' | 'rejected';
   readonly by: 'user' | 'rule' | 'command' | 'policy';
   /** The client of this party that has decided in the place of the user. */
   readonly client?: string | undefined;
-  /** The rule of the approval policy that allows it. */
+  /** The rule of the approval policy that allows the request. */
   readonly rule?: string | undefined;
   /** The names that the key takes or gives up, where that policy allows it. */
   readonly names?: string[] | undefined;

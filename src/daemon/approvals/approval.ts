@@ -5,11 +5,13 @@
  * killed, or takes too long. The first line that it prints is the reason.
  */
 
-import { type ApprovalCommand, type ApprovalRule, GRAVE, type Grave } from '../../config/settings.js';
+import type { Grave } from '../../config/operations.js';
+import type { ApprovalCommand, ApprovalRule } from '../../config/settings.js';
 import { Semaphore } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
+import { operationOf } from '../../party/operations/table.js';
 import type { Approval, ApprovalRequest, Decision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import type { PolicyApprovals } from './policy-approvals.js';
@@ -23,7 +25,7 @@ export interface ApprovalOptions {
   /** Where requests wait for the user. */
   readonly manualApprovals: ManualApprovals;
   readonly policyApprovals?: Pick<PolicyApprovals, 'wait'> | undefined;
-  /** What `auto` and programs may approve, too. */
+  /** The setting `approveAlso`: what `auto` and programs may approve in the place of a person. */
   readonly also?: readonly Grave[] | undefined;
   readonly environment?: Environment;
   readonly maxCommands?: number;
@@ -36,17 +38,20 @@ export interface ApprovalOptions {
 export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approval {
   const decide = deciderOf(rule, options);
   if (rule.by === 'manual' || rule.by === 'policy') return decide;
-  const { also = [] } = options;
+  const allowed = new Set<string>(options.also);
   return async (request, signal) => {
-    const grave = GRAVE.find((name) => !also.includes(name) && isOf(name, request));
+    const grave = graveIn(request).find((name) => !allowed.has(name));
     if (grave === undefined) return await decide(request, signal);
     const what = grave === 'digests' ? 'bare digests need' : `${grave} needs`;
     return { decision: 'rejected', by: 'rule', reason: `${what} the approval of a person here` };
   };
 }
 
-const isOf = (name: Grave, { operation, messages }: ApprovalRequest): boolean =>
-  name === 'digests' ? messages.some(({ kind }) => kind === 'digest') : operation === name;
+/** The parts of a request that need a person, as `approveAlso` names them. */
+const graveIn = ({ operation, messages }: ApprovalRequest): readonly string[] => [
+  ...(messages.some(({ kind }) => kind === 'digest') ? ['digests'] : []),
+  ...(operationOf(operation).autoMayApprove ? [] : [operation]),
+];
 
 function deciderOf(
   rule: ApprovalRule,

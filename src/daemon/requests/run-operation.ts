@@ -5,38 +5,34 @@ import { toHex } from '../../core/bytes.js';
 import { asMpcError, invariant } from '../../core/errors.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import type { Outcome, RunContext, ShareFacts } from '../../party/operations/operation.js';
+import { tellsOfShares } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
 import { approvalRequest, signaturesOf, type ValidRequest } from './validate-request.js';
 
-/** What becomes of a key and its backups. Every participant tells its own user, whoever has asked. */
-const KEY_EVENTS: ReadonlySet<PartyEvent['event']> = new Set([
-  'key',
-  'refreshed',
-  'reshared',
-  'backup',
-  'backup-verified',
-]);
+/** Whether the event tells of new shares or their backups. Every participant tells its own user of those, whoever has asked. */
+const isForEveryUser = (event: PartyEvent): boolean =>
+  tellsOfShares(event) || event.event === 'backup' || event.event === 'backup-verified';
 
 export interface Attempt {
-  /** Of the first request, from 1. */
+  /** The number of this attempt at the first request, from 1. */
   readonly number: number;
   /** Whether nothing else runs on the key. */
   readonly exclusive: boolean;
   /** The presignatures to use, which are taken over. */
   readonly presignatures?: readonly Presignature[] | undefined;
   readonly signal: AbortSignal;
-  /** Tells the callers, who are at the initiator, how it goes. */
+  /** Tells the callers, who are at the initiator, of the progress. */
   readonly tellCallers?: EventSink | undefined;
-  /** Told when the presignatures have been made that the requests need. */
+  /** Called when the presignatures have been made that the requests need. */
   readonly presigned?: (() => void) | undefined;
-  /** Told when this party is about to give out its shares of signatures: from then on, nothing may be repeated. */
+  /** Called when this party is about to give out its shares of signatures: from then on, nothing may be repeated. */
   readonly released: () => void;
   /** Where the caller wants a new share to be backed up. Default: where the settings say. */
   readonly backupTarget?: RunContext['backupTarget'];
-  /** What the caller wants to import. */
+  /** The key that the caller wants to import. */
   readonly privateKey?: RunContext['privateKey'];
   readonly maker?: RunContext['maker'];
 }
@@ -67,7 +63,7 @@ export async function runOperation(
   invariant(first !== undefined, 'there is nothing to run');
   const { id, operation, participants, facts } = first;
   const { name: step } = operation;
-  // In case the operation does not begin.
+  // The presignatures are wiped even if the operation does not begin.
   using _presignatures = disposableAll(presignatures);
   // The terms of the key may have changed since the requests were approved.
   for (const { content } of requests) operation.participants(content, context);
@@ -79,7 +75,7 @@ export async function runOperation(
   using _entries = disposableAll(entries);
   const emit: EventSink = (event) => {
     tellCallers?.(event);
-    if (KEY_EVENTS.has(event.event)) context.emit(event);
+    if (isForEveryUser(event)) context.emit(event);
   };
   return await context.during(participants, signal, async (session) => {
     const progress = (stage: string, done: number, total: number): void => {

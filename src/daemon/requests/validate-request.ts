@@ -19,7 +19,7 @@ import { encodeRequest, MAX_REASON, requestId } from '../control-messages.js';
 
 /** A request as it came. */
 export interface AnyRequest {
-  /** Names the initiator and the whole content. */
+  /** The hash of the initiator's name and the whole content. */
   readonly id: string;
   readonly from: PartyName;
   /** When the initiator made the request, milliseconds since 1970. */
@@ -34,7 +34,7 @@ export interface AnyRequest {
 /** A request in which this party can take part. */
 export interface ValidRequest extends AnyRequest {
   readonly participants: Participants;
-  /** What is to be signed, read by this party itself. */
+  /** The messages to sign, as this party has read them. */
   readonly messages: readonly ReadMessage[];
 }
 
@@ -82,7 +82,7 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
     operation: operation.name,
     summary,
     key,
-    name: nameAfter(content),
+    name: operation.nameAfter(content),
     parties: participants.parties,
     quorum,
     receivers,
@@ -90,7 +90,7 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
   };
 }
 
-/** What the audit log records when somebody asks for something. */
+/** The audit record of a new request. */
 export function requestedRecord({ id, from, made, operation, facts }: AnyRequest): AuditEvent {
   const { client, key, quorum, receivers, items } = facts;
   return {
@@ -107,13 +107,13 @@ export function requestedRecord({ id, from, made, operation, facts }: AnyRequest
   };
 }
 
-/** What the audit log records when a request ends without a result here. */
+/** The audit record of a request that ends without a result here. */
 export const failureRecord = (id: string, { code, message }: MpcError): AuditEvent => {
   const reason = printable(message, MAX_REASON);
   return code === 'UNDECIDED' ? { event: 'undecided', id, reason } : { event: 'failed', id, code, reason };
 };
 
-/** What the user is told of it. */
+/** The event that tells the user of a request. */
 export const requestEvent = (party: PartyName, { id, from, operation, facts }: AnyRequest): PartyEvent => ({
   event: 'request',
   party,
@@ -123,24 +123,3 @@ export const requestEvent = (party: PartyName, { id, from, operation, facts }: A
   ...facts,
   ...hashFields(facts.items),
 });
-
-/** The name that a request gives its key; `null`: none. `undefined`: the request leaves names as they are. */
-export function nameAfter(request: Request): string | null | undefined {
-  switch (request.operation) {
-    case 'terms':
-    case 'import':
-      return request.name;
-    case 'reshare':
-      return request.newcomers.length > 0 ? request.terms.name : undefined;
-    case 'delete':
-      return null;
-    // A new key has no other name that it could leave, and completing a pending key keeps its name.
-    case 'keygen':
-    case 'sign':
-    case 'refresh':
-    case 'approvals':
-      return undefined;
-    default:
-      return request satisfies never;
-  }
-}

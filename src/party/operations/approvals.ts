@@ -11,7 +11,7 @@ import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { openSession } from '../session.js';
 import { askedBy, askedFields, partiesField, refused } from './fields.js';
-import type { ChangeablePolicy, KeyHolder, OrderedOperation } from './operation.js';
+import type { ChangeablePolicy, KeyHolder, OrderedOperation, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
 
 const textField = z.string().max(128 * 1024);
@@ -24,7 +24,7 @@ const order = z.strictObject({
 const request = z.strictObject({
   operation: z.literal('approvals'),
   ...askedFields,
-  /** More than half of all, so that no two changes can be made of the same file. */
+  /** The participants are more than half of all parties, so that no two changes can be made of the same file. */
   parties: partiesField,
   text: textField,
 });
@@ -32,8 +32,16 @@ export type ApprovalsRequest = z.output<typeof request>;
 
 const result = resultOf({}, () => ({}));
 
-export const approvals: OrderedOperation<z.output<typeof order>, ApprovalsRequest, typeof result> = {
+export const approvals: OrderedOperation<
+  z.output<typeof order>,
+  ApprovalsRequest,
+  typeof result,
+  PolicyInputs
+> = {
   name: 'approvals',
+  words: 'change the approval policy',
+  autoMayApprove: true,
+  makesShares: false,
   order,
   request,
   result,
@@ -58,6 +66,8 @@ export const approvals: OrderedOperation<z.output<typeof order>, ApprovalsReques
     // No key is used: any curve and policy will do that all participants know.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
+
+  nameAfter: () => undefined,
 
   facts: ({ text }) => ({
     summary: 'change the approval policy',

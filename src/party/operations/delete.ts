@@ -17,7 +17,7 @@ import { changeFields, changeTerms, holdersOf, numberOf } from './terms.js';
 const DAY_MILLIS = 24 * 3_600_000;
 const DEFAULT_DAYS = 30;
 
-/** Every party counts them by its own clock. Fewer would leave no time to notice a mistake. */
+/** Every party counts the days by its own clock. Fewer days would leave no time to notice a mistake. */
 const daysField = z.int().min(7, 'must be 7 or more').max(365, 'must be 365 or fewer');
 
 const order = z.strictObject({
@@ -31,6 +31,9 @@ type DeleteRequest = z.output<typeof request>;
 
 export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest, typeof keyResult> = {
   name: 'delete',
+  words: 'delete a key',
+  autoMayApprove: false,
+  makesShares: false,
   order,
   request,
   result: keyResult,
@@ -44,6 +47,8 @@ export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest, t
   },
 
   participants: (change, party) => holdersOf(change, party, ({ state }) => state === 'pending-deletion'),
+
+  nameAfter: () => null,
 
   facts({ key: keyId, days }) {
     const key = printId(keyId);

@@ -22,7 +22,7 @@ import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
 import { askedBy, askedFields, keyNameField, kindsField, nameTaken, needsDaemon, refused } from './fields.js';
 import { complete, partiesUnder, setUpKey, termsText } from './keygen.js';
-import type { OrderedOperation, RunContext } from './operation.js';
+import type { ImportInputs, KeyContext, OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
 
 /** A private key: 32 bytes, in JSON as hex. */
@@ -33,14 +33,14 @@ const privateKeyField = z.codec(
 );
 
 const order = z.strictObject({
-  /** Goes to the daemon of the importer, and no further. */
+  /** The private key goes to the daemon of the importer, and no further. */
   privateKey: privateKeyField,
   curve: z.enum(CURVE_NAMES),
-  /** As for a new key. */
+  /** Name, policy and kinds are as for a new key. */
   name: keyNameField.optional(),
   policy: z.unknown().optional(),
   kinds: kindsField.optional(),
-  /** 32 bytes, hex, if keys have been derived from this one. Default: a new one. */
+  /** The chain code, 32 bytes in hex, if keys have been derived from this key. Default: a new chain code. */
   chainCode: z
     .string()
     .regex(/^[0-9a-f]{64}$/, 'does not have 64 hex digits')
@@ -66,8 +66,16 @@ const request = z
   });
 type ImportRequest = z.output<typeof request>;
 
-export const importKey: OrderedOperation<z.output<typeof order>, ImportRequest, typeof keyResult> = {
+export const importKey: OrderedOperation<
+  z.output<typeof order>,
+  ImportRequest,
+  typeof keyResult,
+  ImportInputs
+> = {
   name: 'import',
+  words: 'import a private key',
+  autoMayApprove: false,
+  makesShares: { event: 'key' },
   order,
   request,
   result: keyResult,
@@ -118,6 +126,8 @@ export const importKey: OrderedOperation<z.output<typeof order>, ImportRequest, 
       throw nameTaken(`${store.party} has another key named ${name}`);
     return { parties, curve, policy, hasSetup: false };
   },
+
+  nameAfter: ({ name }) => name,
 
   facts(asked) {
     const key = printId(keyOf(asked).keyId);
@@ -179,7 +189,7 @@ function keyOf({ curve: name, publicKey: bytes }: Pick<ImportRequest, 'curve' | 
   return { curve, publicKey, keyId: keyIdOf(curve, publicKey) };
 }
 
-/** What an approver must know, in whole words. */
+/** The facts that an approver must know, in whole words. */
 function explain(asked: ImportRequest): readonly Field[] {
   const { curve, publicKey, keyId } = keyOf(asked);
   return [
@@ -195,7 +205,11 @@ function explain(asked: ImportRequest): readonly Field[] {
 }
 
 /** The importer shares the key among all parties. */
-async function share(context: RunContext, asked: ImportRequest, terms: KeyTerms): Promise<Sharing> {
+async function share(
+  context: KeyContext & ImportInputs,
+  asked: ImportRequest,
+  terms: KeyTerms,
+): Promise<Sharing> {
   const { keys, session, name, privateKey } = context;
   const { self, store } = keys;
   const { importer, policy, chainCode } = asked;

@@ -17,16 +17,16 @@ import { isPending, newestOf } from '../key-ring.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
 import { askedBy, askedFields, keyNameField, kindsField, nameTaken, refused } from './fields.js';
-import type { OrderedOperation, RunContext } from './operation.js';
+import type { KeyContext, KeygenInputs, OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
 
 const order = z.strictObject({
   /** Default: the key has only its id. */
   name: keyNameField.optional(),
-  /** Default: those of the cluster file. */
+  /** By default, curve and policy are those of the cluster file. */
   curve: z.enum(CURVE_NAMES).optional(),
   policy: z.unknown().optional(),
-  /** What the key signs. Default: `bytes`. */
+  /** The kinds that the key signs. Default: `bytes`. */
   kinds: kindsField.optional(),
 });
 
@@ -40,8 +40,16 @@ const request = z.strictObject({
 });
 export type KeygenRequest = z.output<typeof request>;
 
-export const keygen: OrderedOperation<z.output<typeof order>, KeygenRequest, typeof keyResult> = {
+export const keygen: OrderedOperation<
+  z.output<typeof order>,
+  KeygenRequest,
+  typeof keyResult,
+  KeygenInputs
+> = {
   name: 'keygen',
+  words: 'make a key',
+  autoMayApprove: true,
+  makesShares: { event: 'key' },
   order,
   request,
   result: keyResult,
@@ -71,6 +79,8 @@ export const keygen: OrderedOperation<z.output<typeof order>, KeygenRequest, typ
     return { parties: partiesUnder(policy), curve: curveByName(curve), policy, hasSetup: false };
   },
 
+  nameAfter: () => undefined,
+
   facts: ({ name, curve, policy, kinds }) => ({
     summary: `make a key${name === null ? '' : ` named ${name}`} on ${curve}, policy ${formatPolicy(policy)}, which signs ${kinds.join(', ')}`,
   }),
@@ -91,7 +101,10 @@ export const keygen: OrderedOperation<z.output<typeof order>, KeygenRequest, typ
 export const partiesUnder = (policy: Policy): readonly PartyName[] => leaves(policy).toSorted();
 
 /** A new key under the session's policy, stored and confirmed; or the pending one that all parties have stored. */
-export async function makeKey(context: RunContext, terms: KeyTerms = DEFAULT_TERMS): Promise<Sharing> {
+export async function makeKey(
+  context: KeyContext & KeygenInputs,
+  terms: KeyTerms = DEFAULT_TERMS,
+): Promise<Sharing> {
   const completed = await complete(context, terms, {
     operation: 'keygen',
     isWanted: ({ epoch }) => epoch === 0,
@@ -105,7 +118,7 @@ export async function makeKey(context: RunContext, terms: KeyTerms = DEFAULT_TER
 }
 
 /** Makes a set-up among all parties, unless a completed key has one already. */
-export async function setUpKey(context: RunContext, sharing: Sharing): Promise<void> {
+export async function setUpKey(context: KeyContext, sharing: Sharing): Promise<void> {
   const { keys, session, name } = context;
   const { keyId, parties } = sharing;
   const use = { operation: 'keygen', parties };
@@ -116,14 +129,14 @@ export async function setUpKey(context: RunContext, sharing: Sharing): Promise<v
 /** Which keys can be completed. */
 export interface Completable {
   readonly operation: 'keygen' | 'import';
-  /** The only one, where it is known beforehand. Then it is confirmed once more even if this party has seen it confirmed. */
+  /** The id of the key, if it is known beforehand. That key is confirmed once more even if this party has seen it confirmed. */
   readonly keyId?: Uint8Array;
   readonly isWanted: (sharing: Sharing) => boolean;
 }
 
 /** Has all parties confirm a key that all of them have stored already, under these terms. `undefined`: there is none. */
 export async function complete(
-  { keys, session, name }: RunContext,
+  { keys, session, name }: KeyContext,
   terms: KeyTerms,
   { operation, keyId, ...wanted }: Completable,
 ): Promise<Sharing | undefined> {
@@ -158,7 +171,10 @@ export async function complete(
   return sharing;
 }
 
-async function generate({ keys, session, name, maker }: RunContext, terms: KeyTerms): Promise<Sharing> {
+async function generate(
+  { keys, session, name, maker }: KeyContext & KeygenInputs,
+  terms: KeyTerms,
+): Promise<Sharing> {
   const parties = partiesUnder(session.policy);
   const plan = {
     id: `${name} keygen`,

@@ -1,9 +1,13 @@
 /**
- * What an operation on keys is. Each has a file in this folder and a line in table.ts. One-shot commands, daemons and
- * the ceremony run the same operations; nothing else in the program knows them by name.
+ * The interface of an operation on keys. One-shot commands, daemons and the ceremony run the same operations.
+ *
+ * An operation has a file in this folder, a line in table.ts, and a row in config/operations.ts for settings and approval rules.
+ * The compiler names what is missing in any of the three. Clients may not ask for an operation until service/clients/rights.ts
+ * lists it.
  */
 import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
+import type { OperationName, RowOf } from '../../config/operations.js';
 import type { Field, Reading } from '../../content/kind.js';
 import type { Random, Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -13,31 +17,60 @@ import type { KeyShare, Sharing } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { BackupContext, BackupTarget, MadeBackupFile } from '../backups/stored-backup.js';
+import type { PartyEvent } from '../events.js';
 import type { KeyRing, OperationContext } from '../key-ring.js';
 import type { PeerState } from '../quorum.js';
 import type { KeyKind } from '../session.js';
 
-/** What all participants know of an operation. `Request` is what they get from its initiator, and approve. */
-export interface Operation<Request, Made extends Outcome = KeyOutcome> {
-  readonly name: string;
+/** A request is what all participants get from the initiator, and approve. */
+interface NamedRequest {
+  readonly operation: OperationName;
+}
+
+/** The name of a key after a request, for each `keyName` of config/operations.ts. */
+interface NameAfter {
+  readonly kept: undefined;
+  readonly set: string | null;
+  readonly 'set at new holders': string | null | undefined;
+  readonly freed: null;
+}
+
+type Not<B extends boolean> = B extends true ? false : true;
+
+/** An operation, as all participants know it. `Inputs` is what its runs need beside the {@link KeyContext}. */
+export interface Operation<
+  Request extends NamedRequest,
+  Made extends Outcome = KeyOutcome,
+  Inputs = RunContext,
+> {
+  readonly name: Request['operation'];
+  /** The words that follow "alice asked to" in the console. */
+  readonly words: string;
+  /** Whether `"auto"` and programs may approve a request although `approveAlso` does not name the operation. */
+  readonly autoMayApprove: Not<RowOf<Request['operation']>['needsPerson']>;
+  /** Whether a run makes new shares, and which event tells of them. Every daemon shows that event, whoever has asked. */
+  readonly makesShares: false | { readonly event: PartyEvent['event'] };
   readonly request: z.ZodType<Request> & z.core.$ZodTypeDiscriminable<'operation'>;
-  /** Whether it always needs the key for itself. Others may run side by side with operations on the same key. */
+  /** Whether the operation always needs the key for itself. If not, it may run beside others on the same key. */
   readonly exclusive: boolean;
   /** Throws `DISAGREEMENT` or `CONFIG` for a request that does not fit this party's cluster file and keys. */
   participants(request: Request, party: KeyHolder): Participants;
   facts(request: Request): RequestFacts;
-  /** Reads what is to be signed, for the approver. Throws `CONTENT` unless it understands all of it. */
+  /** The name that the request gives its key. `null`: no name. `undefined`: the request leaves names as they are. */
+  nameAfter(request: Request): NameAfter[RowOf<Request['operation']>['keyName']];
+  /** Reads the messages of the request, for the approver. Throws `CONTENT` unless every part of them is understood. */
   read?(request: Request, party: KeyHolder): Promise<readonly ReadMessage[]>;
   /** The presignatures that can serve the request, if there are such. */
   presignatures?(request: Request): PresignatureKind;
-  /** One request for all that `requests` ask for, which have key, quorum and receivers in common; if there can be one. */
+  /** Merges requests that have key, quorum and receivers in common. Without this member each request runs alone. */
   together?(requests: readonly Request[]): Request;
-  /** Takes part, with all other participants. */
-  run(context: RunContext, request: Request): Promise<Made>;
+  /** Runs the operation, together with all other participants. */
+  run(context: KeyContext & Inputs, request: Request): Promise<Made>;
 }
 
-/** The same for its initiator. `Order` is what a user of this party asks for, with defaults left out. */
-export interface OrderedOperation<Order, Request, R extends Result> extends Operation<Request, OutcomeOf<R>> {
+/** An operation, as its initiator knows it. `Order` is what a user of this party asks for, with defaults left out. */
+export interface OrderedOperation<Order, Request extends NamedRequest, R extends Result, Inputs = unknown>
+  extends Operation<Request, OutcomeOf<R>, Inputs> {
   readonly order: z.ZodType<Order, unknown>;
   readonly result: R;
   /** Throws `USAGE` or `CONFIG` for an order that cannot be carried out. */
@@ -51,7 +84,7 @@ export interface OrderedOperation<Order, Request, R extends Result> extends Oper
 /** A message to sign, and what this party has read in it. */
 export interface ReadMessage extends Reading {
   readonly kind: string;
-  /** Of a derived key; empty: the key itself. */
+  /** The path of a derived key. An empty path means the key itself. */
   readonly path: readonly number[];
   readonly message: Uint8Array;
 }
@@ -61,9 +94,9 @@ export interface KeyHolder {
   readonly cluster: ClusterConfig;
   readonly store: Keystore;
   readonly clock?: Pick<Clock, 'now'> | undefined;
-  /** Of a daemon. */
+  /** Only a daemon has an approval policy. */
   readonly policyApprovals?: ChangeablePolicy | undefined;
-  /** Of a daemon: SHA-256 of the certificate of a party, if its link is up. */
+  /** SHA-256 of the certificate of a party, if its link is up. Only a daemon has this function. */
   readonly fingerprintOf?: ((party: PartyName) => string | undefined) | undefined;
 }
 
@@ -71,9 +104,9 @@ export interface KeyHolder {
 export interface ChangeablePolicy {
   /** Throws `CONFIG` or `DISAGREEMENT` unless `text` is a sound file that can follow the one in force. */
   checkNext(text: string): void;
-  /** What a file with this text would change. */
+  /** The changes that a file with this text would make. */
   changes(text: string): readonly Field[];
-  /** What its authors may not have meant. */
+  /** Warnings about what the authors of the text may not have meant. */
   warnings(text: string): readonly string[];
 }
 
@@ -86,11 +119,11 @@ export interface Requester extends KeyHolder, Partial<PeerState> {
 }
 
 export interface Participants extends KeyKind {
-  /** In the order of their names. */
+  /** The parties, in the order of their names. */
   readonly parties: readonly PartyName[];
   /** The newest sharing of the key; undefined where the key is still to be made. */
   readonly sharing?: Sharing | undefined;
-  /** Whether a set-up that they can use is stored. */
+  /** Whether a set-up that the parties can use is stored. */
   readonly hasSetup: boolean;
 }
 
@@ -104,39 +137,63 @@ export interface RequestFacts {
   readonly key?: string | undefined;
   readonly quorum?: PartyName[] | undefined;
   readonly receivers?: PartyName[] | undefined;
-  /** Of each message to sign: kind, SHA-256 in hex, length in bytes, and the path of a derived key. */
+  /** One line for each message to sign: kind, SHA-256 in hex, length in bytes, and the path of a derived key. */
   readonly items?: string[] | undefined;
 }
 
-/** What presignatures are made for. */
+/** The key and the quorum that presignatures are made for. */
 export interface PresignatureKind {
   readonly keyId: Uint8Array;
   readonly quorum: readonly PartyName[];
 }
 
-/** One run of an operation at one party. */
-export interface RunContext extends OperationContext {
+/** The context of one run of any operation at one party. */
+export interface KeyContext extends OperationContext {
   readonly keys: KeyRing;
   /** Whether other operations may be using the key at the same time: see `KeyUse`. */
   readonly shared?: boolean | undefined;
-  /** What this party has read in the messages to sign, if it has; otherwise the operation reads them. */
+}
+
+export interface SignInputs {
+  /** The messages, if this party has read them already. Otherwise the operation reads them. */
   readonly messages?: readonly ReadMessage[] | undefined;
   /** Presignatures to use up, one for each digest. The operation disposes them. */
   readonly presignatures?: readonly Presignature[] | undefined;
   /** Called when the presignatures have been made that a signing needs. */
   readonly presigned?: (() => void) | undefined;
-  /** Called before shares of signatures leave this party, which wait for it. If it rejects, the signing ends and no share leaves. */
+  /** Called before shares of signatures leave this party. The shares wait for the promise, and none leaves if it rejects. */
   readonly beforeShares?: ((facts: ShareFacts) => Promise<void>) | undefined;
-  /** Where a new share is backed up before it is stored; nowhere by default. */
+}
+
+export interface BackupInputs {
+  /** The place for the backup of a new share. By default no backup is made. */
   readonly backupTarget?: ((share: KeyShare) => BackupTarget) | undefined;
   readonly beforeBackup?: BackupContext['beforeBackup'];
-  /** What this party's user wants to import. Stays the caller's. */
+}
+
+export interface ImportInputs {
+  /** The key that this party's user wants to import. The caller disposes it. */
   readonly privateKey?: Secret | undefined;
-  /** Told of the key that this party's user makes. */
+}
+
+export interface KeygenInputs {
+  /** The maker is told of the key that this party's user asks for. */
   readonly maker?: KeyMaker | undefined;
-  /** Puts the approval policy of the request in force. Missing where there is none. */
+}
+
+export interface PolicyInputs {
+  /** Puts the approval policy of the request in force. Only daemons have this function. */
   readonly changePolicy?: (() => void) | undefined;
 }
+
+/** The context that code for any operation passes. Each operation sees only its own inputs. */
+export interface RunContext
+  extends KeyContext,
+    SignInputs,
+    BackupInputs,
+    ImportInputs,
+    KeygenInputs,
+    PolicyInputs {}
 
 /** The shares of signatures that this party is about to give out. */
 export interface ShareFacts {
@@ -145,7 +202,7 @@ export interface ShareFacts {
   readonly quorum: readonly PartyName[];
   readonly receivers: readonly PartyName[];
   readonly digests: readonly Uint8Array[];
-  /** Their names: the sids that they were made with. */
+  /** The names of the presignatures: the sids that they were made with. */
   readonly presignatures: readonly Uint8Array[];
 }
 
@@ -176,7 +233,7 @@ export interface Result<Made extends Outcome = Outcome, Fields extends object = 
 
 type OutcomeOf<R> = R extends Result<infer Made extends Outcome> ? Made : never;
 
-/** Whoever has asked for a new key, and is to get it. */
+/** The caller who has asked for a new key, and is to get it. */
 export interface KeyMaker {
   /** The new key is about to be stored. If this throws, no key is made. */
   begins(keyId: Uint8Array): void;

@@ -8,7 +8,7 @@ import { checkEnabled, checkParties } from '../choose-key.js';
 import { isPending, newestOf, serves } from '../key-ring.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
 import { refused } from './fields.js';
-import type { KeyHolder, Participants, PresignatureKind, RunContext } from './operation.js';
+import type { KeyContext, KeyHolder, Participants, PresignatureKind } from './operation.js';
 
 /** Throws `DISAGREEMENT` or `CONFIG` unless the quorum is one of the key's policy, and can use the key at this party. */
 export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store }: KeyHolder): Participants {
@@ -30,7 +30,7 @@ export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store 
 
 /** Makes `count` presignatures, 1 to 64, which the caller disposes. */
 export async function makePresignatures(
-  context: RunContext,
+  context: KeyContext,
   { keyId, quorum }: PresignatureKind,
   count: number,
 ): Promise<{ readonly presignatures: Presignature[]; readonly epoch: number }> {

@@ -10,7 +10,7 @@ import { agreedEvent, newestOf, toStore } from '../key-ring.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
 import { askedBy, askedFields, keyField, keyIdField, refused } from './fields.js';
-import type { BackupOutcome, OrderedOperation, RunContext } from './operation.js';
+import type { BackupInputs, BackupOutcome, KeyContext, OrderedOperation } from './operation.js';
 import { knownOf, outsidersOf } from './reshare.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 
@@ -46,8 +46,16 @@ const result = resultOf(
   }),
 );
 
-export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest, typeof result> = {
+export const refresh: OrderedOperation<
+  z.output<typeof order>,
+  RefreshRequest,
+  typeof result,
+  BackupInputs
+> = {
   name: 'refresh',
+  words: 'refresh the shares of a key',
+  autoMayApprove: true,
+  makesShares: { event: 'refreshed' },
   order,
   request,
   result,
@@ -75,6 +83,8 @@ export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest, t
     return { parties, curve, policy, sharing, hasSetup: false };
   },
 
+  nameAfter: () => undefined,
+
   facts({ key: keyId }) {
     const key = printId(keyId);
     return { summary: `refresh the key ${key}`, key };
@@ -84,7 +94,7 @@ export const refresh: OrderedOperation<z.output<typeof order>, RefreshRequest, t
 };
 
 async function refreshKey(
-  context: RunContext,
+  context: KeyContext & BackupInputs,
   { key: keyId, epoch: before }: RefreshRequest,
 ): Promise<RefreshOutcome> {
   const { keys, emit } = context;
@@ -117,7 +127,7 @@ const tooManyCutOff = (party: PartyName): MpcError =>
 
 /** All parties make new shares of the key of `sharing`. */
 async function renewShares(
-  { keys, session, name, emit, clock, backupTarget, beforeBackup }: RunContext,
+  { keys, session, name, emit, clock, backupTarget, beforeBackup }: KeyContext & BackupInputs,
   sharing: Sharing,
 ): Promise<{ readonly refreshed: Sharing; readonly backup?: MadeBackupFile | undefined }> {
   const { keyId, shid, parties } = sharing;

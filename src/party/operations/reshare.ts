@@ -35,13 +35,13 @@ import {
   refused,
 } from './fields.js';
 import { setUpKey } from './keygen.js';
-import type { BackupOutcome, KeyHolder, OrderedOperation, RunContext } from './operation.js';
+import type { BackupInputs, BackupOutcome, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 import { highestNumber, keptState, stateField, textOf } from './terms.js';
 
 const order = z.strictObject({
   key: keyField,
-  /** Who will hold the key, as in the cluster file. Default: those who hold it now. */
+  /** The new policy, written as in the cluster file. Default: the policy in force. */
   policy: z.unknown().optional(),
   /** Parties whose shares are gone for good. They may get new ones. */
   lost: anyPartiesField.optional(),
@@ -54,13 +54,13 @@ const request = z.strictObject({
   ...askedFields,
   /** The sharing in force. */
   sharing: recordField,
-  /** For parties that get a share and bring none. The holders keep their own. No initiator can have anybody erase a share by them. */
+  /** The terms for parties that get a share and bring none. The holders keep their own. No initiator can have anybody erase a share by them. */
   terms: termsSchema.extend({ state: stateField, deletedAt: z.null() }),
   policy: policyField,
   /** The parties that bring their present shares. */
   holders: partiesField,
   lost: anyPartiesField,
-  /** All who take part. */
+  /** All participants. */
   parties: partiesField,
   /** SHA-256 of the certificates of those who get a share and bring none, in the order of the policy. */
   newcomers: z.array(z.strictObject({ party: z.string(), fingerprint: z.string().regex(/^[0-9a-f]{64}$/) })),
@@ -72,8 +72,16 @@ const result = resultOf(
   ({ sharing, backup }: BackupOutcome) => ({ ...factsOf(sharing), backup }),
 );
 
-export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest, typeof result> = {
+export const reshare: OrderedOperation<
+  z.output<typeof order>,
+  ReshareRequest,
+  typeof result,
+  BackupInputs
+> = {
   name: 'reshare',
+  words: 'give a key other holders',
+  autoMayApprove: false,
+  makesShares: { event: 'reshared' },
   order,
   request,
   result,
@@ -102,7 +110,7 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest, t
       throw new MpcError('UNREACHABLE', `${missing.join(', ')} cannot be reached, and would get a share`, {
         hint: 'see why: ecdsa-mpc status',
       });
-    // Cancelling a deletion needs all parties. So one that stands in the way can be removed.
+    // Cancelling a deletion needs all parties. So a party that stands in the way can be removed.
     const isRemoval = added.length === 0 && sharing.parties.some((name) => !leaves(policy).includes(name));
     const state = isRemoval && stored.terms.state === 'pending-deletion' ? 'disabled' : keptState(stored);
     // Earlier changes that were cut off may have left shares with others.
@@ -154,6 +162,8 @@ export const reshare: OrderedOperation<z.output<typeof order>, ReshareRequest, t
     return { parties, curve, policy, hasSetup: false };
   },
 
+  nameAfter: (asked) => (asked.newcomers.length > 0 ? asked.terms.name : undefined),
+
   facts: ({ sharing, policy }) => ({
     summary: `give the key ${printId(sharing.keyId)} other holders: ${formatPolicy(policy)}`,
     key: printId(sharing.keyId),
@@ -185,7 +195,7 @@ const isWithin = ({ name, kinds, state }: KeyTerms, own: KeyTerms): boolean =>
   own.state !== 'pending-deletion' &&
   (state !== 'enabled' || own.state === 'enabled');
 
-/** What an approver must know, in whole words. */
+/** The facts that an approver must know, in whole words. */
 function explain(
   { sharing, terms, policy, parties: present, lost, newcomers }: ReshareRequest,
   stored: StoredKey | undefined,
@@ -258,7 +268,7 @@ export const expectedAs = (
     ...successors.map(sharingOfRecord).filter(({ parties }) => !parties.includes(self)),
   ].find((own) => isSameSharing(own, told));
 
-async function change(context: RunContext, asked: ReshareRequest): Promise<BackupOutcome> {
+async function change(context: KeyContext & BackupInputs, asked: ReshareRequest): Promise<BackupOutcome> {
   const { keys, session, name, emit, clock, backupTarget, beforeBackup } = context;
   const { store, self } = keys;
   const { sharing: old, terms, policy, holders, lost, parties, newcomers } = asked;
@@ -316,7 +326,7 @@ async function change(context: RunContext, asked: ReshareRequest): Promise<Backu
 }
 
 /** The next use of the key makes the set-up if a party ends before. */
-async function makeSetup(context: RunContext, sharing: Sharing): Promise<void> {
+async function makeSetup(context: KeyContext, sharing: Sharing): Promise<void> {
   try {
     await setUpKey(context, sharing);
   } catch (error) {

@@ -35,7 +35,7 @@ import {
   partiesField,
   refused,
 } from './fields.js';
-import type { KeyOutcome, OrderedOperation, ReadMessage, RunContext } from './operation.js';
+import type { KeyContext, KeyOutcome, OrderedOperation, ReadMessage, SignInputs } from './operation.js';
 import { presignBatch, signersOf } from './presign.js';
 import { resultOf, sharingFields } from './results.js';
 
@@ -95,7 +95,7 @@ const result = resultOf(
     ...sharingFields,
     /** The parties that got the signatures. Undefined at a party outside the quorum. */
     receivers: z.array(z.string()).optional(),
-    /** In the order of the messages. Undefined at a party that is no receiver: released programs refuse an empty list. */
+    /** One signature for each digest. Undefined at a party that is no receiver: released programs refuse an empty list. */
     signatures: z.array(signatureField).optional(),
   },
   ({ sharing, receivers, signatures }: SignOutcome) => ({
@@ -105,8 +105,11 @@ const result = resultOf(
   }),
 );
 
-export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof result> = {
+export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof result, SignInputs> = {
   name: 'sign',
+  words: 'sign',
+  autoMayApprove: true,
+  makesShares: false,
   order,
   request,
   result,
@@ -147,6 +150,8 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
       throw refused(`the key signs ${kinds.join(', ')} at ${party.store.party}, not ${other.kind}`);
     return signers;
   },
+
+  nameAfter: () => undefined,
 
   facts({ key: keyId, quorum, receivers, items }) {
     const key = printId(keyId);
@@ -208,7 +213,7 @@ async function readItems(
 ): Promise<readonly ReadMessage[]> {
   const readings: ReadMessage[] = [];
   for (const item of items) {
-    // Some take a second to read. Let others be served in between.
+    // Some messages take a second to read. Let other requests be served in between.
     if (readings.length > 0) await new Promise((resolve) => setImmediate(resolve));
     readings.push(await readItem(item, sharing, cluster));
   }
@@ -249,7 +254,7 @@ export async function digestsOf(
   return read.digests.map(({ digest }) => toHex(digest));
 }
 
-/** What signers and receivers must agree on in every session. */
+/** The terms that signers and receivers must agree on in every session. */
 const signingTerms = ({ quorum, receivers, items }: SignRequest) => ({
   quorum: listOf(quorum),
   receiver: listOf(receivers),
@@ -270,7 +275,7 @@ const termsOf = (asked: SignRequest) => ({
 });
 
 /** Makes presignatures and signs with them. */
-async function signAtOnce(context: RunContext, asked: SignRequest): Promise<SignOutcome> {
+async function signAtOnce(context: KeyContext & SignInputs, asked: SignRequest): Promise<SignOutcome> {
   const { keys, session, name, shared } = context;
   const { key, quorum, items } = asked;
   const use = { operation: 'sign', parties: quorum, terms: termsOf(asked), shared };
@@ -288,7 +293,7 @@ async function signAtOnce(context: RunContext, asked: SignRequest): Promise<Sign
  * their sharing is gone.
  */
 async function signPrepared(
-  context: RunContext,
+  context: KeyContext & SignInputs,
   presignatures: readonly Presignature[],
   asked: SignRequest,
 ): Promise<SignOutcome> {
@@ -312,7 +317,7 @@ export async function signWith(
     name,
     beforeShares,
     messages,
-  }: Pick<RunContext, 'session' | 'name' | 'beforeShares' | 'messages'>,
+  }: Pick<KeyContext & SignInputs, 'session' | 'name' | 'beforeShares' | 'messages'>,
   sharing: Sharing,
   presignatures: readonly Presignature[],
   asked: SignRequest,
@@ -327,7 +332,7 @@ export async function signWith(
     const readings = messages ?? (await readItems(asked.items, sharing, session.cluster));
     const digests = readings.flatMap((reading) => reading.digests);
     const items = digests.map(({ digest, path }, b) => itemOf(sharing, path, digest, presignatures[b]!));
-    // Reserved before the hello that names them: no other request can take them any more.
+    // The presignatures are reserved before the hello names them: no other request can take them any more.
     using reserved = reserveItems(items);
     const facts = {
       keyId,

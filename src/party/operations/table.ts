@@ -1,10 +1,12 @@
 /** All operations that a party can be asked to take part in. */
 import { z } from 'zod';
+import type { OperationName } from '../../config/operations.js';
+import type { PartyEvent } from '../events.js';
 import { approvals } from './approvals.js';
 import { deletion } from './delete.js';
 import { importKey } from './import.js';
 import { keygen } from './keygen.js';
-import type { OrderedOperation, Outcome, Result } from './operation.js';
+import type { OrderedOperation, Outcome, Result, RunContext } from './operation.js';
 import { refresh } from './refresh.js';
 import { reshare } from './reshare.js';
 import { sign } from './sign.js';
@@ -19,9 +21,9 @@ const TABLE = {
   reshare,
   sign,
   terms,
-} as const;
+} as const satisfies { [N in OperationName]: { readonly name: N } };
 
-export type OperationName = keyof typeof TABLE;
+export type { OperationName };
 
 /** What a user asks for in an order of the operation `N`. */
 export type OrderOf<N extends OperationName> = z.output<(typeof TABLE)[N]['order']>;
@@ -29,22 +31,23 @@ export type OrderOf<N extends OperationName> = z.output<(typeof TABLE)[N]['order
 /** The own fields of the result of the operation `N`. */
 export type FieldsOf<N extends OperationName> = ReturnType<(typeof TABLE)[N]['result']['describe']>;
 
+type RequestSchema = (typeof TABLE)[OperationName]['request'];
+
 /** A request, as all participants get it. */
-export type Request = z.output<(typeof TABLE)[OperationName]['request']>;
+export type Request = z.output<RequestSchema>;
 
 /** Every request names its operation. */
-export const requestSchema: z.ZodType<Request> = z.discriminatedUnion('operation', [
-  approvals.request,
-  deletion.request,
-  importKey.request,
-  keygen.request,
-  refresh.request,
-  reshare.request,
-  sign.request,
-  terms.request,
-]);
+export const requestSchema: z.ZodType<Request> = z.discriminatedUnion(
+  'operation',
+  Object.values(TABLE).map(({ request }) => request) as [RequestSchema, ...RequestSchema[]],
+);
 
-export const OPERATION_NAMES = Object.keys(TABLE) as readonly OperationName[];
+const SHARE_EVENTS = new Set(
+  Object.values(TABLE).flatMap(({ makesShares }) => (makesShares ? [makesShares.event] : [])),
+);
+
+/** Whether the event tells that an operation has made new shares. */
+export const tellsOfShares = ({ event }: PartyEvent): boolean => SHARE_EVENTS.has(event);
 
 export const isOperation = (name: string): name is OperationName => Object.hasOwn(TABLE, name);
 
@@ -52,7 +55,8 @@ export const isOperation = (name: string): name is OperationName => Object.hasOw
 type NamedOperation<N extends OperationName> = OrderedOperation<
   OrderOf<N>,
   Request,
-  Result<Outcome, FieldsOf<N>>
+  Result<Outcome, FieldsOf<N>>,
+  RunContext
 >;
 
 /** The operation `name`. */

@@ -21,10 +21,10 @@ import {
   refused,
 } from './fields.js';
 import { termsText } from './keygen.js';
-import type { KeyHolder, KeyOutcome, OrderedOperation, Participants, RunContext } from './operation.js';
+import type { KeyContext, KeyHolder, KeyOutcome, OrderedOperation, Participants } from './operation.js';
 import { keyResult } from './results.js';
 
-/** Deletion is an operation of its own: who approves other changes does not approve that. */
+/** Deletion is an operation of its own: an approval of other changes does not cover it. */
 export const stateField = z.enum(['enabled', 'disabled', 'archived']);
 
 const order = z.strictObject({
@@ -35,7 +35,7 @@ const order = z.strictObject({
   state: stateField.optional(),
 });
 
-/** What every request for a change of terms has. */
+/** The fields of every request for a change of terms. */
 export const changeFields = {
   ...askedFields,
   key: keyIdField,
@@ -61,7 +61,7 @@ type TermsRequest = z.output<typeof request>;
 export const highestNumber = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
 
 /**
- * The number that the next change must exceed. One that is more than a day above the limit was stored by a wrong clock, or by an
+ * The number that the next change must exceed. A number that is more than a day above the limit was stored by a wrong clock, or by an
  * earlier version on the word of a peer. It binds nothing, or no change could follow it.
  */
 export const numberOf = ({ number }: KeyTerms, clock: KeyHolder['clock']): number =>
@@ -102,6 +102,9 @@ export const textOf = (terms: Pick<KeyTerms, 'name' | 'kinds' | 'state'>): strin
 
 export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeof keyResult> = {
   name: 'terms',
+  words: 'change what a key may be used for',
+  autoMayApprove: true,
+  makesShares: false,
   order,
   request,
   result: keyResult,
@@ -133,6 +136,8 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
       throw nameTaken(`${store.party} has another key named ${name}`);
     return participants;
   },
+
+  nameAfter: ({ name }) => name,
 
   facts({ key: keyId, ...wanted }) {
     const key = printId(keyId);
@@ -174,11 +179,11 @@ export function holdersOf(
 }
 
 /**
- * All parties agree on the change that `text` describes. Then this one stores `changed` in place of what it had. Succeeds only when
+ * All parties agree on the change that `text` describes. Then this party stores `changed` in place of what it had. Succeeds only when
  * all have stored it.
  */
 export async function changeTerms(
-  { keys, session, name: id, clock }: Pick<RunContext, 'keys' | 'session' | 'name' | 'clock'>,
+  { keys, session, name: id, clock }: Pick<KeyContext, 'keys' | 'session' | 'name' | 'clock'>,
   { key, number }: Pick<Change, 'key' | 'number'>,
   text: string,
   changed: Partial<KeyTerms>,

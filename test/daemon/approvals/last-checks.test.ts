@@ -27,7 +27,7 @@ after(() => shared[Symbol.dispose]());
 const policy = policyWith(TWO_PEOPLE, { name: 'changes', operation: 'approvals', approvals: 2 });
 
 const requestFor = (...kinds: string[]) => ({
-  ...{ id: '00'.repeat(32), from: 'alice', operation: 'sign', summary: '' },
+  ...{ id: '00'.repeat(32), from: 'alice', operation: 'sign' as const, summary: '' },
   messages: kinds.map((kind) => ({
     ...{ ...itemOf(randomBytes(1)), kind },
     ...{ summary: '', fields: [], facts: {}, digests: [] },

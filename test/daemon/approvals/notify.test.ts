@@ -26,7 +26,7 @@ function program(text: string): UserProgram {
 const REQUEST = {
   id: 'ab'.repeat(32),
   from: 'alice',
-  operation: 'refresh',
+  operation: 'refresh' as const,
   summary: 'refresh the key',
   messages: [],
 };

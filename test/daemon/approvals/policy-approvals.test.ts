@@ -202,7 +202,7 @@ test('a request that was read with another list of tokens is read anew', async (
   const id = requestId('alice', encodeRequest(content));
   using _open = policyApprovals.open(id);
   const messages = [{ ...itemOf(randomBytes(1)), summary: '', fields: [], facts: {}, digests: [] }];
-  const request = { id, from: 'alice', operation: 'sign', summary: '', messages };
+  const request = { id, from: 'alice', operation: 'sign' as const, summary: '', messages };
   policyApprovals.confirm([request]);
   policyApprovals.install(JSON.stringify({ ...policyFile(), rules, tokens: [] }));
   const message = 'the list of tokens has changed since the request was read: ask again';
@@ -221,7 +221,7 @@ test('amounts are counted when a share is about to leave, and no more leaves tha
   const messages = [
     { ...itemOf(randomBytes(1)), kind: 'ethereum', summary: '', fields: [], facts, digests: [] },
   ];
-  const request = { id, from: 'alice', operation: 'sign', summary: '', messages };
+  const request = { id, from: 'alice', operation: 'sign' as const, summary: '', messages };
   policyApprovals.confirm([request]);
   policyApprovals.confirm([request]);
   policyApprovals.confirm([request], true);

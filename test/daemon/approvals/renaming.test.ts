@@ -4,7 +4,6 @@ import { after, test } from 'node:test';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { nameAfter } from '#src/daemon/requests/validate-request.js';
 import { type OperationName, type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
 import { explain } from '#src/service/approvals.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
@@ -111,7 +110,7 @@ test('an import is judged by the name that it gives, and no name passes for an i
   using privateKey = Secret.own(new Uint8Array(32).fill(1));
   const content = (name: string) => contentOf(daemons, 'import', { privateKey, curve: 'P-256', name });
   const ask = (name: string) => daemons.at('alice').daemon.ask(content(name), { ...nobody(), privateKey });
-  assert.equal(nameAfter(content('other')), 'other');
+  assert.equal(operationOf('import').nameAfter(content('other')), 'other');
   assert.match((await failure(ask('other'))).message, /the key other is not legacy/);
   await ask('legacy');
   const id = `a${Buffer.from(sharing.keyId).toString('hex').slice(1)}`;

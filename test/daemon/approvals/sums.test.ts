@@ -125,7 +125,7 @@ test('requests of one session are judged by their sum before the session begins'
   const requests = ['00', '01'].map((byte) => ({
     id: byte.repeat(32),
     from: 'alice',
-    operation: 'sign',
+    operation: 'sign' as const,
     summary: '',
     messages: [message],
   }));

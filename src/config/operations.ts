@@ -1,0 +1,105 @@
+/**
+ * The operations, as settings.json and approvals.json know them. Both files are read without the code in party/operations, so
+ * the names stand here. The compiler holds each operation to its row.
+ */
+
+interface Row {
+  /** Whether `"auto"` and programs reject the operation unless `approveAlso` names it. */
+  readonly needsPerson: boolean;
+  /** Whether a rule for the operation can name a key. */
+  readonly hasKey: boolean;
+  /** What a request does to the name of its key. */
+  readonly keyName: 'kept' | 'set' | 'set at new holders' | 'freed';
+  /** The rule for the operation in the first draft of approvals.json. `null`: the draft does not allow the operation. */
+  readonly draft: { readonly name: string; readonly approvals: number } | null;
+  /** The harm of a rule that needs no person: "the rule … without a person's approval". `null`: no warning. */
+  readonly unseen: string | null;
+  /** How the people of a rule can get around those who approve a key's signatures: "they can …". `null`: they cannot. */
+  readonly sideDoor: string | null;
+}
+
+const ROWS = {
+  sign: {
+    needsPerson: false,
+    hasKey: true,
+    keyName: 'kept',
+    draft: { name: 'any signature', approvals: 2 },
+    // The warnings depend on the conditions of the rule.
+    unseen: null,
+    sideDoor: null,
+  },
+  keygen: {
+    needsPerson: false,
+    hasKey: false,
+    // A new key has no name to give up, and a pending key that is completed keeps its name.
+    keyName: 'kept',
+    draft: { name: 'new keys', approvals: 2 },
+    unseen: null,
+    sideDoor: 'make a key for other holders, under a name that the rule covers',
+  },
+  import: {
+    needsPerson: true,
+    hasKey: true,
+    keyName: 'set',
+    draft: null,
+    unseen: null,
+    sideDoor: 'bring in a key that they know, under a name that the rule covers',
+  },
+  terms: {
+    needsPerson: false,
+    hasKey: true,
+    keyName: 'set',
+    draft: { name: 'terms of keys', approvals: 2 },
+    unseen: 'lets keys be disabled, or their kinds changed,',
+    sideDoor: 'enable its key, or change what the key signs',
+  },
+  delete: {
+    needsPerson: true,
+    hasKey: true,
+    keyName: 'freed',
+    draft: { name: 'deletion of keys', approvals: 2 },
+    unseen: 'lets keys be deleted',
+    sideDoor: null,
+  },
+  refresh: {
+    needsPerson: false,
+    hasKey: true,
+    keyName: 'kept',
+    draft: { name: 'new shares', approvals: 0 },
+    unseen: null,
+    sideDoor: null,
+  },
+  reshare: {
+    needsPerson: true,
+    hasKey: true,
+    keyName: 'set at new holders',
+    draft: { name: 'other holders of keys', approvals: 2 },
+    unseen: 'lets keys be given to other holders',
+    sideDoor: 'give its key to holders who ask nobody',
+  },
+  approvals: {
+    needsPerson: false,
+    hasKey: false,
+    keyName: 'kept',
+    draft: { name: 'changes of this file', approvals: 2 },
+    // A rule without a person is an error.
+    unseen: null,
+    sideDoor: null,
+  },
+} as const satisfies Record<string, Row>;
+
+export type OperationName = keyof typeof ROWS;
+export type RowOf<N extends OperationName> = (typeof ROWS)[N];
+
+export const OPERATION_ROWS: Readonly<Record<OperationName, Row>> = ROWS;
+export const OPERATION_NAMES = Object.keys(ROWS) as readonly OperationName[];
+
+/** A value of `approveAlso`: bare digests, or an operation that needs a person. */
+export type Grave =
+  | 'digests'
+  | { [N in OperationName]: RowOf<N>['needsPerson'] extends true ? N : never }[OperationName];
+
+export const GRAVE = [
+  'digests',
+  ...OPERATION_NAMES.filter((name) => ROWS[name].needsPerson),
+] as readonly Grave[];

@@ -1,0 +1,88 @@
+/** What every operation and every fact must declare. The build of the tests fails if the compiler accepts one of the mistakes. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { CONTENT_CONDITIONS, ContentConditions } from '#src/approvals/conditions.js';
+import { GRAVE, type Grave, OPERATION_NAMES, type OperationName } from '#src/config/operations.js';
+import { systemClock } from '#src/core/clock.js';
+import { approvalOf } from '#src/daemon/approvals/approval.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import type { deletion } from '#src/party/operations/delete.js';
+import { resultOf, sharingFields } from '#src/party/operations/results.js';
+import { operationOf } from '#src/party/operations/table.js';
+import { type OperationResult, resultSchemaOf } from '#src/service/operation-result.js';
+
+type Deletion = typeof deletion;
+type Conditions = typeof CONTENT_CONDITIONS;
+
+/** The type compiles only if `T` is a `Wanted`. */
+type Fits<Wanted, T extends Wanted> = T;
+
+export type Accepted = [
+  Fits<Deletion, Omit<Deletion, 'read'>>,
+  Fits<ContentConditions, Conditions>,
+  Fits<{ keyId: string; signatures: unknown }, OperationResult<'sign'>>,
+];
+
+export type Mistakes = [
+  // @ts-expect-error An operation must say whether "auto" may approve it.
+  Fits<Deletion, Omit<Deletion, 'autoMayApprove'>>,
+  // @ts-expect-error An operation must agree with its row in config/operations.ts.
+  Fits<Deletion['autoMayApprove'], true>,
+  // @ts-expect-error An operation must say whether it makes shares.
+  Fits<Deletion, Omit<Deletion, 'makesShares'>>,
+  // @ts-expect-error An operation must have words.
+  Fits<Deletion, Omit<Deletion, 'words'>>,
+  // @ts-expect-error An operation must have a result.
+  Fits<Deletion, Omit<Deletion, 'result'>>,
+  // @ts-expect-error An operation must say what becomes of the key's name.
+  Fits<Deletion, Omit<Deletion, 'nameAfter'>>,
+  // @ts-expect-error An operation whose row frees the name cannot keep it.
+  Fits<Deletion['nameAfter'], () => undefined>,
+  // @ts-expect-error Only an import gets a private key.
+  Fits<keyof Parameters<Deletion['run']>[0], 'privateKey'>,
+  // @ts-expect-error The result of a deletion has no signatures.
+  Fits<OperationResult<'delete'>['signatures'], []>,
+  // @ts-expect-error A fact must have a row in the table of conditions.
+  Fits<ContentConditions, Omit<Conditions, 'audience'>>,
+];
+
+// @ts-expect-error A result must fill each of its fields.
+resultOf(sharingFields, () => ({ keyId: '' }));
+
+/** The operations that "auto" rejects when `approveAlso` names `also`. */
+async function rejectedByAuto(also: readonly Grave[]): Promise<readonly OperationName[]> {
+  const approve = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals(systemClock, 1), also });
+  const rejected: OperationName[] = [];
+  for (const operation of OPERATION_NAMES) {
+    const request = { id: '00', from: 'bob', operation, summary: '', messages: [] };
+    const { decision } = await approve(request, new AbortController().signal);
+    if (decision !== 'approved') rejected.push(operation);
+  }
+  return rejected;
+}
+
+test('"auto" rejects exactly the operations that say so, and approveAlso lifts that for one at a time', async () => {
+  const needPerson = OPERATION_NAMES.filter((name) => !operationOf(name).autoMayApprove);
+  assert.deepEqual(needPerson.toSorted(), ['delete', 'import', 'reshare']);
+  assert.deepEqual(await rejectedByAuto([]), needPerson);
+  assert.deepEqual(GRAVE, ['digests', ...needPerson]);
+  for (const named of GRAVE)
+    assert.deepEqual(
+      await rejectedByAuto([named]),
+      needPerson.filter((name) => name !== named),
+    );
+});
+
+test('the result of an operation needs its own fields, and may have no others', () => {
+  const head = { event: 'result', party: 'alice', command: 'any' };
+  const key = { keyId: '00', epoch: 0, curve: 'P-256', policy: 'alice', publicKey: '04' };
+  const signatures = [{ r: '01', s: '01', recovery: 0, der: '30' }];
+  const fits = (name: OperationName, fields: object): boolean =>
+    resultSchemaOf(name).safeParse({ ...head, ...fields }).success;
+  assert.ok(fits('sign', { ...key, signatures }));
+  assert.ok(fits('sign', key), 'a party that is no receiver gets no signatures');
+  assert.ok(!fits('sign', { signatures }));
+  assert.ok(fits('delete', key));
+  assert.ok(!fits('delete', { ...key, signatures }));
+  assert.ok(fits('approvals', {}));
+});
