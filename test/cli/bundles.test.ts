@@ -6,7 +6,11 @@ import { after, test } from 'node:test';
 import { loadIdentity } from '#src/certificates/identity.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { command, type Ended } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { PASSPHRASE, temporaryFolder } from '../support/storage/stored-keys.js';
+import '../support/shortcuts.js';
+
+reuseProcesses();
 
 const { folder: root, remove } = temporaryFolder();
 after(remove);
@@ -18,6 +22,9 @@ const run = (party: string, ...args: string[]): Promise<Ended> => command(args, 
 async function says(party: string, ...args: string[]): Promise<string> {
   const { status, stdout, stderr } = await run(party, ...args);
   assert.equal(status, 0, `${args.join(' ')}: ${stderr}`);
+  // A replaced file is kept under a name with the time in seconds. The next command may need the same name.
+  for (const name of readdirSync(at(party), { recursive: true, encoding: 'utf8' }))
+    if (name.includes('-until-')) rmSync(at(party, name));
   return stdout;
 }
 

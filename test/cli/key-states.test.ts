@@ -4,7 +4,11 @@ import { before, test } from 'node:test';
 import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { unfolded } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
+import '../support/shortcuts.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();

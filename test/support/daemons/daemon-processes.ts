@@ -20,7 +20,8 @@ import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { type Verdict, verifyLogs } from '#src/storage/audit/verify.js';
 import { eventsIn, type PrintedResult } from '../processes/cluster-folder.js';
-import { type Ended, type Running, startCommand } from '../processes/command.js';
+import { type CommandOptions, type Ended, type Running, startCommand } from '../processes/command.js';
+import { runReused } from '../processes/reused-processes.js';
 import { isSigned } from '../protocol/signatures.js';
 import { openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
 import { until } from '../until.js';
@@ -78,13 +79,7 @@ export class DaemonProcesses {
 
   /** Starts any command of `self`, which goes through its daemon if that is up. */
   command(self: PartyName, ...args: readonly string[]): Running {
-    const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(this.cwd, 'passphrase') };
-    const running = startCommand([`--self=${self}`, ...args], {
-      cwd: this.cwd,
-      env,
-      storedPrimes: true,
-      launcher: this.#launchers.get(self),
-    });
+    const running = startCommand([`--self=${self}`, ...args], this.#optionsOf(self));
     started.add(running);
     void running.ended.finally(() => started.delete(running));
     return running;
@@ -92,7 +87,12 @@ export class DaemonProcesses {
 
   /** Runs a command of `self` to its end. */
   run(self: PartyName, ...args: readonly string[]): Promise<Ended> {
-    return this.command(self, ...args).ended;
+    return runReused([`--self=${self}`, ...args], this.#optionsOf(self)) ?? this.command(self, ...args).ended;
+  }
+
+  #optionsOf(self: PartyName): CommandOptions {
+    const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(this.cwd, 'passphrase') };
+    return { cwd: this.cwd, env, storedPrimes: true, launcher: this.#launchers.get(self) };
   }
 
   /** Starts the daemon of `self`; resolves when it serves. */

@@ -1,17 +1,16 @@
 /** The command `ecdsa-mpc` as users run it: the launcher, in a process of its own. */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { runReused } from './reused-processes.js';
+
+export { beginOf, STUCK_IN } from './stuck-in.js';
 
 /** The folder of the repository, and the launcher in it. */
 export const REPOSITORY = fileURLToPath(new URL('../../../../', import.meta.url));
 export const LAUNCHER = fileURLToPath(new URL('../../../../scripts/ecdsa-mpc.js', import.meta.url));
 const STORED_PRIMES_LAUNCHER = fileURLToPath(new URL('./stored-primes-launcher.js', import.meta.url));
 
-/** In the environment of a party with stored primes: the step in which its work stops for ever, while it stays alive. */
-export const STUCK_IN = 'ECDSA_MPC_TEST_STUCK_IN';
-
-/** Matches what a party prints with `--json` when `step` of the ceremony begins. */
-export const beginOf = (step: string): RegExp => new RegExp(`"event":"step".*"step":"${step}"`);
+const MACHINE_CAS = process.env.NODE_EXTRA_CA_CERTS;
 
 export interface Ended {
   /** Exit status, or `null` when a signal ended it. */
@@ -32,9 +31,23 @@ export interface Running {
   readonly prints: (pattern: RegExp) => Promise<void>;
 }
 
-/** Starts a program; its standard input is empty. */
-export function start(program: string, args: readonly string[], options: SpawnOptions = {}): Running {
-  const child = spawn(program, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
+export interface StartOptions extends SpawnOptions {
+  /** All of standard input. Default: nothing. */
+  readonly input?: string | Uint8Array;
+}
+
+/** Starts a program. */
+export function start(
+  program: string,
+  args: readonly string[],
+  { input, ...options }: StartOptions = {},
+): Running {
+  const child = spawn(program, args, {
+    ...options,
+    stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
+  });
+  // A program may end before it reads.
+  child.stdin?.on('error', () => {}).end(input);
   const text = { stdout: '', stderr: '' };
   const watchers = new Set<() => void>();
   child.stdout?.setEncoding('utf8').on('data', (part) => {
@@ -65,7 +78,7 @@ export function start(program: string, args: readonly string[], options: SpawnOp
   return { child, ended, stdout: () => text.stdout, prints };
 }
 
-export interface CommandOptions extends SpawnOptions {
+export interface CommandOptions extends StartOptions {
   /**
    * The party, called alice, bob, charlie or dave, takes stored primes instead of searching its own: a ceremony costs
    * a quarter. Not for `demo`, which starts its parties itself.
@@ -78,6 +91,12 @@ export interface CommandOptions extends SpawnOptions {
 /** Standard error with each message in one line: those that may hold words of a peer are folded at 80 columns. */
 export const unfolded = ({ stderr }: Pick<Ended, 'stderr'>): string => stderr.replaceAll('\n  > ', '');
 
+/** `env` without the machine's own list of further CAs. Node.js takes a tenth of a second to read that list, at each start. */
+export function withoutMachineCas(env: NodeJS.ProcessEnv = process.env): NodeJS.ProcessEnv {
+  const { NODE_EXTRA_CA_CERTS, ...rest } = env;
+  return NODE_EXTRA_CA_CERTS === MACHINE_CAS ? rest : env;
+}
+
 /** Starts `ecdsa-mpc` with `args`. */
 export const startCommand = (
   args: readonly string[],
@@ -86,8 +105,9 @@ export const startCommand = (
     launcher = storedPrimes ? STORED_PRIMES_LAUNCHER : LAUNCHER,
     ...options
   }: CommandOptions = {},
-): Running => start(process.execPath, [launcher, ...args], options);
+): Running =>
+  start(process.execPath, [launcher, ...args], { ...options, env: withoutMachineCas(options.env) });
 
-/** Runs `ecdsa-mpc` with `args` to its end. */
-export const command = (args: readonly string[], options?: CommandOptions): Promise<Ended> =>
-  startCommand(args, options).ended;
+/** Runs `ecdsa-mpc` with `args` to its end: in a process of its own, unless the test file has called `reuseProcesses`. */
+export const command = (args: readonly string[], options: CommandOptions = {}): Promise<Ended> =>
+  runReused(args, options) ?? startCommand(args, options).ended;

@@ -4,22 +4,35 @@ import { bigintToBytes } from '#src/core/bytes.js';
 import { invariant } from '#src/core/errors.js';
 import { securityLevel } from '#src/crypto/math/params.js';
 import { defineJob } from '#src/protocol/compute/job.js';
-import type { safePrime } from '#src/protocol/multiplication/prime-jobs.js';
+import { safePrime } from '#src/protocol/multiplication/prime-jobs.js';
 import { testSafePrimes } from '../protocol/primes.js';
 
 /** Who may use them, each its own few, so that no two parties ever have a prime in common. */
 const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 const PRIMES_EACH = 3;
 
-/** Names the party: a thread does not know the arguments of its process, but has its environment. */
-export const SELF = 'ECDSA_MPC_TEST_SELF';
+const take =
+  (first: number | undefined): typeof safePrime.run =>
+  ({ level }) => {
+    const { primeBits } = securityLevel(level);
+    const own = first === undefined ? [] : testSafePrimes[primeBits].slice(first, first + PRIMES_EACH);
+    invariant(own.length === PRIMES_EACH, 'there are no stored primes for this party');
+    return { secret: { prime: bigintToBytes(own[randomInt(PRIMES_EACH)]!, primeBits / 8) } };
+  };
 
-const take: typeof safePrime.run = ({ level }) => {
-  const { primeBits } = securityLevel(level);
-  const first = PARTIES.indexOf(process.env[SELF] ?? '') * PRIMES_EACH;
-  const own = first < 0 ? [] : testSafePrimes[primeBits].slice(first, first + PRIMES_EACH);
-  invariant(own.length === PRIMES_EACH, `no stored primes for a party called ${process.env[SELF]}`);
-  return { secret: { prime: bigintToBytes(own[randomInt(PRIMES_EACH)]!, primeBits / 8) } };
-};
+const jobs = new Map(
+  PARTIES.map((party, at) => [
+    party,
+    defineJob(import.meta.url, `primes of ${party}`, take(at * PRIMES_EACH)),
+  ]),
+);
+const noPrimes = defineJob(import.meta.url, 'no primes', take(undefined));
 
-export const storedPrime = defineJob(import.meta.url, 'test stored safe prime', take);
+/** Has the party that `--self` names in `args` take stored primes. Returns a function that restores the search. */
+export function useStoredPrimes(args: readonly string[]): () => void {
+  const [, self = ''] = /(?:^| )--self[ =](\S+)/.exec(args.join(' ')) ?? [];
+  const search = { ...safePrime };
+  const { module, name } = jobs.get(self) ?? noPrimes;
+  Object.assign(safePrime, { module, name });
+  return () => void Object.assign(safePrime, search);
+}

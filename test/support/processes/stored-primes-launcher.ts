@@ -2,15 +2,11 @@
  * Starts the command as scripts/ecdsa-mpc.js does, but the party of this process takes stored safe primes instead of
  * searching its own, which is most of a ceremony's time. For tests only: the primes are public.
  */
-import { Piscina } from 'piscina';
-import { safePrime } from '#src/protocol/multiplication/prime-jobs.js';
-import { beginOf, STUCK_IN } from './command.js';
-import { SELF, storedPrime } from './stored-primes-job.js';
 
-const [, self] = /(?:^| )--self[ =](\S+)/.exec(process.argv.join(' ')) ?? [];
-process.env[SELF] = self;
-const { module, name } = storedPrime;
-Object.assign(safePrime, { module, name });
+import { useStoredPrimes } from './stored-primes-job.js';
+import { beginOf, STUCK_IN } from './stuck-in.js';
+
+useStoredPrimes(process.argv);
 
 // Set by ../shortcuts.ts.
 if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined)
@@ -19,6 +15,7 @@ if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined)
 // A party that is alive and never gets on with its work, from the beginning of a step: no job of it ever ends.
 const stuckIn = process.env[STUCK_IN];
 if (stuckIn !== undefined) {
+  const { Piscina } = await import('piscina');
   const begin = beginOf(stuckIn);
   const write = process.stdout.write.bind(process.stdout);
   const watched = (text: string, ...rest: []) => {
