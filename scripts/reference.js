@@ -8,11 +8,13 @@ import { z } from 'zod';
 import { approvalPolicySchema, personSchema, ruleSchema, testSchema } from '../dist/approvals/policy.js';
 import { buildProgram } from '../dist/cli/program.js';
 import { clusterSchema } from '../dist/config/cluster.js';
+import { OPERATION_NAMES } from '../dist/config/operations.js';
 import { settingsSchema } from '../dist/config/settings.js';
 import { ERROR_CODES } from '../dist/core/errors.js';
 import { STEPS } from '../dist/party/events.js';
 import { operationOf } from '../dist/party/operations/table.js';
-import { COMMANDS, operationResult } from '../dist/service/schemas.js';
+import { operationResult, resultSchemaOf } from '../dist/service/operation-result.js';
+import { COMMANDS } from '../dist/service/schemas.js';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -180,11 +182,7 @@ function fieldNames(schema, io) {
 }
 
 function orders() {
-  const operations = ['sign', 'keygen', 'import', 'refresh', 'reshare', 'terms', 'delete'].map((name) => [
-    name,
-    operationOf(name).order,
-    operationResult,
-  ]);
+  const operations = OPERATION_NAMES.map((name) => [name, operationOf(name).order, resultSchemaOf(name)]);
   const commands = Object.entries(COMMANDS).map(([name, { order, result }]) => [name, order, result]);
   return table(
     ['command', 'fields', 'fields of the result'],
