@@ -34,10 +34,11 @@ import { twoFaced } from '../support/cheats/two-faced.js';
 import { runParties, type TestParty } from '../support/protocol/memory-network.js';
 import { testPrivateKey } from '../support/protocol/primes.js';
 import { keygenAt, setUpAt, testMultiplication } from '../support/protocol/protocols.js';
+import { either } from '../support/torture.js';
 
 const curve = curveByName('P-256');
 const parties = ['alice', 'bob', CHEAT];
-const presigners = await Presigners.of(parties);
+const presigners = await Presigners.of(parties, either('ot', 'paillier'));
 const policy = parsePolicy({ and: parties }, parties);
 const multiplicationOf = ({ self }: TestParty) => testMultiplication(curve, parties.indexOf(self));
 
@@ -55,10 +56,10 @@ const LIES: Readonly<Record<string, string>> = {
 
 const acts: Readonly<Record<string, (party: TestParty) => Promise<unknown>>> = {
   keygen: (party) => keygenAt(party, curve, policy),
-  paillier: cheatingAs(
-    (party) => setUpAt(party, multiplicationOf(party)),
-    (party) => withJobs(party, quick),
-  ),
+  paillier: (party) => {
+    const jobs = [quickKeys(parties.indexOf(party.self)), ...(party.self === CHEAT ? unverified : [])];
+    return setUpAt(withJobs(party, jobs), multiplicationOf(party));
+  },
   refresh: (party) => {
     const { share } = presigners.states.get(party.self)!;
     const multiplication = multiplicationOf(party);
@@ -68,18 +69,18 @@ const acts: Readonly<Record<string, (party: TestParty) => Promise<unknown>>> = {
   presign: (party) => presigners.presignAs(party),
 };
 
-/** Mallory's jobs: proofs with short exponents, and no verification of the others'. */
-const quick = [
+/** The keys of the party at `index`, with short exponents: their proof is quick to make and to verify. */
+const quickKeys = (index: number) =>
   instead(makeKeys, ({ context }) => {
-    const key = testPrivateKey(2);
+    const key = testPrivateKey(index);
     const { s, proof } = forgePrm(context, { key, t: 4n, kappa: 3n });
     const primes = [key.p1, key.p2].map((prime) => bigintToBytes(prime, 128));
     const ownKey = concatBytes(...primes, ...[s, 4n, 3n].map((value) => bigintToBytes(value, 256)));
     return { parameters: { N: key.N, s, t: 4n }, prm: proof, secret: { ownKey } };
-  }),
-  instead(verifyPrm, () => true),
-  instead(verifyModulus, () => true),
-];
+  });
+
+/** Mallory verifies no proofs. */
+const unverified = [instead(verifyPrm, () => true), instead(verifyModulus, () => true)];
 
 /** Flips the last bit of the byte string at `field`, or of the first one below it. */
 function flipped(body: Plain, field: string): Plain {

@@ -10,9 +10,10 @@ import { assertNobodyNamed, CHEAT, failureOf } from '../support/cheats/cheating.
 import { Presigners, sessionOf } from '../support/cheats/presigning.js';
 import { errorAt, runParties, type TestParty } from '../support/protocol/memory-network.js';
 import { signRequestOf } from '../support/storage/stores.js';
+import { either } from '../support/torture.js';
 
 const parties = ['alice', CHEAT];
-const presigners = await Presigners.of(parties);
+const presigners = await Presigners.of(parties, either('ot', 'paillier'));
 const text = (words: string) => new TextEncoder().encode(words);
 const [agreed, other] = [text('pay one'), text('pay a thousand')];
 

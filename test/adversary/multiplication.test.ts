@@ -10,9 +10,11 @@ import { assertNamed, assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../s
 import { Presigners } from '../support/cheats/presigning.js';
 import { garbled, runParties, type TestParty } from '../support/protocol/memory-network.js';
 import { presignAt, quickSetups, testMultiplication } from '../support/protocol/protocols.js';
+import { either } from '../support/torture.js';
 
-const presigners = await Presigners.of(['alice', CHEAT]);
-const three = await Presigners.of(['alice', 'bob', CHEAT]);
+const by = either('ot', 'paillier');
+const presigners = await Presigners.of(['alice', CHEAT], by);
+const three = await Presigners.of(['alice', 'bob', CHEAT], by);
 const { curve } = presigners;
 
 const CONSISTENCY = /the check of multiplication inputs against R and pk fails/;

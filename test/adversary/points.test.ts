@@ -14,10 +14,11 @@ import { Presigners } from '../support/cheats/presigning.js';
 import { setField, tamper } from '../support/cheats/tamper.js';
 import { type Intercept, runParties, type TestParty, valuesOf } from '../support/protocol/memory-network.js';
 import { keygenAt, testMultiplication } from '../support/protocol/protocols.js';
+import { either } from '../support/torture.js';
 
 const parties = ['alice', CHEAT];
 const policy = parsePolicy({ and: parties }, parties);
-const presigners = await Presigners.of(parties);
+const presigners = await Presigners.of(parties, either('ot', 'paillier'));
 const curve = curveByName('P-256');
 
 /** 02 ‖ x for the smallest x that is not on the curve. */
@@ -109,7 +110,7 @@ for (const place of [...KEYGEN, CONFIRM, REFRESH]) {
   }
 }
 
-// One invalid point for each field, because a run takes half a second. All fields use the same decoder.
+// One invalid point for each field. All fields use the same decoder.
 for (const [index, place] of PRESIGN.entries()) {
   const [what, bytes] = [...BAD][index % 2 === 0 ? 0 : 2]!;
   test(`the sender is named: ${what} in ${place.step} ${place.path}`, () =>

@@ -23,9 +23,10 @@ import { outcomeOf, runParties, type TestParty, valuesOf } from '../support/prot
 import { signItemsAt } from '../support/protocol/protocols.js';
 import { decodeDer, verify } from '../support/protocol/signatures.js';
 import { signRequestOf } from '../support/storage/stores.js';
+import { either } from '../support/torture.js';
 
 const parties = ['alice', CHEAT];
-const presigners = await Presigners.of(parties);
+const presigners = await Presigners.of(parties, either('ot', 'paillier'));
 const { curve, publicKey } = presigners;
 const text = (words: string) => new TextEncoder().encode(words);
 const [first, second] = [text('pay one'), text('pay another')];

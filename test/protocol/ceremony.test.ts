@@ -12,6 +12,7 @@ import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
 import { MemoryCluster, runParties, testParty, valuesOf } from '../support/protocol/memory-network.js';
 import { keygenAt, presignAt, quickKey, signAt, testMultiplication } from '../support/protocol/protocols.js';
 import { verify } from '../support/protocol/signatures.js';
+import { TORTURE } from '../support/torture.js';
 
 const NAMES = ['alice', 'bob', 'charlie', 'dave', 'erin'];
 const message = new TextEncoder().encode('Hello, MPC World!');
@@ -55,8 +56,12 @@ const cases: { curve: CurveName; parties: number; policy: unknown; present?: str
   },
 ];
 
-const withMultiplications = cases.flatMap((each) =>
-  (['paillier', 'ot'] as const).map((multiplication) => ({ ...each, multiplication })),
+// The short form has Paillier once on each curve.
+const withMultiplications = cases.flatMap((each, at) =>
+  (TORTURE || at < 2 ? (['paillier', 'ot'] as const) : (['ot'] as const)).map((multiplication) => ({
+    ...each,
+    multiplication,
+  })),
 );
 
 for (const {

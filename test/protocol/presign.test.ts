@@ -25,14 +25,15 @@ import {
   testMultiplication,
 } from '../support/protocol/protocols.js';
 import { verify } from '../support/protocol/signatures.js';
+import { either } from '../support/torture.js';
 
 const parties = ['alice', 'bob', CHEAT];
-const presigners = await Presigners.of(parties);
+const presigners = await Presigners.of(parties, either('ot', 'paillier'));
 const { curve, publicKey, states } = presigners;
 const COUNT = 3;
 
 const presign = (party: TestParty) => {
-  const multiplication = testMultiplication(curve, parties.indexOf(party.self));
+  const multiplication = testMultiplication(curve, parties.indexOf(party.self), presigners.by);
   return presignBatchAt(party, parties, states.get(party.self)!, multiplication, 'presign', COUNT);
 };
 

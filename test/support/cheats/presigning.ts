@@ -10,7 +10,13 @@ import type { Presignature } from '#src/protocol/presign.js';
 import type { SharingState } from '#src/protocol/refresh.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { type Outcome, runParties, type TestParty } from '../protocol/memory-network.js';
-import { presignAt, quickKey, signAt, testMultiplication } from '../protocol/protocols.js';
+import {
+  type MultiplicationName,
+  presignAt,
+  quickKey,
+  signAt,
+  testMultiplication,
+} from '../protocol/protocols.js';
 import { CHEAT, changed } from './cheating.js';
 
 export interface CheatAtPresigning {
@@ -29,15 +35,17 @@ export class Presigners {
     readonly curve: Curve,
     readonly parties: readonly PartyName[],
     readonly states: ReadonlyMap<PartyName, SharingState>,
+    readonly by: MultiplicationName,
   ) {}
 
   /** With a key that all must sign for. */
-  static async of(parties: readonly PartyName[]): Promise<Presigners> {
+  static async of(parties: readonly PartyName[], by: MultiplicationName = 'paillier'): Promise<Presigners> {
     const curve = curveByName('P-256');
     return new Presigners(
       curve,
       parties,
-      await quickKey(curve, parsePolicy({ and: parties }, parties), parties),
+      await quickKey(curve, parsePolicy({ and: parties }, parties), parties, { multiplication: by }),
+      by,
     );
   }
 
@@ -52,7 +60,7 @@ export class Presigners {
   presignAs(party: TestParty, cheat: CheatAtPresigning = {}): Promise<Presignature> {
     const { curve, parties, states } = this;
     const state = states.get(party.self)!;
-    const multiplication = testMultiplication(curve, parties.indexOf(party.self));
+    const multiplication = testMultiplication(curve, parties.indexOf(party.self), this.by);
     if (party.self !== CHEAT) return presignAt(party, parties, state, multiplication);
     const { setup } = state;
     const uses = changed(setup.multiplication, cheat.setup?.(setup.multiplication) ?? {});
@@ -76,12 +84,12 @@ export class Presigners {
 }
 
 /** What the sessions of a party work with, for operations on the presigners' key. */
-export const sessionOf = ({ curve, states }: Presigners, party: TestParty): SessionContext => ({
+export const sessionOf = ({ curve, states, by }: Presigners, party: TestParty): SessionContext => ({
   cluster: { security: 112 } as ClusterConfig,
   authority: '',
   curve,
   policy: states.get(party.self)!.share.sharing.policy,
-  multiplication: testMultiplication(curve, 0),
+  multiplication: testMultiplication(curve, 0, by),
   withSession: (options, body) => withSession(party.router, options, body),
   compute: party.compute,
   random: party.random,

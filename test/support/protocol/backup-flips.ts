@@ -1,5 +1,6 @@
 /**
- * Alters every byte of a backup, one at a time, and checks that each altered backup is refused.
+ * Alters the bytes of a backup, one at a time, and checks that each altered backup is refused. The long form alters every
+ * byte; the short form alters a sample with bytes of every part.
  *
  * Verifying a whole backup ten thousand times would take a quarter of an hour, most of it for the same instances. So this
  * runs the steps of `verify` (info, reopen, complete, challenge) and repeats only those that the altered byte affects. At
@@ -23,6 +24,7 @@ import {
   seedAt,
   verify,
 } from '#src/protocol/backup/pve.js';
+import { either } from '../torture.js';
 
 /** As for every backup to one recovery key. */
 const INSTANCES = cutOf('rsa-oaep').instances;
@@ -122,15 +124,19 @@ function assertFileRefused(file: Uint8Array, i: number): void {
 }
 
 /** Parts for which the whole altered file is verified, with their first and last byte altered. */
-const WHOLE_WAY = new Set(['seeds', 'c 0', 'z 0', 'c 29', 'z 29']);
+const WHOLE_WAY = new Set(either(['z 29'], ['seeds', 'c 0', 'z 0', 'c 29', 'z 29']));
 
-/** Flips a bit in each byte of `file`, one at a time. Throws if one is accepted. Returns how many bytes it altered. */
-export function flipEveryByte(file: Uint8Array): number {
+/** The distance between two altered bytes. It is less than the 32 bytes of a point or a scalar, and odd, so that all bits occur. */
+export const STRIDE = either(29, 1);
+
+/** Flips a bit in the bytes of `file`, one at a time. Throws if one is accepted. Returns how many bytes it altered. */
+export function flipBytes(file: Uint8Array): number {
   const backup = parseBackup(file);
   const covered = new Uint8Array(file.length);
   for (const { name, offset, bytes, refused } of proofParts(file, backup)) {
     assert.ok(offset > 0, name);
     for (let i = 0; i < bytes.length; i++) {
+      if ((offset + i) % STRIDE !== 0) continue;
       assert.ok(refused(flipped(bytes, i)), `${name}, byte ${i}`);
       covered[offset + i] = 1;
     }
@@ -138,7 +144,7 @@ export function flipEveryByte(file: Uint8Array): number {
     assertFileRefused(file, offset);
     assertFileRefused(file, offset + bytes.length - 1);
   }
-  for (let i = 0; i < file.length; i++) {
+  for (let i = 0; i < file.length; i += STRIDE) {
     if (covered[i] === 0) flipHeaderByte(file, backup, i);
     covered[i] = 1;
   }

@@ -6,7 +6,11 @@ import { concatBytes } from '#src/core/bytes.js';
 import { hashStream } from '#src/core/transcript.js';
 import { defineJob } from '#src/protocol/compute/job.js';
 import {
+  BASE_TRANSFERS,
+  bitOf,
   CHOICE_POINTS_BYTES,
+  item,
+  KEY_BYTES,
   type OtContext,
   otFields,
   RECEIVER_BYTES,
@@ -14,7 +18,6 @@ import {
   TRANSFER_POINTS_BYTES,
 } from '#src/protocol/multiplication/ot-base.js';
 import * as jobs from '#src/protocol/multiplication/ot-jobs.js';
-import { pairKeys, senderKept } from './ot.js';
 
 /** What the receiver keeps. The sender can derive the same. */
 const keptOf = (context: OtContext, points: Uint8Array, A: Uint8Array): Uint8Array<ArrayBuffer> =>
@@ -32,8 +35,10 @@ const transfer: typeof jobs.transfer.run = ({ context, points }, { random }) => 
 
 const receive: typeof jobs.receive.run = ({ context, points, A, secret: { delta } }) => {
   const { transcript, keys0, keys1 } = receiverParts(keptOf(context, points, A));
-  const keys = pairKeys(concatBytes(keys0, keys1), transcript, delta);
-  return { secret: { kept: new Uint8Array(senderKept(keys)) } };
+  const chosen = Array.from({ length: BASE_TRANSFERS }, (_, i) =>
+    item(bitOf(delta, i) === 0 ? keys0 : keys1, i, KEY_BYTES),
+  );
+  return { secret: { kept: new Uint8Array(concatBytes(transcript, delta, ...chosen)) } };
 };
 
 // Worker threads import this module, and find the jobs by their names.
