@@ -26,7 +26,7 @@ export type KeyCommand = 'keys' | 'public-key' | 'backup' | 'erase';
 export interface PartyKeys {
   run<N extends KeyCommand>(name: N, order: CommandOrder<N>): Promise<CommandResult<N>>;
   /** Runs an operation with the peers. Without a daemon, the peers must run the same command. */
-  operate<N extends OperationName>(name: N, order: OrderOf<N>): Promise<OperationResult>;
+  operate<N extends OperationName>(name: N, order: OrderOf<N>): Promise<OperationResult<N>>;
   readonly findKey: FindKey;
 }
 
@@ -79,7 +79,7 @@ export async function runOperation<N extends OperationName>(
   name: N,
   order: OrderOf<N>,
   how: OperationOptions<OrderOf<N>>,
-): Promise<OperationResult> {
+): Promise<OperationResult<N>> {
   checkOrder(name, order);
   return await withDaemonOrStore(how, async (party) =>
     party.operate(name, (await how.complete?.(party.findKey)) ?? order),

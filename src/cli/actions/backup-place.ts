@@ -28,5 +28,8 @@ export function backupOf({ backupTo, backupOut }: NewShareOptions): Place | unde
 }
 
 /** Tells where the new share was backed up: as the user has named the file, or as the settings of the daemon have. */
-export const backupLines = ({ epoch, backup }: OperationResult, { backupOut }: NewShareOptions): string[] =>
+export const backupLines = (
+  { epoch, backup }: OperationResult<'refresh' | 'reshare'>,
+  { backupOut }: NewShareOptions,
+): string[] =>
   backup === undefined ? [] : [`  Backup of epoch ${epoch} written to ${backupOut ?? backup.file}`];

@@ -2,12 +2,12 @@
 
 import type { KindName } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
-import type { OrderOf } from '../../party/operations/table.js';
 import { askDaemon } from '../daemon.js';
-import { runOperation, withDaemonOrStore } from '../daemon-or-store.js';
+import { withDaemonOrStore } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
-import { asParty, requireSelf } from '../party-command.js';
-import { printJson, printLine, tellResult } from '../ui.js';
+import { requireSelf } from '../party-command.js';
+import { printJson, printLine } from '../ui.js';
+import { perform } from './operation.js';
 
 interface TermsOptions extends SharedOptions {
   readonly name?: string;
@@ -18,21 +18,6 @@ interface DeleteOptions extends SharedOptions {
   readonly days?: number;
 }
 
-/** Has all parties of a key change its terms. */
-export async function change<N extends 'terms' | 'delete'>(
-  operation: N,
-  order: OrderOf<N>,
-  done: string,
-  options: SharedOptions,
-  context: CommandContext,
-): Promise<void> {
-  const self = requireSelf(options);
-  await asParty(self, options, async (emit) => {
-    const result = await runOperation(operation, order, { self, options, context, emit });
-    tellResult(result, [done], options);
-  });
-}
-
 export async function changeTerms(
   key: string,
   options: TermsOptions,
@@ -41,12 +26,12 @@ export async function changeTerms(
   const { name, kinds } = options;
   if (name === undefined && kinds === undefined)
     throw new MpcError('USAGE', 'what is to change?', { hint: 'give --name or --kinds' });
-  await change('terms', { key, name, kinds: kinds && [...kinds] }, '✓ Terms changed', options, context);
+  await perform('terms', { key, name, kinds: kinds && [...kinds] }, '✓ Terms changed', options, context);
 }
 
 export async function deleteKey(key: string, options: DeleteOptions, context: CommandContext): Promise<void> {
   const done = `✓ To be deleted: \`ecdsa-mpc keys\` says when, and \`ecdsa-mpc keys enable ${key}\` cancels it`;
-  await change('delete', { key, days: options.days }, done, options, context);
+  await perform('delete', { key, days: options.days }, done, options, context);
 }
 
 export async function forget(key: string, options: SharedOptions, context: CommandContext): Promise<void> {

@@ -67,7 +67,7 @@ function printData(text: string): void {
 async function runSigning(
   order: OrderOf<'sign'>,
   how: OperationOptions<OrderOf<'sign'>>,
-): Promise<OperationResult> {
+): Promise<OperationResult<'sign'>> {
   const teller = new SignatureTeller();
   const result = await runOperation('sign', order, { ...how, emit: teller.before(how.emit) });
   const event = teller.eventOf(result);

@@ -101,7 +101,13 @@ function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext
     .description(`${summary.charAt(0).toUpperCase()}${summary.slice(1)}. ${ALL_AGREE}`)
     .argument('<key>', 'name of the key, or the first digits of its id')
     .action(async (key: string, _options, self: Command) =>
-      (await changeActions()).change('terms', { key, state }, done, self.optsWithGlobals(), context),
+      (await import('../actions/operation.js')).perform(
+        'terms',
+        { key, state },
+        done,
+        self.optsWithGlobals(),
+        context,
+      ),
     );
 }
 
