@@ -87,7 +87,7 @@ mutate: build
 
 torture: build
 	@node_modules/.bin/tsc -b test
-	@TORTURE=1 exec node scripts/test.js
+	@TORTURE=1 TEST_MINUTES=$${TEST_MINUTES:-120} exec node scripts/test.js
 
 timing: build
 	@node_modules/.bin/tsc -b test

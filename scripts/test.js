@@ -1,11 +1,28 @@
 // Runs every compiled test file under dist/test with node:test, and fails when fewer files ran than exist.
-// `node scripts/test.js [substring ...]` runs only the files whose path contains one of the substrings. No file takes
-// longer than TEST_MINUTES (30). What tests count is added up at the end.
+// `node scripts/test.js [substring ...]` runs only the files whose path contains one of the substrings. TEST_CONCURRENCY
+// files run at a time, and none takes longer than TEST_MINUTES (30). The output ends with the sums of what tests count, the
+// slowest files, and the failed tests.
 import { readdirSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { availableParallelism } from 'node:os';
+import { dirname, join, relative, resolve } from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { fileURLToPath } from 'node:url';
+
+/** These files start first, in this order, so that no long file runs alone at the end. */
+const LONGEST = [
+  'interface/interface',
+  'scripts/',
+  'faults/',
+  'simulation/',
+  'cli/',
+  'adversary/',
+  'daemon/',
+  'doors/',
+  'library/',
+];
+/** How many of the slowest files the output names. */
+const SLOWEST = 8;
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const built = join(root, 'dist', 'test');
@@ -32,27 +49,42 @@ if (chosen.length === 0) {
   process.exit(1);
 }
 
-const ran = new Set();
-const files = chosen.map((name) => join(built, `${name}.test.js`));
+const rankOf = (name) => [...LONGEST, ''].findIndex((beginning) => name.startsWith(beginning));
+const files = chosen.sort((a, b) => rankOf(a) - rankOf(b)).map((name) => join(built, `${name}.test.js`));
+const sourceOf = (file) => join('test', relative(built, file)).replace(/\.js$/, '.ts');
+
+// With further authorities, each process of Node.js takes 50 ms longer to start. Only npm needs them, and gets them from
+// test/support/programs/npm.ts.
+if (process.env.NODE_EXTRA_CA_CERTS !== undefined) {
+  process.env.TEST_EXTRA_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS;
+  delete process.env.NODE_EXTRA_CA_CERTS;
+}
+
 const stream = run({
   files,
-  concurrency: Number(process.env.TEST_CONCURRENCY ?? 2),
+  // Two files for each core, since many tests wait rather than compute.
+  concurrency: Number(process.env.TEST_CONCURRENCY ?? Math.min(2 * availableParallelism(), 12)),
   timeout: Number(process.env.TEST_MINUTES ?? 30) * 60_000,
 });
-stream.on('test:fail', () => {
+
+/** Whether an event is about a whole file, rather than one of its tests. */
+const isOfFile = ({ name, file }) => resolve(name) === file;
+
+const silent = new Set(files);
+const failures = [];
+stream.on('test:pass', ({ file }) => silent.delete(file));
+stream.on('test:fail', (data) => {
   process.exitCode = 1;
+  silent.delete(data.file);
+  const { error } = data.details;
+  if (error.failureType === 'subtestsFailed') return;
+  const what = isOfFile(data) ? `the file as a whole (${error.message})` : data.name;
+  failures.push(`${data.file === undefined ? 'unknown file' : sourceOf(data.file)}: ${what}`);
 });
-for (const event of ['test:pass', 'test:fail']) {
-  stream.on(event, (data) => {
-    if (data.file) ran.add(data.file);
-  });
-}
-stream.on('end', () => {
-  const silent = files.filter((file) => !ran.has(file)).map((file) => relative(built, file));
-  if (silent.length > 0) {
-    console.error(`test files that ran no test: ${silent.join(', ')}`);
-    process.exitCode = 1;
-  }
+
+const millis = new Map();
+stream.on('test:complete', (data) => {
+  if (isOfFile(data)) millis.set(data.file, data.details.duration_ms);
 });
 
 // What tests say that they have done, as `count: connections cut 12`, added up over all of them.
@@ -61,10 +93,23 @@ stream.on('test:diagnostic', ({ message }) => {
   const [, what, number] = /^count: (.+) (\d+)$/.exec(message) ?? [];
   if (what !== undefined) sums.set(what, (sums.get(what) ?? 0) + Number(number));
 });
+
+function print(heading, lines) {
+  if (lines.length > 0) process.stdout.write(`\n${heading}\n${lines.map((line) => `  ${line}\n`).join('')}`);
+}
+
 const report = stream.compose(new spec());
 report.on('end', () => {
-  if (sums.size === 0) return;
-  process.stdout.write('\nin all\n');
-  for (const [what, sum] of [...sums].sort()) process.stdout.write(`  ${what}: ${sum}\n`);
+  const counted = [...sums].sort().map(([what, sum]) => `${what}: ${sum}`);
+  const slowest = [...millis]
+    .sort(([, a], [, b]) => b - a)
+    .slice(0, SLOWEST)
+    .map(([file, time]) => `${(time / 1000).toFixed(0).padStart(4)} s  ${sourceOf(file)}`);
+  for (const file of silent) failures.push(`${sourceOf(file)}: the file ran no test`);
+  if (silent.size > 0) process.exitCode = 1;
+  print('in all', counted);
+  print('slowest files', slowest);
+  // Last, since CI shows only the end of the output.
+  print('failed', failures);
 });
 report.pipe(process.stdout, { end: false });

@@ -164,6 +164,19 @@ test('an install without the tools of development borrows them for the build', a
   assert.deepEqual(await clone.launch(), quiet('first\n'));
 });
 
+test('a global install from a git URL gets its folder back, in the place of a link to the temporary clone', async () => {
+  const clone = new Clone('_cacache/tmp/git-clone1');
+  const installed = join(folder, 'prefix/lib/node_modules/ecdsa-mpc');
+  fs.mkdirSync(dirname(installed), { recursive: true });
+  fs.symlinkSync(clone.root, installed);
+  // With `exec`, the script builds nothing.
+  const npm = { npm_command: 'exec', npm_config_global_prefix: join(folder, 'prefix') };
+  assert.deepEqual(await clone.run('prepare', [], { ...npm, _PACOTE_NO_PREPARE_: 'url' }), quiet(''));
+  assert.ok(fs.lstatSync(installed).isSymbolicLink(), 'the second npm needs the link');
+  assert.deepEqual(await clone.run('prepare', [], npm), quiet(''));
+  assert.ok(fs.lstatSync(installed).isDirectory());
+});
+
 test('a package that npm has installed from a git URL with --ignore-scripts says what to do', async () => {
   const launcher = join(folder, 'node_modules/ecdsa-mpc/scripts/ecdsa-mpc.js');
   fs.cpSync(LAUNCHER, launcher);

@@ -1,5 +1,6 @@
 // From the repository to a program that runs, with the real git and npm: npx in a clone, and installs from a git URL. The repository is a
-// new one, of the files of this working tree. package.test.ts installs the packed file.
+// new one, of the files of this working tree. package.test.ts installs the packed file. Only the long form installs packages and
+// compiles: in the short form the clone gets those of this checkout, and build.test.ts checks when a clone is built.
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,6 +9,8 @@ import { after, before, test } from 'node:test';
 import { freePort } from '../network/node.js';
 import { clusterJson, eventsIn } from '../support/processes/cluster-folder.js';
 import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
+import { either, TORTURE } from '../support/torture.js';
 
 const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'ecdsa-mpc-install-')));
 after(() => fs.rmSync(folder, { recursive: true }));
@@ -17,7 +20,7 @@ const { version } = JSON.parse(fs.readFileSync(join(REPOSITORY, 'package.json'),
 /** What a make, npm or git around this test has set is no part of it. The settings of npm's registry and cache stay. */
 const OUTER = /^(MAKE|MFLAGS|MESSAGE$|CONFIG$|GIT_|npm_(?!config_)|npm_config_(local_prefix|loglevel)$)/;
 const env = {
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !OUTER.test(name))),
+  ...Object.fromEntries(Object.entries(NPM_ENVIRONMENT).filter(([name]) => !OUTER.test(name))),
   npm_config_prefer_offline: 'true',
   npm_config_audit: 'false',
   npm_config_update_notifier: 'false',
@@ -48,28 +51,41 @@ before(async () => {
   await shell(`git init -q && git add -A && git ${settings} commit -q --no-verify -m sources`, origin);
 });
 
-test('straight after `git clone`, npx and make in four terminals sign; only the example cluster gets certificates', async () => {
+/** Gives a clone the packages and the build of this checkout. Each package is a link of its own, so npm cannot delete it here. */
+function lendBuild(clone: string): void {
+  fs.mkdirSync(join(clone, 'node_modules'));
+  for (const name of fs.readdirSync(join(REPOSITORY, 'node_modules')))
+    fs.symlinkSync(join(REPOSITORY, 'node_modules', name), join(clone, 'node_modules', name));
+  fs.cpSync(join(REPOSITORY, 'dist'), join(clone, 'dist'), {
+    recursive: true,
+    filter: (path) => !/\/dist\/(test|bench)$|\.(map|d\.ts)$/.test(path),
+  });
+}
+
+test('straight after `git clone`, npx and make in several terminals sign; only the example cluster gets certificates', async () => {
   await shell('git clone -q origin clone', folder);
   const clone = join(folder, 'clone');
+  if (!TORTURE) lendBuild(clone);
   const example = join(clone, 'cluster.json');
   // Other tests have the usual ports.
   const ports = await Promise.all([1, 2, 3, 4].map(freePort));
   const text = fs.readFileSync(example, 'utf8').replace(/:800(\d)/g, (_port, at) => `:${ports[at - 1]}`);
-  fs.writeFileSync(example, text);
+  const others = either([], ['charlie', 'dave']);
+  fs.writeFileSync(example, either(clusterJson(['alice', 'bob'], ports), text));
 
-  const quick = '--multiplication=ot --timeout=10m --json';
+  const quick = '--multiplication=ot --timeout=10m --threads=1 --json';
   const terminals = await Promise.all([
     shell(`make run-alice MESSAGE='Sign this' ARGS='${quick}'`, clone),
     shell(`SAVE_BACKUP=1 npx ecdsa-mpc --self=bob --message='Sign this' ${quick}`, clone),
-    shell(`npx ecdsa-mpc --self=charlie --message='Sign this' ${quick}`, clone),
-    shell(`npx ecdsa-mpc --self=dave --message='Sign this' ${quick}`, clone),
+    ...others.map((self) => shell(`npx ecdsa-mpc --self=${self} --message='Sign this' ${quick}`, clone)),
   ]);
   for (const { stdout } of terminals) assert.equal(eventsIn(stdout).at(-1)!.event, 'done');
   assert.match(terminals[0].stdout, /"der":"30[0-9a-f]{100,}"/);
   assert.ok(fs.existsSync(join(clone, 'backup-bob.hex')));
   const talk = terminals.map(({ stderr }) => stderr).join('');
-  for (const once of [/installing the packages/g, /compiling the sources/g, /made certs\/rootCA\.pem/g])
-    assert.equal(talk.match(once)?.length, 1, talk);
+  for (const step of [/installing the packages/g, /compiling the sources/g])
+    assert.equal(talk.match(step)?.length ?? 0, either(0, 1), talk);
+  assert.equal(talk.match(/made certs\/rootCA\.pem/g)?.length, 1, talk);
   assert.equal((await shell('git status --short', clone)).stdout, ' M cluster.json\n');
 
   /** Runs bob alone, without certificates. Tells whether it has made them. */
@@ -90,20 +106,22 @@ test('straight after `git clone`, npx and make in four terminals sign; only the 
   assert.equal(await certifies('cluster.json', pinned), false);
 });
 
-test('a local install from a git URL gives the command and the library', async () => {
-  const project = join(folder, 'project');
-  fs.mkdirSync(project);
-  fs.writeFileSync(join(project, 'package.json'), '{"private":true}');
-  await shell(`npm install --omit=dev git+file://${origin}`, project);
-  assert.equal((await shell('node_modules/.bin/ecdsa-mpc --version', project)).stdout, `${version}\n`);
-  const program = "import { connect } from 'ecdsa-mpc'; console.log(typeof connect)";
-  assert.equal((await shell(`node --input-type=module --eval "${program}"`, project)).stdout, 'function\n');
-});
+if (TORTURE)
+  test('a local install from a git URL gives the command and the library', async () => {
+    const project = join(folder, 'project');
+    fs.mkdirSync(project);
+    fs.writeFileSync(join(project, 'package.json'), '{"private":true}');
+    await shell(`npm install --omit=dev git+file://${origin}`, project);
+    assert.equal((await shell('node_modules/.bin/ecdsa-mpc --version', project)).stdout, `${version}\n`);
+    const program = "import { connect } from 'ecdsa-mpc'; console.log(typeof connect)";
+    assert.equal((await shell(`node --input-type=module --eval "${program}"`, project)).stdout, 'function\n');
+  });
 
-test('a global install from a git URL gives the command, with the packages of run time only', async () => {
-  const prefix = join(folder, 'prefix');
-  await shell(`npm install --global --prefix ${prefix} git+file://${origin}`, folder);
-  const { stdout } = await shell(`${prefix}/bin/ecdsa-mpc certs`, origin);
-  assert.match(stdout, /^made certs\/rootCA\.pem/);
-  assert.ok(!fs.existsSync(join(prefix, 'lib/node_modules/ecdsa-mpc/node_modules/typescript')));
-});
+if (TORTURE)
+  test('a global install from a git URL gives the command, with the packages of run time only', async () => {
+    const prefix = join(folder, 'prefix');
+    await shell(`npm install --global --prefix ${prefix} git+file://${origin}`, folder);
+    const { stdout } = await shell(`${prefix}/bin/ecdsa-mpc certs`, origin);
+    assert.match(stdout, /^made certs\/rootCA\.pem/);
+    assert.ok(!fs.existsSync(join(prefix, 'lib/node_modules/ecdsa-mpc/node_modules/typescript')));
+  });

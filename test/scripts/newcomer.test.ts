@@ -1,4 +1,5 @@
-// What README has a newcomer try. One after the other, since both take the usual ports.
+// What README has a newcomer try. One after the other, since both take the usual ports. The demo and the trial belong to the
+// long form. package.test.ts runs a demo in both forms.
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,6 +7,8 @@ import { test } from 'node:test';
 import { Approver } from '../support/approvals/approvers.js';
 import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
+import { TORTURE } from '../support/torture.js';
+import { assertAsInReadme } from './demo-in-readme.js';
 
 /** What a make around this test has set is no part of it. */
 const make = (...targets: readonly string[]): Promise<Ended> => {
@@ -24,38 +27,36 @@ test('`make build certs` and the alias make the command available', async () => 
   assert.equal(asked.stdout, `${version}\n`);
 });
 
-test('`make demo` ends as README shows it', async () => {
-  const { status, stdout, stderr } = await make('demo');
-  assert.equal(status, 0, stderr);
-  const [, shown = ''] = /^```\n(All 4 parties .*?)^ *…$/ms.exec(
-    readFileSync(join(REPOSITORY, 'README.md'), 'utf8'),
-  )!;
-  const lasting = (text: string) => text.replace(/[0-9a-f]{100,}/g, '…');
-  assert.ok(lasting(stdout).includes(lasting(shown)), stdout);
-});
+if (TORTURE)
+  test('`make demo` ends as README shows it', async () => {
+    const { status, stdout, stderr } = await make('demo', 'ARGS=--timeout=10m');
+    assert.equal(status, 0, stderr);
+    assertAsInReadme(stdout);
+  });
 
-test('a newcomer makes a passkey, approves a payment, and sees its signature', {
-  skip: NO_BROWSER,
-}, async () => {
-  const trial = start(join(REPOSITORY, 'scripts', 'trial.sh'), []);
-  try {
-    await trial.prints(/Your turn:.*#.*#.*\n/s);
-    const links = trial.stdout().match(/http:\/\/localhost:900[12]\/#[\w-]+/g)!;
-    const faults: string[] = [];
-    const ann = await Approver.arrive('ann', faults);
-    await ann.open(links[0]!);
-    await ann.makePasskey();
-    await ann.open(links[1]!);
-    await ann.confirmPasskey();
-    await trial.prints(/A payment waits for you/);
-    await ann.decide('Approve', /^A payment of 0.25 ETH/);
-    await trial.prints(/Signature: +[0-9a-f]{130}\n.*Ctrl-C ends the trial/s);
-    assert.deepEqual(faults, []);
-  } finally {
-    trial.child.kill('SIGTERM');
-  }
-  const { status, stdout, stderr } = await trial.ended;
-  assert.deepEqual([status, stderr], [130, '']);
-  const [, folder] = /deleting (.+)\n/.exec(stdout)!;
-  assert.ok(!existsSync(folder!));
-});
+if (TORTURE)
+  test('a newcomer makes a passkey, approves a payment, and sees its signature', {
+    skip: NO_BROWSER,
+  }, async () => {
+    const trial = start(join(REPOSITORY, 'scripts', 'trial.sh'), []);
+    try {
+      await trial.prints(/Your turn:.*#.*#.*\n/s);
+      const links = trial.stdout().match(/http:\/\/localhost:900[12]\/#[\w-]+/g)!;
+      const faults: string[] = [];
+      const ann = await Approver.arrive('ann', faults);
+      await ann.open(links[0]!);
+      await ann.makePasskey();
+      await ann.open(links[1]!);
+      await ann.confirmPasskey();
+      await trial.prints(/A payment waits for you/);
+      await ann.decide('Approve', /^A payment of 0.25 ETH/);
+      await trial.prints(/Signature: +[0-9a-f]{130}\n.*Ctrl-C ends the trial/s);
+      assert.deepEqual(faults, []);
+    } finally {
+      trial.child.kill('SIGTERM');
+    }
+    const { status, stdout, stderr } = await trial.ended;
+    assert.deepEqual([status, stderr], [130, '']);
+    const [, folder] = /deleting (.+)\n/.exec(stdout)!;
+    assert.ok(!existsSync(folder!));
+  });

@@ -1,4 +1,5 @@
-// `make package`, and the way from its file to a service that docs/getting-started.md shows.
+// `make package`, and the way from its file to a service that docs/getting-started.md shows. The service and the containers each
+// install the file again, and belong to the long form.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -7,6 +8,9 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
+import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
+import { TORTURE } from '../support/torture.js';
+import { assertAsInReadme } from './demo-in-readme.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-package-test-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -16,7 +20,9 @@ const { name, version } = JSON.parse(read('package.json'));
 const file = `${name}-${version}.tgz`;
 let packed: Ended;
 before(async () => {
-  packed = await start(process.execPath, [join(REPOSITORY, 'scripts', 'package.js'), folder]).ended;
+  packed = await start(process.execPath, [join(REPOSITORY, 'scripts', 'package.js'), folder], {
+    env: NPM_ENVIRONMENT,
+  }).ended;
   assert.equal(packed.status, 0, packed.stderr);
 });
 
@@ -62,6 +68,7 @@ test('the package installs without scripts and network, and its demo leaves an e
   const { status, stdout, stderr } = await demo('--multiplication=ot', '--timeout=10m');
   assert.equal(status, 0, stderr);
   assert.match(stdout, /^All 4 parties have finished$.*Signature: +30/ms);
+  assertAsInReadme(stdout);
   assert.match(stderr, /^ecdsa-mpc: this folder has no cluster\.json: four example parties run/);
   assert.deepEqual([readdirSync(cwd), readdirSync(TMPDIR)], [[], []]);
 
@@ -79,13 +86,14 @@ function documented(beginning: string): string {
   return commands.replaceAll(/ecdsa-mpc-[\d.]+\.tgz/g, file).replaceAll(/^sudo /gm, '');
 }
 
-test('it becomes a service by the commands in docs/getting-started.md, without a network', {
-  skip: NO_COPY || (!existsSync('/usr/bin/systemd-creds') && 'systemd is not installed'),
-}, async () => {
-  const asUser = (commands: string) => `su - ecdsa-mpc <<'END'\nset -eu\n${commands}\nEND\n`;
-  const [, started = ''] = /^ExecStart=(.+)$/m.exec(read('scripts/ecdsa-mpc@.service'))!;
-  const installed = '/usr/local/lib/node_modules/ecdsa-mpc';
-  const script = `
+if (TORTURE)
+  test('it becomes a service by the commands in docs/getting-started.md, without a network', {
+    skip: NO_COPY || (!existsSync('/usr/bin/systemd-creds') && 'systemd is not installed'),
+  }, async () => {
+    const asUser = (commands: string) => `su - ecdsa-mpc <<'END'\nset -eu\n${commands}\nEND\n`;
+    const [, started = ''] = /^ExecStart=(.+)$/m.exec(read('scripts/ecdsa-mpc@.service'))!;
+    const installed = '/usr/local/lib/node_modules/ecdsa-mpc';
+    const script = `
     cd ${folder}
     echo 127.0.0.1 mpc-a.example.org >>/etc/hosts
     ${documented('sudo npm').replace('-iu ecdsa-mpc\n', '')}
@@ -110,30 +118,31 @@ test('it becomes a service by the commands in docs/getting-started.md, without a
     systemd-creds decrypt --name=ecdsa-mpc-passphrase /etc/credstore.encrypted/ecdsa-mpc-alice /run/credentials/ecdsa-mpc-passphrase
     chown ecdsa-mpc /run/credentials/ecdsa-mpc-passphrase
     ${asUser(`export CREDENTIALS_DIRECTORY=/run/credentials; exec ${started.replace('%i', 'alice')}`)}`;
-  const machine = onCopy(script, folder);
-  try {
-    await machine.prints(/Serving \(version/);
-    const output = machine.stdout();
-    assert.match(output, /^library: UNREACHABLE$/m);
-    assert.ok(output.includes(`Serving (version ${version})`));
-  } finally {
-    machine.child.kill('SIGKILL');
-  }
-});
+    const machine = onCopy(script, folder);
+    try {
+      await machine.prints(/Serving \(version/);
+      const output = machine.stdout();
+      assert.match(output, /^library: UNREACHABLE$/m);
+      assert.ok(output.includes(`Serving (version ${version})`));
+    } finally {
+      machine.child.kill('SIGKILL');
+    }
+  });
 
-test('four parties sign in containers, by the commands in docs/deployment.md', {
-  skip: NO_COPY,
-}, async () => {
-  const [, section = ''] = /^## Containers\n(.*)/ms.exec(read('docs/deployment.md'))!;
-  const [setUp = '', keygen = '', approve = '', sign = ''] = [...section.matchAll(/^```\n(.*?)^```/gms)].map(
-    ([, commands = '']) => commands.trimEnd(),
-  );
-  // Somebody looks until there is a request, and says yes.
-  const approved = (parties: string) =>
-    approve
-      .replace('bob charlie dave', parties)
-      .replace(/(docker .+?);/, `until echo yes | $1 | grep '^approved'; do sleep 1; done;`);
-  const script = `
+if (TORTURE)
+  test('four parties sign in containers, by the commands in docs/deployment.md', {
+    skip: NO_COPY,
+  }, async () => {
+    const [, section = ''] = /^## Containers\n(.*)/ms.exec(read('docs/deployment.md'))!;
+    const [setUp = '', keygen = '', approve = '', sign = ''] = [
+      ...section.matchAll(/^```\n(.*?)^```/gms),
+    ].map(([, commands = '']) => commands.trimEnd());
+    // Somebody looks until there is a request, and says yes.
+    const approved = (parties: string) =>
+      approve
+        .replace('bob charlie dave', parties)
+        .replace(/(docker .+?);/, `until echo yes | $1 | grep '^approved'; do sleep 1; done;`);
+    const script = `
     printf '#!/bin/sh\\nexec node ${REPOSITORY}/dist/test/support/programs/docker.js "$@"' >/usr/local/bin/docker
     chmod 755 /usr/local/bin/docker
     cp -R ${REPOSITORY}/examples ${folder}
@@ -145,7 +154,7 @@ test('four parties sign in containers, by the commands in docs/deployment.md', {
     ${sign} &
     ${approved('bob charlie')}
     wait $!`;
-  const { status, stdout, stderr } = await onCopy(script, folder).ended;
-  assert.equal(status, 0, stdout + stderr);
-  assert.match(stdout, /Signature created .* and verified/);
-});
+    const { status, stdout, stderr } = await onCopy(script, folder).ended;
+    assert.equal(status, 0, stdout + stderr);
+    assert.match(stdout, /Signature created .* and verified/);
+  });

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { REPOSITORY } from '../processes/command.js';
+import { NPM_ENVIRONMENT } from './npm.js';
 
 export interface Anvil {
   /** Such as `http://127.0.0.1:40123`. */
@@ -28,6 +29,7 @@ function program(): string {
     { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && touch node_modules/.stamp; }`;
   execFileSync(process.execPath, [join(REPOSITORY, 'scripts/alone.js'), 'sh', '-c', install], {
     cwd: PROGRAMS,
+    env: NPM_ENVIRONMENT,
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   return join(PROGRAMS, path);

@@ -1,0 +1,61 @@
+// scripts/test.js, in a project whose test files have a line or two each.
+import assert from 'node:assert/strict';
+import { cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { after, test } from 'node:test';
+import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
+
+const { folder, remove } = temporaryFolder();
+after(remove);
+const root = realpathSync(folder);
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(join(root, path)), { recursive: true });
+  writeFileSync(join(root, path), text);
+}
+
+const NPM = import.meta.resolve('../support/programs/npm.js');
+for (const [name, code] of Object.entries({
+  'a/crashes': 'process.exit(3)',
+  'a/fails': "test('outer', (t) => t.test('inner', () => assert.fail())); test('sound', () => {})",
+  'a/good': "test('short', (t) => t.diagnostic('count: things 2'))",
+  'interface/interface': `
+    import { NPM_ENVIRONMENT } from '${NPM}';
+    test('long', (t) => {
+      assert.equal(process.env.NODE_EXTRA_CA_CERTS, undefined);
+      assert.equal(NPM_ENVIRONMENT.NODE_EXTRA_CA_CERTS, '/dev/null');
+      t.diagnostic('count: things 3');
+    })`,
+})) {
+  write(`test/${name}.test.ts`, '');
+  write(
+    `dist/test/${name}.test.js`,
+    `import assert from 'node:assert'; import test from 'node:test'; ${code}`,
+  );
+}
+write('package.json', '{"type":"module"}');
+cpSync(join(REPOSITORY, 'scripts/test.js'), join(root, 'scripts/test.js'));
+
+function run(...parts: readonly string[]): Promise<Ended> {
+  const env = { NODE_EXTRA_CA_CERTS: '/dev/null' };
+  return start(process.execPath, ['scripts/test.js', ...parts], { cwd: root, env }).ended;
+}
+
+test('the longest files start first, and the end has the sums and the slowest files', async () => {
+  const { status, stdout } = await run('good', 'interface');
+  assert.equal(status, 0, stdout);
+  assert.match(stdout, /long .*short /s);
+  assert.match(stdout, /\nin all\n {2}things: 5\n\nslowest files\n( +\d+ s {2}test\/\S+\.test\.ts\n){2}$/);
+});
+
+test('the very end names each failed test with its file', async () => {
+  const { status, stdout } = await run('crashes', 'fails');
+  assert.equal(status, 1);
+  assert.deepEqual(stdout.split('\n').slice(-4), [
+    'failed',
+    '  test/a/crashes.test.ts: the file as a whole (test failed)',
+    '  test/a/fails.test.ts: inner',
+    '',
+  ]);
+});
