@@ -1,4 +1,5 @@
 // Programs that know AWS's KMS, and programs that speak plain HTTPS, sign with keys of which each daemon holds one share.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -53,9 +54,8 @@ before(async () => {
   }));
   await daemons.startAll();
   ca = readFileSync(join(cwd, 'certs/rootCA.pem'));
-  resultIn(await daemons.run('alice', 'keygen', '--json', '--name=service'));
-  const ethereum = ['--name=treasury', '--curve=secp256k1', '--kinds=ethereum'];
-  resultIn(await daemons.run('alice', 'keygen', '--json', ...ethereum));
+  await daemons.request('alice', 'keygen', { name: 'service' });
+  await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
 });
 
 interface Secrets {
@@ -63,8 +63,8 @@ interface Secrets {
   readonly secretAccessKey: string;
 }
 
-const addClient = async (name: string, ...args: readonly string[]): Promise<Secrets> =>
-  JSON.parse((await daemons.run('alice', 'clients', 'add', name, '--json', ...args)).stdout);
+const addClient = (name: string, key: string): Promise<Secrets> =>
+  daemons.order('alice', 'add-client', { name, keys: [key], may: ['sign'] });
 
 function kmsOf({ accessKeyId, secretAccessKey }: Secrets): KMSClient {
   return new KMSClient({
@@ -100,7 +100,7 @@ const bearer = ({ accessKeyId, secretAccessKey }: Secrets) => ({
 const ECDSA = { SigningAlgorithm: 'ECDSA_SHA_256' } as const;
 
 test('a client of AWS finds its keys, and signs', async () => {
-  const kms = kmsOf(await addClient('shop', '--keys=service'));
+  const kms = kmsOf(await addClient('shop', 'service'));
   const KeyId = 'alias/service';
   const { PublicKey, KeySpec } = await kms.send(new GetPublicKeyCommand({ KeyId }));
   assert.equal(KeySpec, 'ECC_NIST_P256');
@@ -127,8 +127,8 @@ test('a client of AWS finds its keys, and signs', async () => {
 });
 
 test('a client of AWS sees that a key is disabled, or to be deleted', async () => {
-  resultIn(await daemons.run('alice', 'keygen', '--json', '--name=spare'));
-  const kms = kmsOf(await addClient('auditor', '--keys=spare'));
+  await daemons.request('alice', 'keygen', { name: 'spare' });
+  const kms = kmsOf(await addClient('auditor', 'spare'));
   const KeyId = 'alias/spare';
   const look = async () => (await kms.send(new DescribeKeyCommand({ KeyId }))).KeyMetadata!;
   assert.deepEqual([(await look()).Enabled, (await look()).KeyState], [true, 'Enabled']);
@@ -147,7 +147,7 @@ test('a client of AWS sees that a key is disabled, or to be deleted', async () =
 });
 
 test('errors have the names that clients of AWS know', async () => {
-  const secrets = await addClient('careful', '--keys=service');
+  const secrets = await addClient('careful', 'service');
   const KeyId = 'alias/service';
   const sign = (fields: Partial<SignCommandInput>, { secretAccessKey } = secrets) =>
     kmsOf({ ...secrets, secretAccessKey }).send(
@@ -163,7 +163,7 @@ test('errors have the names that clients of AWS know', async () => {
     ['InvalidSignatureException', () => sign({}, { ...secrets, secretAccessKey: 'x'.repeat(40) })],
   ] as const)
     await assert.rejects(attempt(), { name }, name);
-  await daemons.run('alice', 'clients', 'remove', 'careful');
+  await daemons.order('alice', 'remove-client', { name: 'careful' });
   await assert.rejects(sign({}), { name: 'UnrecognizedClientException' });
   const stranger = { ...secrets, accessKeyId: 'MPCKAAAAAAAAAAAAAAAA' };
   const { status } = await call('POST', '/v1/sign', {
@@ -173,7 +173,7 @@ test('errors have the names that clients of AWS know', async () => {
 });
 
 test('a signed request counts only whole, and for five minutes', async () => {
-  const credentials = await addClient('punctual', '--keys=service');
+  const credentials = await addClient('punctual', 'service');
   const signer = new SignatureV4({ credentials, region: 'x', service: 'kms', sha256: Sha256 });
   const body = JSON.stringify({ KeyId: 'alias/service' });
   const sent = async (minutes: number, changed = body) => {
@@ -192,7 +192,7 @@ test('a signed request counts only whole, and for five minutes', async () => {
 });
 
 test('an announced payment is read by approvers, and its digest signed for a client that knows digests only', async () => {
-  const secrets = await addClient('wallet', '--keys=treasury');
+  const secrets = await addClient('wallet', 'treasury');
   const payment = {
     chainId: 1,
     nonce: 0,
@@ -233,9 +233,8 @@ test('an announced payment is read by approvers, and its digest signed for a cli
 });
 
 test('a wallet that knows only digests pays with a key that signs them', async () => {
-  const digests = ['--name=digests', '--curve=secp256k1', '--kinds=digest'];
-  resultIn(await daemons.run('alice', 'keygen', '--json', ...digests));
-  const secrets = await addClient('kms-wallet', '--keys=digests');
+  await daemons.request('alice', 'keygen', { name: 'digests', curve: 'secp256k1', kinds: ['digest'] });
+  const secrets = await addClient('kms-wallet', 'digests');
   const signer = new AwsKmsSigner({ credentials: secrets, region: 'local', keyId: 'alias/digests' });
   // It makes a client for AWS itself.
   Object.assign(signer, { client: kmsOf(secrets) });
@@ -251,7 +250,7 @@ test('a wallet that knows only digests pays with a key that signs them', async (
 });
 
 test('a web service signs over HTTPS, and comes back for what people have to approve', async () => {
-  const secrets = await addClient('web', '--keys=service');
+  const secrets = await addClient('web', 'service');
   const headers = bearer(secrets);
   const message = Buffer.from('hello').toString('base64');
   const signed = await call('POST', '/v1/sign', { headers, body: JSON.stringify({ items: [{ message }] }) });

@@ -1,4 +1,5 @@
 // The door for applications: what strangers and clients can cost a daemon, and what becomes of requests that come twice.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';

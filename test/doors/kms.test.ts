@@ -1,4 +1,5 @@
 // The door for programs that know AWS's KMS, judged by AWS's own client and its model of the service.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash, createHmac, createPublicKey, verify } from 'node:crypto';
 import { request } from 'node:http';

@@ -1,4 +1,5 @@
 // The block for nginx in docs/api.md, with a real nginx before a daemon.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,5 @@
 // What the programs at an ssh-agent can make its daemon hold, and the messages that OpenSSH's own programs never send.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash, generateKeyPairSync, randomBytes, sign } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,4 +1,5 @@
 // OpenSSH and git use a key of the cluster through the agent socket of one daemon. Two parties sign for each use.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -43,7 +44,7 @@ before(async () => {
     sshAgent: self === 'alice' ? { socket: 'agent.sock' } : undefined,
   }));
   await daemons.startAll();
-  resultIn(await daemons.run('alice', 'keygen', '--json', '--name=deploy', '--kinds=ssh'));
+  await daemons.request('alice', 'keygen', { name: 'deploy', kinds: ['ssh'] });
   publicKey = (await run('ssh-add', ['-L'])).trim();
 });
 

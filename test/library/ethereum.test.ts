@@ -1,13 +1,15 @@
 // ethers and viem use keys of a cluster through their wallet clients and contracts, and a real node takes what they send.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import * as ethers from 'ethers';
 import * as viem from 'viem';
 import { foundry } from 'viem/chains';
+import type { KindName } from '#src/content/content.js';
 import { connect, type Key } from '#src/library/connect.js';
 import { KeySigner } from '#src/library/ethers.js';
 import { accountOf } from '#src/library/viem.js';
-import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { type Anvil, startAnvil } from '../support/programs/anvil.js';
 
@@ -40,21 +42,12 @@ before(async () => {
   }));
   await daemons.startAll();
   const service = await connect({ socket: daemons.socketOf('alice') });
-  const make = async (name: string, kinds: string): Promise<Key> => {
-    resultIn(
-      await daemons.run(
-        'alice',
-        'keygen',
-        '--json',
-        '--curve=secp256k1',
-        `--name=${name}`,
-        `--kinds=${kinds}`,
-      ),
-    );
+  const make = async (name: string, kinds: KindName[]): Promise<Key> => {
+    await daemons.request('alice', 'keygen', { name, curve: 'secp256k1', kinds });
     return await service.key(name);
   };
-  treasury = await make('treasury', 'ethereum,ethereum-message,ethereum-typed-data');
-  blindKey = await make('blind', 'digest');
+  treasury = await make('treasury', ['ethereum', 'ethereum-message', 'ethereum-typed-data']);
+  blindKey = await make('blind', ['digest']);
 });
 after(async () => {
   provider?.destroy();

@@ -1,4 +1,5 @@
 // Signers for the libraries that applications use. Each makes something that another implementation accepts.
+import '../support/shortcuts.js';
 import 'reflect-metadata';
 import assert from 'node:assert/strict';
 import { createPublicKey, randomBytes, verify, X509Certificate } from 'node:crypto';
@@ -13,19 +14,20 @@ import { importSPKI, jwtVerify } from 'jose';
 import { signPsbt } from '#src/library/bitcoinjs.js';
 import { connect, type Key, type Service } from '#src/library/connect.js';
 import { certificateKeysOf } from '#src/library/x509.js';
+import type { OrderOf } from '#src/party/operations/table.js';
 import { freePort } from '../network/node.js';
-import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
 
 const PARTIES = ['alice', 'bob'];
-const KEYS = {
-  treasury: ['--curve=secp256k1', '--kinds=ethereum,ethereum-message,ethereum-typed-data'],
-  coins: ['--curve=secp256k1', '--kinds=bitcoin'],
-  authority: ['--kinds=certificate,certificate-request'],
-  service: [],
-  tokens: ['--kinds=jwt'],
-};
+const KEYS: readonly (OrderOf<'keygen'> & { readonly name: string })[] = [
+  { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum', 'ethereum-message', 'ethereum-typed-data'] },
+  { name: 'coins', curve: 'secp256k1', kinds: ['bitcoin'] },
+  { name: 'authority', kinds: ['certificate', 'certificate-request'] },
+  { name: 'service' },
+  { name: 'tokens', kinds: ['jwt'] },
+];
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 /** Over the control socket, and as a client over HTTPS. */
@@ -40,11 +42,14 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ presignatures: 0, approval: 'auto' }));
   daemons.configure('alice', { presignatures: 0, api: { address: `127.0.0.1:${port}` } });
   await daemons.startAll();
-  for (const [name, args] of Object.entries(KEYS))
-    resultIn(await daemons.run('alice', 'keygen', '--json', `--name=${name}`, ...args));
-  const added = await daemons.run('alice', 'clients', 'add', 'app', `--keys=${Object.keys(KEYS)}`, '--json');
-  const tokens = await daemons.run('alice', 'clients', 'add', 'tokens', '--keys=tokens', '--json');
-  const secrets = JSON.parse(tokens.stdout);
+  for (const order of KEYS) await daemons.request('alice', 'keygen', order);
+  const addClient = (name: string, keys: string[]) =>
+    daemons.order('alice', 'add-client', { name, keys, may: ['sign'] });
+  const app = await addClient(
+    'app',
+    KEYS.map(({ name }) => name),
+  );
+  const secrets = await addClient('tokens', ['tokens']);
   socket = join(daemons.stateOf('alice'), 'control.sock');
   environment = {
     URL: `https://localhost:${port}`,
@@ -53,10 +58,7 @@ before(async () => {
     NODE_EXTRA_CA_CERTS: join(cwd, 'certs', 'rootCA.pem'),
   };
   const ca = readFileSync(join(cwd, 'certs', 'rootCA.pem'), 'utf8');
-  services = [
-    await connect({ socket }),
-    await connect({ url: `https://localhost:${port}`, ca, ...JSON.parse(added.stdout) }),
-  ];
+  services = [await connect({ socket }), await connect({ url: `https://localhost:${port}`, ca, ...app })];
 });
 
 const keyNamed = async (name: string): Promise<Key> => await services[1].key(name);

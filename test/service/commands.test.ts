@@ -1,4 +1,5 @@
 // Every command of a daemon: what it answers, and which orders it refuses.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // What `status` tells of a daemon.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';

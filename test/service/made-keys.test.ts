@@ -1,4 +1,5 @@
 // A client can use the keys that it has made, and gains no others.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { KindName } from '#src/content/content.js';

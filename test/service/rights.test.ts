@@ -1,4 +1,5 @@
 // A client's rights end at its keys: what it sees, what it decides, and where its backups go.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';

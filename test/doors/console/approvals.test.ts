@@ -1,4 +1,5 @@
 // People approve at the consoles of real daemons, with passkeys in a real browser.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // The console in a real browser: what people see of requests, keys and links, while it changes.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import type { BrowserContext, Page } from 'playwright-core';

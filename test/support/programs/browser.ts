@@ -18,9 +18,11 @@ after(async () => (await browser)?.close());
 
 /** A browser of a person: with its own windows and, once it has some, passkeys. */
 export async function newBrowser(width = 1280): Promise<BrowserContext> {
-  // Chromium refuses to run as root with its sandbox.
   browser ??= chromium.launch({
     executablePath: CHROMIUM!,
+    // Otherwise Chromium has the processor emulate a graphics card.
+    args: ['--disable-gpu', '--disable-software-rasterizer'],
+    // Chromium refuses to run as root with its sandbox.
     chromiumSandbox: process.getuid?.() !== 0,
   });
   const context = await (await browser).newContext({ viewport: { width, height: 800 } });
