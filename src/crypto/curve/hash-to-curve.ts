@@ -2,17 +2,19 @@
  * Hashing to curves (RFC 9380): points that are uniform in the group and whose discrete logarithm nobody knows. The
  * suites are P256_XMD:SHA-256_SSWU_RO_ and secp256k1_XMD:SHA-256_SSWU_RO_.
  *
- * Nearly all of the time goes into square roots and inversions. OpenSSL computes the roots: the map yields two
- * x-coordinates, exactly one of which belongs to a point, and decoding that point gives its y. All messages share each
- * inversion.
+ * The hash to the field is noble's. The map to the curve is ours, because noble's map is too slow for a set-up
+ * (docs/dependencies.md). Nearly all of the time goes into square roots and inversions. OpenSSL computes the roots: the map
+ * yields two x-coordinates, exactly one of which belongs to a point, and decoding that point gives its y. All messages share
+ * each inversion.
  *
  * The map does not exist for secp256k1 itself, only for a curve E' with an isogeny to it (§6.6.3). The isogeny multiplies
  * y by a rational function of x. So it takes x-coordinates of points on E' to x-coordinates of points on secp256k1, and
  * other x to other x. Therefore x alone goes through the isogeny; y is found on secp256k1, and its sign is then corrected
  * to the one that the point has on E'.
  */
-import { createHash } from 'node:crypto';
-import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
+import { hash_to_field } from '@noble/curves/abstract/hash-to-curve.js';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { bigintToBytes } from '../../core/bytes.js';
 import { mod } from '../math/modular.js';
 import { type Curve, POINT_BYTES, type Point } from './curve.js';
 import type { Polynomial } from './parameters.js';
@@ -41,30 +43,8 @@ export function hashToCurve(curve: Curve, inputs: readonly HashInput[], options:
 }
 
 /** hash_to_field (§5.2): two elements. */
-function hashToField(input: HashInput, p: bigint): bigint[] {
-  const bytes = expandMessage(input);
-  return [bytes.subarray(0, 48), bytes.subarray(48)].map((half) => bytesToBigint(half) % p);
-}
-
-/** expand_message_xmd (§5.3.1) with SHA-256: 96 bytes. With OpenSSL's hash, it takes half the time of noble's. */
-function expandMessage({ message, dst }: HashInput): Uint8Array {
-  const suffix = concatBytes(dst, Uint8Array.of(dst.length));
-  const b_0 = sha256(new Uint8Array(64), message, Uint8Array.of(0, 96, 0), suffix);
-  const blocks: Uint8Array[] = [];
-  let last: Uint8Array = new Uint8Array(32);
-  for (const i of [1, 2, 3]) {
-    const chained = b_0.map((byte, k) => byte ^ last[k]!);
-    last = sha256(chained, Uint8Array.of(i), suffix);
-    blocks.push(last);
-  }
-  return concatBytes(...blocks);
-}
-
-/** Joins the parts, because a call of OpenSSL costs more than hashing one of them. */
-const sha256 = (...parts: readonly Uint8Array[]): Uint8Array =>
-  createHash('sha256')
-    .update(concatBytes(...parts))
-    .digest();
+const hashToField = ({ message, dst }: HashInput, p: bigint): bigint[] =>
+  hash_to_field(message, 2, { DST: dst, p, m: 1, k: 128, expand: 'xmd', hash: sha256 }).flat();
 
 /** map_to_curve (§6.6) of each u, 0 ≤ u < p: the simplified Shallue–van de Woestijne–Ulas map. */
 export function mapToCurve(curve: Curve, us: readonly bigint[], { secret }: HashOptions): Point[] {
