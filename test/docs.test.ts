@@ -263,9 +263,13 @@ test('links between the documents lead somewhere', () => {
   }
 });
 
+test('docs/performance.md has at most 200 lines', () => {
+  assert.ok(read('docs/performance.md').trimEnd().split('\n').length <= 200);
+});
+
 test('docs/performance.md shows every plot, and names targets and benchmarks that exist', () => {
   const text = read('docs/performance.md');
-  const plots = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.svg'));
+  const plots = readdirSync(join(root, 'docs')).filter((name) => /^performance.*\.svg$/.test(name));
   assert.ok(plots.length > 0);
   assert.deepEqual(matches(text, /!\[[^\]]+\]\(([^)]+\.svg)\)/g), plots.sort());
 

@@ -1,9 +1,9 @@
-/** What a state folder of many keys costs: to open, to use and change one key, and to tell of all. */
+/** What a state folder of many keys costs: to open it, to use a key, to store one, and to list a page of keys. */
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { toHex } from '#src/core/bytes.js';
-import { describeKeys, stateOfKey } from '#src/service/describe.js';
+import { describeKeys } from '#src/service/describe.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { newHeader } from '#src/storage/keystore/header.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
@@ -16,9 +16,9 @@ import {
   testKey,
   testSetup,
 } from '#test/support/storage/stored-keys.js';
-import { cpuMillis, millis, printTable } from './measure.js';
+import { cpuMillis, duration, printTable, QUICK, type Row, rounded } from './measure.js';
 
-const COUNTS = [100, 1_000, 10_000];
+const COUNTS = QUICK ? [100] : [100, 1_000, 10_000];
 const TIMES = 25;
 
 const nameOf = (index: number): string => `key-${index}`;
@@ -52,39 +52,29 @@ function useKey(store: Keystore, name: string): void {
   store.loadShare(keyId, sharing.shid)[Symbol.dispose]();
 }
 
-async function measure(count: number): Promise<readonly string[]> {
+async function measure(count: number): Promise<Row> {
   const folder = await makeFolder(count);
   try {
-    const [began, before] = [performance.now(), process.cpuUsage()];
+    const before = process.cpuUsage();
     using store = await openKeystore(folder, { create: false });
     const { user, system } = process.cpuUsage(before);
-    const time = performance.now() - began;
     let next = 0;
     const first = cpuMillis(() => useKey(store, nameOf(next++)), TIMES);
     const again = cpuMillis(() => useKey(store, nameOf(0)), TIMES);
     const added = cpuMillis(() => addKey(store, `new-${next++}`), TIMES);
     const page = cpuMillis(() => describeKeys(store, store.list(), toHex(store.list()[50]!.keyId)), TIMES);
-    const states = cpuMillis(() => store.list().map(stateOfKey), TIMES);
-    return [`${count}`, ...[time, (user + system) / 1000, first, again, added, page, states].map(millis)];
+    return [rounded(count), ...[(user + system) / 1000, first, again, added, page].map(duration)];
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
 export async function benchKeys(): Promise<void> {
-  const rows: (readonly string[])[] = [];
+  const rows: Row[] = [];
   for (const count of COUNTS) rows.push(await measure(count));
-  printTable('CPU for a state folder of many keys', [
-    [
-      'keys',
-      'time to open',
-      'open',
-      'first use of a key',
-      'next use',
-      'store a new key',
-      'list a hundred',
-      'state of all',
-    ],
-    ...rows,
-  ]);
+  printTable(
+    'Many keys',
+    ['keys', 'open the folder', 'first use of a key', 'next use', 'store a new key', 'list a hundred'],
+    rows,
+  );
 }

@@ -1,32 +1,21 @@
-/**
- * `make bench`: every benchmark in one run, so that its figures can be compared with one another on a noisy machine.
- * With names as arguments, only those. The long ones take many minutes and run only when they are named.
- */
-import { cpus } from 'node:os';
-import { benchArithmetic } from './arithmetic.js';
-import { benchCeremony } from './ceremony.js';
-import { benchDoors } from './doors.js';
+/** `make bench`: every table of docs/performance.md in one run. With names as arguments, only those benchmarks. */
+import { availableParallelism, cpus } from 'node:os';
+import { benchCommands } from './commands.js';
 import { benchGrowth } from './growth.js';
 import { benchKeys } from './keys.js';
-import { benchMemory } from './memory.js';
-import { benchProofs } from './proofs.js';
-import { benchProtocols } from './protocols.js';
-import { benchPve } from './pve.js';
-import { benchLeaks, benchService } from './service.js';
+import { benchDefaults, benchLeaks, benchService } from './service.js';
 
-type Benches = Readonly<Record<string, () => void | Promise<void>>>;
+type Benches = Readonly<Record<string, () => Promise<void>>>;
 
-const BENCHES: Benches = {
-  arithmetic: benchArithmetic,
-  proofs: benchProofs,
-  protocols: benchProtocols,
-  backups: benchPve,
-  ceremony: benchCeremony,
-  doors: benchDoors,
+const TABLES: Benches = {
+  defaults: benchDefaults,
+  service: benchService,
+  growth: benchGrowth,
   keys: benchKeys,
+  commands: benchCommands,
 };
-const LONG: Benches = { service: benchService, growth: benchGrowth, memory: benchMemory, leaks: benchLeaks };
-const ALL = { ...BENCHES, ...LONG };
+/** The search for leaks takes an hour, and runs only when it is named. */
+const ALL: Benches = { ...TABLES, leaks: benchLeaks };
 
 const named = process.argv.slice(2);
 const unknown = named.filter((name) => !(name in ALL));
@@ -34,6 +23,7 @@ if (unknown.length > 0) {
   console.error(`no benchmark ${unknown.join(', ')}; there are ${Object.keys(ALL).join(', ')}`);
   process.exitCode = 2;
 } else {
-  console.log(`Node ${process.version}, OpenSSL ${process.versions.openssl}, ${cpus().length} cores`);
-  for (const name of named.length > 0 ? named : Object.keys(BENCHES)) await ALL[name]?.();
+  const software = `Node.js ${process.versions.node}, OpenSSL ${process.versions.openssl}`;
+  console.log(`Machine: ${availableParallelism()} cores (${cpus()[0]?.model}), ${software}.`);
+  for (const name of named.length > 0 ? named : Object.keys(TABLES)) await ALL[name]?.();
 }

@@ -1,4 +1,13 @@
-/** Helpers for benchmarks: CPU time and tables. */
+/** Helpers for benchmarks: CPU time, and tables in the Markdown of docs/performance.md. */
+import { fileURLToPath } from 'node:url';
+
+/** The folder of the repository. */
+export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+
+/** `QUICK=1` makes the least run that shows whether a benchmark works. Its figures mean little. */
+export const QUICK = process.env.QUICK === '1';
+
+export type Row = readonly string[];
 
 /** Median CPU time of `run` in milliseconds, over all threads of the process, from `times` runs after one to warm up. */
 export function cpuMillis(run: () => unknown, times: number): number {
@@ -12,19 +21,18 @@ export function cpuMillis(run: () => unknown, times: number): number {
   return middle(samples);
 }
 
-/** `value` with three significant digits. */
-export const millis = (value: number): string => `${Number(value.toPrecision(3))} ms`;
+/** `value` with two significant digits. A third would be noise. */
+export const rounded = (value: number): string => Number(value.toPrecision(2)).toLocaleString('en-US');
 
-/** Prints a table. The first column is aligned to the left, the others to the right. */
-export function printTable(heading: string, rows: readonly (readonly string[])[]): void {
-  const widths = rows[0]?.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0))) ?? [];
-  console.log(`\n${heading}`);
-  for (const row of rows) {
-    const cells = row.map((cell, i) =>
-      i === 0 ? cell.padEnd(widths[i] ?? 0) : cell.padStart(widths[i] ?? 0),
-    );
-    console.log(`  ${cells.join('   ')}`);
-  }
+/** Milliseconds with their unit; from a second on, seconds. */
+export const duration = (millis: number): string =>
+  millis < 995 ? `${rounded(millis)} ms` : `${rounded(millis / 1000)} s`;
+
+export function printTable(title: string, heading: Row, rows: readonly Row[]): void {
+  const line = (row: Row): string => `| ${row.join(' | ')} |`;
+  console.log(
+    ['', title, '', line(heading), `|${'---|'.repeat(heading.length)}`, ...rows.map(line)].join('\n'),
+  );
 }
 
 /** The median; of an even number of samples the larger of the two in the middle. */

@@ -1,10 +1,9 @@
 /**
- * A key of parties in one process, over a network in memory, and what each step of its life costs them. Runs in
- * earlier versions of this program as well (against.ts), so it uses little of it.
+ * A key of parties in one process, over a network in memory, and what each step of its life costs them.
  */
 
 import type { PartyName } from '#src/core/errors.js';
-import { allOf, type Policy } from '#src/crypto/access/policy.js';
+import { allOf } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { KeyShare } from '#src/protocol/key-share.js';
 import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
@@ -47,7 +46,6 @@ export class CountingCluster extends MemoryCluster {
 }
 
 export interface MemoryKeyOptions {
-  readonly policy?: Policy;
   readonly cluster?: CountingCluster;
   /** Default: jobs run in this thread. */
   readonly compute?: Compute;
@@ -56,7 +54,6 @@ export interface MemoryKeyOptions {
 /** The steps of a key, to be run in their order; presigning, signing and refreshing as often as one likes. */
 export class MemoryKey implements Disposable {
   readonly #names: readonly PartyName[];
-  readonly #policy: Policy;
   readonly #cluster: CountingCluster;
   readonly #parties: readonly TestParty[];
   readonly #multiplicationOf: (party: PartyName) => Multiplication;
@@ -70,9 +67,8 @@ export class MemoryKey implements Disposable {
     multiplicationOf: (index: number) => Multiplication,
     options: MemoryKeyOptions = {},
   ) {
-    const { policy = allOf(names), cluster = new CountingCluster(names), compute } = options;
+    const { cluster = new CountingCluster(names), compute } = options;
     this.#names = names;
-    this.#policy = policy;
     this.#cluster = cluster;
     this.#parties = names.map((name) => testParty(cluster, name, compute === undefined ? {} : { compute }));
     const multiplications = new Map(names.map((name, i) => [name, multiplicationOf(i)]));
@@ -81,7 +77,7 @@ export class MemoryKey implements Disposable {
 
   keygen = (): Promise<Cost> =>
     this.#measured(
-      (party) => keygenAt(party, CURVE, this.#policy),
+      (party) => keygenAt(party, CURVE, allOf(this.#names)),
       (shares) => {
         this.#shares = shares;
       },
@@ -95,7 +91,6 @@ export class MemoryKey implements Disposable {
       },
     );
 
-  /** By all parties, whatever the policy. */
   presign = (): Promise<Cost> => {
     const operation = this.#newOperation('presign');
     return this.#measured(

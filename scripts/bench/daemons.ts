@@ -1,0 +1,188 @@
+/**
+ * The daemons of one key on this machine, and a program that asks the first daemon through its control socket, with one request for
+ * each signature. All daemons approve by themselves. Linux only: their CPU, memory and open files are read from /proc.
+ */
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { randomBytes } from '#src/core/bytes.js';
+import type { CurveName } from '#src/crypto/curve/curve.js';
+import { type Running, start } from '#test/support/processes/command.js';
+import type { MultiplicationName } from '#test/support/protocol/protocols.js';
+import { launcherOf, makeCluster } from './cluster.js';
+import { middle, ROOT } from './measure.js';
+
+/** The longest wait for a full pool of presignatures. */
+const REFILL_MILLIS = 20_000;
+
+/** After a refusal a client waits a moment. */
+const REFUSED_MILLIS = 50;
+
+export interface Setting {
+  readonly signers: number;
+  readonly parties: number;
+  readonly multiplication: MultiplicationName;
+  readonly curve: CurveName;
+  /** The size of the pool. Default: that of the daemons. */
+  readonly presignatures?: number;
+}
+
+/** What some signatures took. */
+export interface Load {
+  readonly perSecond: number;
+  /** The median time from a request to its answer, milliseconds. */
+  readonly time: number;
+  /** CPU of all daemons for one signature, milliseconds. */
+  readonly cpu: number;
+}
+
+interface Pool {
+  readonly ready: number;
+  readonly wanted: number;
+}
+
+type Answer = Readonly<Record<string, unknown>>;
+
+/** The last event of the answer to an order. Throws when the daemon refuses it. */
+function ask(path: string, order: object): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    const socket = connect({ path }).setEncoding('utf8').on('error', reject);
+    let text = '';
+    socket.on('data', (part: string) => {
+      text += part;
+      if (!text.endsWith('\n')) return;
+      const events = text.trimEnd().split('\n').slice(-2);
+      const [last = {}, end = {}] = events.map((event): Answer => JSON.parse(event));
+      const refusal = [last, end].find(({ event }) => event === 'error');
+      if (refusal === undefined && end.event !== 'end') return;
+      socket.destroy();
+      if (refusal === undefined) resolve(last);
+      else reject(new Error(`${refusal.code}: ${refusal.message}`));
+    });
+    socket.on('close', () => reject(new Error('the daemon has gone')));
+    socket.write(`${JSON.stringify(order)}\n`);
+  });
+}
+
+export class Daemons implements AsyncDisposable {
+  readonly #cwd: string;
+  readonly #daemons: readonly Running[];
+
+  private constructor(cwd: string, daemons: readonly Running[]) {
+    this.#cwd = cwd;
+    this.#daemons = daemons;
+  }
+
+  /** Starts the daemons of the version in the folder `root`. They have no key yet. */
+  static async start(setting: Setting, root = ROOT): Promise<Daemons> {
+    const { signers, parties, multiplication, presignatures } = setting;
+    const of = ['alice', 'bob', 'charlie', 'dave'].slice(0, parties);
+    const cwd = await makeCluster({ multiplication, policy: { threshold: signers, of } }, parties);
+    const write = (name: string, text: string) => writeFileSync(join(cwd, name), text, { mode: 0o600 });
+    write('passphrase', 'a passphrase for a bench');
+    write('settings.json', JSON.stringify({ approval: 'auto', presignatures }));
+    const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(cwd, 'passphrase') };
+    const run = (party: string, ...args: string[]): Running =>
+      start(process.execPath, [launcherOf(root), '--self', party, ...args], { cwd, env });
+    await Promise.all(of.map((party) => run(party, 'init').ended));
+    const running = of.map((party) =>
+      run(party, '--json', 'serve', '--settings', join(cwd, 'settings.json')),
+    );
+    const daemons = new Daemons(cwd, running);
+    try {
+      await Promise.all(running.map(({ prints }) => prints(/"event":"serving"/)));
+    } catch (error) {
+      await daemons[Symbol.asyncDispose]();
+      throw error;
+    }
+    // Further output is read, and not kept: an hour has hundreds of megabytes.
+    for (const { child } of running) child.stdout?.removeAllListeners('data').resume();
+    return daemons;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const { child } of this.#daemons) child.kill();
+    await Promise.all(this.#daemons.map(({ ended }) => ended));
+    rmSync(this.#cwd, { recursive: true });
+  }
+
+  #ask(order: object): Promise<Answer> {
+    return ask(join(this.#cwd, 'state', 'alice', 'control.sock'), order);
+  }
+
+  /** Makes the key with its set-up. Returns the time that this took, milliseconds. */
+  async keygen(curve: CurveName): Promise<number> {
+    const began = performance.now();
+    await this.#ask({ do: 'keygen', curve });
+    return performance.now() - began;
+  }
+
+  /** Waits until the pool of presignatures is full, but no longer than {@link REFILL_MILLIS}. */
+  async refilled(): Promise<void> {
+    const end = performance.now() + REFILL_MILLIS;
+    while (performance.now() < end) {
+      const pools = (await this.#ask({ do: 'status' })).presignatures as readonly Pool[];
+      if (pools.every(({ ready, wanted }) => ready >= wanted)) return;
+      await pause(100);
+    }
+  }
+
+  /** CPU of all daemons so far, milliseconds. */
+  get cpu(): number {
+    const ticks = this.#facts('stat').map((text) => {
+      const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+      return Number(fields[11]) + Number(fields[12]);
+    });
+    return 10 * ticks.reduce((sum, each) => sum + each, 0);
+  }
+
+  /** Resident memory of each daemon, MB, and its open files. */
+  get sizes(): { readonly memory: readonly number[]; readonly files: readonly number[] } {
+    const kilobytes = this.#facts('status').map((text) => Number(/VmRSS:\s*(\d+)/.exec(text)?.[1]));
+    const files = this.#daemons.map(({ child }) => readdirSync(`/proc/${child.pid}/fd`).length);
+    return { memory: kilobytes.map((each) => Math.round(each / 1000)), files };
+  }
+
+  #facts(name: string): string[] {
+    return this.#daemons.map(({ child }) => readFileSync(`/proc/${child.pid}/${name}`, 'utf8'));
+  }
+
+  /** Makes `count` signatures, with so many requests at a time. */
+  sign(count: number, atATime: number): Promise<Load> {
+    let left = count;
+    return this.#load(atATime, () => left-- > 0);
+  }
+
+  /** Sends requests for `millis`, so many at a time, and waits for their answers. */
+  signFor(millis: number, atATime: number): Promise<Load> {
+    const end = performance.now() + millis;
+    return this.#load(atATime, () => performance.now() < end);
+  }
+
+  async #load(atATime: number, goesOn: () => boolean): Promise<Load> {
+    const times: number[] = [];
+    const refusals: unknown[] = [];
+    const client = async (): Promise<void> => {
+      while (goesOn()) {
+        const began = performance.now();
+        try {
+          await this.#ask({
+            do: 'sign',
+            items: [{ message: Buffer.from(randomBytes(32)).toString('base64') }],
+          });
+          times.push(performance.now() - began);
+        } catch (error) {
+          refusals.push(error);
+          await pause(REFUSED_MILLIS);
+        }
+      }
+    };
+    const [began, cpu] = [performance.now(), this.cpu];
+    await Promise.all(Array.from({ length: atATime }, client));
+    const seconds = (performance.now() - began) / 1000;
+    if (times.length === 0) throw new Error(`the daemons have signed nothing: ${refusals[0]}`);
+    if (refusals.length > 0) console.log(`${refusals.length} requests were refused: ${refusals[0]}`);
+    return { perSecond: times.length / seconds, time: middle(times), cpu: (this.cpu - cpu) / times.length };
+  }
+}
