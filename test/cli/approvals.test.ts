@@ -9,7 +9,11 @@ import { PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command, REPOSITORY } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { until } from '../support/until.js';
+import '../support/shortcuts.js';
+
+reuseProcesses();
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-approvals-'));
 after(() => rmSync(cwd, { recursive: true }));

@@ -38,9 +38,13 @@ import { DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-pr
 import { lacks, utf8 } from '../support/input/content.js';
 import { clusterFolders, eventsIn, type PrintedSignature } from '../support/processes/cluster-folder.js';
 import { LAUNCHER } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { startAnvil } from '../support/programs/anvil.js';
 import { keyBlob, signatureFile, toBeSigned } from '../support/programs/ssh.js';
 import { isSigned } from '../support/protocol/signatures.js';
+import '../support/shortcuts.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const APPROVALS: Readonly<Record<PartyName, object>> = {

@@ -1,16 +1,26 @@
 // Parties that were started with different intentions, as processes over TLS on loopback.
 import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { startParty } from '../support/processes/ceremonies.js';
 import { clusterFolders, clusterJson } from '../support/processes/cluster-folder.js';
+import { command } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+
+reuseProcesses();
 
 const makeFolder = clusterFolders();
 
 test('parties that were started with different intentions all end with status 4 and say what differs', async () => {
   const parties = ['alice', 'bob', 'charlie'];
   const { cwd, ports } = await makeFolder('different', parties);
+  // Without this key, each party would begin to make one.
+  const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  writeFileSync(join(cwd, 'safe.pem'), publicKey.export({ type: 'spki', format: 'pem' }));
+  const shared = ['--json', '--timeout=10m', '--backup-key=safe.pem', '--quorum=bob,charlie'];
+  const run = (self: string, ...args: string[]) =>
+    command([`--self=${self}`, ...shared, ...args], { cwd, storedPrimes: true });
   const cases = [
     { args: ['--message=another'], field: 'message' },
     { args: ['--quorum=alice,bob'], field: 'quorum' },
@@ -27,11 +37,10 @@ test('parties that were started with different intentions all end with status 4 
       join(cwd, 'other.json'),
       clusterJson(parties, ports, { policy: { threshold: 2, of: parties }, ...fields }),
     );
-    const quorum = '--quorum=bob,charlie';
     const ended = await Promise.all([
-      startParty(cwd, 'alice', [quorum]).ended,
-      startParty(cwd, 'bob', [quorum]).ended,
-      startParty(cwd, 'charlie', [quorum, '--config=other.json', ...args]).ended,
+      run('alice'),
+      run('bob'),
+      run('charlie', '--config=other.json', ...args),
     ]);
     for (const [index, { status, stderr }] of ended.entries()) {
       const context = `${field}, ${parties[index]}: ${stderr}`;

@@ -1,14 +1,18 @@
 // A key that OpenSSL has made goes into three daemons, signs there, and comes out of their backups as it was.
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { LAUNCHER } from '../support/processes/command.js';
+import { command } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { Searched, soughtOf } from '../support/secrets/secret-search.js';
+import '../support/shortcuts.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
@@ -52,9 +56,7 @@ test('an OpenSSL key in, the same key out; and the daemons never write it down',
     await run(self, 'backup', 'create', '--to=safe.pub.pem', `--out=${self}.backup`);
   const [, id = ''] = /Key ID: +([0-9a-f]{8})/.exec(await run('alice', 'keys'))!;
   const files = ['alice.backup', 'charlie.backup', '--recovery-key=safe.pem', '--out=new.pem'];
-  const exported = spawnSync(process.execPath, [LAUNCHER, 'backup', 'export', ...files], {
-    ...{ cwd, input: `${id}\n`, encoding: 'utf8' },
-  });
+  const exported = await command(['backup', 'export', ...files], { cwd, input: `${id}\n` });
   assert.equal(exported.status, 0, exported.stderr);
   assert.equal(readFileSync(join(cwd, 'new.pem'), 'utf8'), readFileSync(join(cwd, 'old.pem'), 'utf8'));
 

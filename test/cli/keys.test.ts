@@ -25,13 +25,20 @@ import {
   type PrintedEvent,
   type PrintedResult,
 } from '../support/processes/cluster-folder.js';
-import { type Ended, startCommand, unfolded } from '../support/processes/command.js';
+import { command, type Ended, type Running, startCommand, unfolded } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { isSigned } from '../support/protocol/signatures.js';
 import { copyFolder } from '../support/storage/copy-folder.js';
 import { COST, PASSPHRASE, secretOf } from '../support/storage/stored-keys.js';
+import '../support/shortcuts.js';
+import { either } from '../support/torture.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
-const POLICY = { policy: { threshold: 2, of: PARTIES } };
+/** The multiplication of the cluster, and the other one. Set-ups of Paillier among three parties take long. */
+const [multiplication, OTHER] = either(['ot', 'paillier'], ['paillier', 'ot']);
+const FIELDS = { multiplication, policy: { threshold: 2, of: PARTIES } };
 const makeFolder = clusterFolders();
 
 let cwd: string;
@@ -50,18 +57,20 @@ async function makeState(party: string): Promise<void> {
 }
 
 before(async () => {
-  ({ cwd, ports } = await makeFolder('keys', PARTIES, POLICY));
+  ({ cwd, ports } = await makeFolder('keys', PARTIES, FIELDS));
   writeFileSync(path('passphrase'), `${PASSPHRASE}\n`, { mode: 0o600 });
   for (const party of ['alice', 'bob']) await makeState(party);
 });
 
-function start(self: string, ...args: string[]) {
+function commandOf(self: string, args: readonly string[]): Parameters<typeof command> {
   const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: path('passphrase') };
-  return startCommand([`--self=${self}`, '--connect-timeout=1m', ...args], { cwd, env, storedPrimes: true });
+  return [[`--self=${self}`, '--connect-timeout=1m', ...args], { cwd, env, storedPrimes: true }];
 }
 
+const start = (self: string, ...args: string[]): Running => startCommand(...commandOf(self, args));
+
 /** Runs a command of one party to its end. */
-const run = (self: string, ...args: string[]): Promise<Ended> => start(self, ...args).ended;
+const run = (self: string, ...args: string[]): Promise<Ended> => command(...commandOf(self, args));
 
 /** The same command at several parties, and what each printed with `--json`. */
 async function together(
@@ -187,7 +196,7 @@ test('keys: the same while a daemon of the party is up and holds the state folde
 
 test('sign: a quorum of the key’s policy signs, receivers write the signature, and others take no part', async () => {
   // The policy of the cluster file is for new keys; a stored key keeps its own.
-  writeFileSync(path('cluster.json'), clusterJson(PARTIES, ports));
+  writeFileSync(path('cluster.json'), clusterJson(PARTIES, ports, { multiplication }));
   const args = ['sign', '--message=first of March', '--quorum=alice,bob', '--out=sig.der'];
   const [alice, bob, charlie] = await together(PARTIES, args);
   const { signature, receivers, out } = resultOf(alice!);
@@ -206,7 +215,7 @@ test('sign: a quorum of the key’s policy signs, receivers write the signature,
     charlie!.map(({ event }) => event),
     ['command', 'not-in-quorum', 'result'],
   );
-  writeFileSync(path('cluster.json'), clusterJson(PARTIES, ports, POLICY));
+  writeFileSync(path('cluster.json'), clusterJson(PARTIES, ports, FIELDS));
 });
 
 test('sign: the bytes of a file, for all of the quorum, by another multiplication and its own set-up', async () => {
@@ -217,7 +226,7 @@ test('sign: the bytes of a file, for all of the quorum, by another multiplicatio
     '--message-file=message',
     '--receiver=all',
     '--quorum=bob,charlie',
-    '--multiplication=ot',
+    `--multiplication=${OTHER}`,
   ];
   const [bob, charlie] = await together(['bob', 'charlie'], args);
   assert.equal(find(bob!, 'setup')?.peers, 1);

@@ -9,7 +9,12 @@ import { after, before, test } from 'node:test';
 import type { OrderOf } from '#src/party/operations/table.js';
 import { DaemonProcesses, resultIn } from '#test/support/daemons/daemon-processes.js';
 import { clusterFolders, eventsIn } from '#test/support/processes/cluster-folder.js';
+import { reuseProcesses } from '#test/support/processes/reused-processes.js';
 import { until } from '#test/support/until.js';
+import '#test/support/shortcuts.js';
+import { either } from '#test/support/torture.js';
+
+reuseProcesses();
 
 /** Bob's program has a list of forbidden words, and keeps its last input. At alice, the user decides. */
 const PROGRAM = `#!/bin/sh
@@ -23,9 +28,10 @@ before(async () => {
   const parties = ['alice', 'bob'];
   const { cwd } = await folders('cluster', parties, { curve: 'secp256k1', multiplication: 'ot' });
   writeFileSync(join(cwd, 'approve'), PROGRAM, { mode: 0o700 });
-  daemons = await DaemonProcesses.prepare(cwd, parties, (self) =>
-    self === 'bob' ? { approval: { command: ['../../approve'], timeout: '5m' } } : {},
-  );
+  daemons = await DaemonProcesses.prepare(cwd, parties, (self) => ({
+    presignatures: either(0, undefined),
+    approval: self === 'bob' ? { command: ['../../approve'], timeout: '5m' } : undefined,
+  }));
   await daemons.startAll();
   await daemons.request('alice', 'keygen', { name: 'main' });
   await daemons.request('alice', 'keygen', { name: 'other', kinds: ['text', 'ethereum-message'] });

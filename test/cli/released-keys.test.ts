@@ -6,8 +6,12 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders, eventsIn, type PrintedResult } from '../support/processes/cluster-folder.js';
-import { type Ended, startCommand } from '../support/processes/command.js';
+import { command, type Ended } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { isSigned } from '../support/protocol/signatures.js';
+import '../support/shortcuts.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 /** `import.meta.url` is that of the compiled test. */
@@ -26,7 +30,7 @@ test('a key of version 0.1.0 signs, is refreshed, and derives keys after that', 
   }
   const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(cwd, 'passphrase') };
   const run = (self: string, args: readonly string[]): Promise<Ended> =>
-    startCommand([`--self=${self}`, '--connect-timeout=1m', '--json', ...args], { cwd, env }).ended;
+    command([`--self=${self}`, '--connect-timeout=1m', '--json', ...args], { cwd, env });
   const together = async (parties: readonly string[], ...args: string[]): Promise<PrintedResult> =>
     resultIn((await Promise.all(parties.map((self) => run(self, args))))[0]!);
   const sign = async (...args: string[]): Promise<PrintedResult> =>
