@@ -157,7 +157,10 @@ function* nameFaults({ people, groups, lists }: ApprovalPolicy): Generator<Fault
       };
     for (const [index, member] of members.entries())
       if (!people.has(member))
-        yield { what: `groups.${group}[${index}] ${show(member)} is not in people`, hint: 'correct it' };
+        yield {
+          what: `groups.${group}[${index}] ${show(member)} is not in people`,
+          hint: 'correct the name',
+        };
   }
   for (const [list, items] of lists)
     for (const [index, item] of items.entries())
@@ -253,12 +256,15 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
     if (!(name.startsWith('@') ? groups.has(name.slice(1)) : people.has(name)))
       yield {
         what: `${field}.of[${index}] ${show(name)} is neither a person nor a group`,
-        hint: 'correct it',
+        hint: 'correct the name',
       };
   for (const [name, texts] of listedOf(rule))
     for (const text of texts)
       if (text.startsWith('@') && !lists.has(text.slice(1)))
-        yield { what: `${field}.${name} names ${show(text)}, which is not in lists`, hint: 'correct it' };
+        yield {
+          what: `${field}.${name} names ${show(text)}, which is not in lists`,
+          hint: 'correct the name',
+        };
   for (const name of ADDRESSES) {
     const other = itemsOf(textsOf(rule, name), lists).find((text) => plainAddress(text) === undefined);
     if (other !== undefined)

@@ -7,6 +7,6 @@ import { printId, type Sharing } from '../protocol/key-share.js';
 export function rootKeyOf({ publicKey, history, keyId }: Sharing): ExtendedKey {
   if (history !== undefined) return { publicKey, chainCode: history.chainCode };
   throw new MpcError('USAGE', `no keys can be derived from the key ${printId(keyId)} yet`, {
-    hint: 'refresh it first: keys of version 0.1.0 get their chain code then',
+    hint: 'refresh the key first: keys of version 0.1.0 get their chain code then',
   });
 }

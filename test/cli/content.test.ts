@@ -328,7 +328,7 @@ describe('a key on secp256k1', () => {
 
   test('gets another name and other kinds at all parties', async () => {
     const refused = errorIn(await signing('treasury', 'digest', [Buffer.alloc(32, 7)]));
-    assert.match(refused.message, /^the key does not sign digest, but ethereum/);
+    assert.match(refused.message, /^the key does not sign digest, only ethereum/);
     assert.match(refused.hint!, /keys terms/);
     resultIn(
       await daemons.run('alice', 'keys', 'terms', 'treasury', '--name=vault', '--kinds=digest', '--json'),

@@ -40,7 +40,7 @@ test('a key of version 0.1.0 signs, is refreshed, and derives keys after that', 
   assert.ok(isSigned(first, 'hello', first.signatures![0]!.signature));
   const derive = ['keys', '--derive=0/1'];
   const early = await run('alice', derive);
-  assert.match(early.stderr, /no keys can be derived .*\nhint: refresh it first/);
+  assert.match(early.stderr, /no keys can be derived .*\nhint: refresh the key first/);
 
   const { epoch, publicKey } = await together(PARTIES, 'refresh');
   assert.deepEqual([epoch, publicKey], [1, first.publicKey]);

@@ -192,7 +192,7 @@ const unnamedKind = (kinds: readonly string[], likely: KindName | undefined): Mp
   });
 
 const otherKinds = (kind: string, kinds: readonly string[]): MpcError =>
-  new MpcError('USAGE', `the key does not sign ${kind}, but ${kinds.join(', ')}`, {
+  new MpcError('USAGE', `the key does not sign ${kind}, only ${kinds.join(', ')}`, {
     hint: 'name one of these kinds with --kind, use another key, or change what this key signs: `ecdsa-mpc keys terms`',
   });
 
