@@ -6,6 +6,7 @@ import { before, test } from 'node:test';
 import { AuditLog } from '#src/storage/audit/log.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command, type Ended } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import {
   everything,
   linesIn,
@@ -15,6 +16,8 @@ import {
   textOf,
   writeLog,
 } from '../support/storage/audit-logs.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();

@@ -1,6 +1,6 @@
 /** Commands on the backups of several parties. */
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,8 +9,11 @@ import { toHex } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
-import { command, LAUNCHER } from '../support/processes/command.js';
+import { command } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { allShares, backupOf, newRecoveryKey, PARTIES } from '../support/protocol/backups.js';
+
+reuseProcesses();
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-quorum-'));
 after(() => rmSync(cwd, { recursive: true }));
@@ -77,17 +80,13 @@ test('verify says what is missing, and which file is wrong', async () => {
 
 /** Runs `backup export` with `answer` as its standard input. */
 const exportKey = (answer: string, ...args: string[]) =>
-  spawnSync(process.execPath, [LAUNCHER, 'backup', 'export', ...args], {
-    cwd,
-    input: answer,
-    encoding: 'utf8',
-  });
+  command(['backup', 'export', ...args], { cwd, input: answer });
 
-test('export writes the whole key for OpenSSL, which signs with it under the same public key', () => {
+test('export writes the whole key for OpenSSL, which signs with it under the same public key', async () => {
   const out = ['--out', 'whole.pem'];
   const files = backups('dave', 'bob', 'charlie');
   const all = [...files, ...keys('bob', 'charlie', 'dave'), ...out];
-  const { status, stdout, stderr } = exportKey(`${digits}\n`, ...all);
+  const { status, stdout, stderr } = await exportKey(`${digits}\n`, ...all);
   assert.equal(status, 0, stderr);
   assert.match(stderr, /whoever has this file signs alone, for ever/);
   assert.equal(stdout, `✓ The key ${toHex(keyId)} is in whole.pem\n`);
@@ -102,14 +101,14 @@ test('export writes the whole key for OpenSSL, which signs with it under the sam
   );
   assert.match(verified, /Verified OK/);
 
-  const again = exportKey(`${digits}\n`, ...all);
+  const again = await exportKey(`${digits}\n`, ...all);
   assert.deepEqual([again.status, again.stdout], [2, '']);
   assert.match(again.stderr, /whole\.pem exists already/);
 });
 
-test('export writes nothing without the digits of the key, a quorum and all recovery keys', () => {
-  const refused = (answer: string, status: number, message: RegExp, ...args: string[]) => {
-    const ended = exportKey(answer, ...args, '--out', 'none.pem');
+test('export writes nothing without the digits of the key, a quorum and all recovery keys', async () => {
+  const refused = async (answer: string, status: number, message: RegExp, ...args: string[]) => {
+    const ended = await exportKey(answer, ...args, '--out', 'none.pem');
     assert.deepEqual([ended.status, ended.stdout], [status, ''], ended.stderr);
     assert.match(ended.stderr, message);
     assert.equal(existsSync(pathOf('none.pem')), false);
@@ -117,9 +116,9 @@ test('export writes nothing without the digits of the key, a quorum and all reco
   const files = backups('alice', 'bob', 'charlie');
   const theirs = keys('alice', 'bob', 'charlie');
   for (const answer of ['', 'yes\n', `${toHex(keyId).slice(0, 7)}\n`])
-    refused(answer, 2, /not confirmed; nothing was written/, ...files, ...theirs);
-  refused(`${digits}\n`, 5, /too few backups/, ...backups('alice', 'bob'), ...theirs);
-  refused(
+    await refused(answer, 2, /not confirmed; nothing was written/, ...files, ...theirs);
+  await refused(`${digits}\n`, 5, /too few backups/, ...backups('alice', 'bob'), ...theirs);
+  await refused(
     `${digits}\n`,
     5,
     /charlie\.backup: its recovery key is missing/,

@@ -1,7 +1,7 @@
-/** A backup for trustees, from the list of their keys to the recovered share, with a process for each person. */
+/** A backup for trustees, from the list of their keys to the recovered share. */
 
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { createPublicKey } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,10 @@ import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { recipientFromText } from '#src/protocol/backup/trustees-file.js';
 import { wrapped } from '../support/input/saved-forms.js';
 import { command, LAUNCHER } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { allShares, backupOf, type Shared } from '../support/protocol/backups.js';
+
+reuseProcesses();
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-trustees-'));
 after(() => rmSync(cwd, { recursive: true }));
@@ -51,18 +54,13 @@ const open = (
   request: string,
   confirmation = 'yes\n',
   key: readonly string[] = ['--recovery-key', `${name}.key.pem`],
-) =>
-  spawnSync(process.execPath, [LAUNCHER, 'backup', 'open', 'alice.backup', ...key, '--request', request], {
-    cwd,
-    input: confirmation,
-    encoding: 'utf8',
-  });
+) => command(['backup', 'open', 'alice.backup', ...key, '--request', request], { cwd, input: confirmation });
 
 /** Runs `backup` with `args` and this first input, and has `help` answer the request that it shows. */
 async function withTrustees(
   args: readonly string[],
   input: string,
-  help: (request: string) => string | Buffer,
+  help: (request: string) => Promise<string | Buffer>,
 ) {
   const machine = spawn(process.execPath, [LAUNCHER, 'backup', ...args], { cwd });
   let shown = '';
@@ -76,18 +74,19 @@ async function withTrustees(
     });
     void ended.then(() => reject(new Error(`ended without a request: ${shown}`)));
   });
-  machine.stdin.write(help(request));
+  machine.stdin.write(await help(request));
   assert.equal(await ended, 0, shown);
   return shown;
 }
 
 test('two trustees open the backup, each with one command that says what it is for', async () => {
   const oneTimeKeys: string[] = [];
-  const help = (request: string): string => {
-    const refused = open('ann', request, 'no\n');
+  const help = async (request: string): Promise<string> => {
+    const refused = await open('ann', request, 'no\n');
     assert.deepEqual([refused.status, refused.stdout], [2, '']);
-    const answers = ['ann', 'cleo'].map((name) => {
-      const { status, stdout, stderr } = open(name, request);
+    const answers: string[] = [];
+    for (const name of ['ann', 'cleo']) {
+      const { status, stdout, stderr } = await open(name, request);
       assert.equal(status, 0, stderr);
       assert.match(
         stderr,
@@ -95,8 +94,8 @@ test('two trustees open the backup, each with one command that says what it is f
       );
       assert.match(stderr, new RegExp(`\nYour key: +SHA-256 [0-9a-f]{64} \\(${name}\\)\n`));
       oneTimeKeys.push(/\nAnswer to: +SHA-256 ([0-9a-f]{64});/.exec(stderr)![1]!);
-      return stdout;
-    });
+      answers.push(stdout);
+    }
     return `something else\n${answers.join('')}`;
   };
   const shown = await withTrustees(['recover', 'alice.backup', '--out', 'alice.share'], '', help);
@@ -111,9 +110,14 @@ test('a backup, keys, requests and answers that have been through Windows and ma
     writeFileSync(join(cwd, `saved-${name}`), wide(change(readFileSync(join(cwd, name), 'utf8'))));
     return `saved-${name}`;
   };
-  const answer = (name: string, request: string): string => {
+  const answer = async (name: string, request: string): Promise<string> => {
     const key = ['--recovery-key', saved(`${name}.key.pem`, (pem) => pem.replace(/^/gm, '  '))];
-    const { status, stdout, stderr } = open(name, `0x${wrapped(request.toUpperCase(), 72)}`, 'yes\r\n', key);
+    const { status, stdout, stderr } = await open(
+      name,
+      `0x${wrapped(request.toUpperCase(), 72)}`,
+      'yes\r\n',
+      key,
+    );
     assert.equal(status, 0, stderr);
     return `\n${wrapped(
       stdout.replace(/ .*/, (hex) => hex.toUpperCase()),
@@ -121,8 +125,8 @@ test('a backup, keys, requests and answers that have been through Windows and ma
     )}`;
   };
   const backup = saved('alice.backup', (text) => wrapped(text.toUpperCase(), 76));
-  const shown = await withTrustees(['recover', backup, '--out', 'saved.share'], '', (request) =>
-    wide(answer('ann', request) + answer('cleo', request)),
+  const shown = await withTrustees(['recover', backup, '--out', 'saved.share'], '', async (request) =>
+    wide((await answer('ann', request)) + (await answer('cleo', request))),
   );
   assert.doesNotMatch(shown, /That is no answer/);
   assert.equal(readFileSync(join(cwd, 'saved.share'), 'utf8'), `${toHex(shared.x)}\n`);
@@ -141,21 +145,21 @@ function programOf(name: string): readonly string[] {
 }
 
 test('the private keys may stay in hardware modules', async () => {
-  const help = (request: string): string => {
-    const failed = open('ann', request, 'yes\n', [
+  const help = async (request: string): Promise<string> => {
+    const failed = await open('ann', request, 'yes\n', [
       '--recovery-key',
       'ann.pub.pem',
       '--decrypt-with',
       'false',
     ]);
     assert.match(failed.stderr, /the program of --decrypt-with did not decrypt: it ended with status 1/);
-    return ['ann', 'ben', 'cleo']
-      .map((name) => {
-        const { status, stdout, stderr } = open(name, request, 'yes\n', programOf(name));
-        assert.equal(status, 0, stderr);
-        return stdout;
-      })
-      .join('');
+    let answers = '';
+    for (const name of NAMES) {
+      const { status, stdout, stderr } = await open(name, request, 'yes\n', programOf(name));
+      assert.equal(status, 0, stderr);
+      answers += stdout;
+    }
+    return answers;
   };
   await withTrustees(['recover', 'alice.backup', '--check'], '', help);
   const alone = ['backup', 'recover', 'bob.backup', '--check', ...programOf('ann')];
@@ -174,8 +178,10 @@ test('export asks the trustees of a backup, and takes the recovery keys of the o
     'whole.pem',
   ];
   const digits = toHex(shared.subject.keyId).slice(0, 8);
-  await withTrustees(args, `${digits}\n`, (request) =>
-    ['ben', 'cleo'].map((name) => open(name, request).stdout).join(''),
+  await withTrustees(
+    args,
+    `${digits}\n`,
+    async (request) => (await open('ben', request)).stdout + (await open('cleo', request)).stdout,
   );
   const made = createPublicKey(readFileSync(join(cwd, 'whole.pem'))).export({ type: 'spki', format: 'pem' });
   assert.equal(made, publicKeyPem(shared.subject.curve, shared.subject.publicKey));

@@ -9,7 +9,10 @@ import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { recipientFromPem } from '#src/protocol/backup/recipient.js';
 import { command, type Ended } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { backupOf, type Shared, sharedKey } from '../support/protocol/backups.js';
+
+reuseProcesses();
 
 const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-backup-'));
 after(() => rmSync(cwd, { recursive: true }));

@@ -4,6 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { command, REPOSITORY } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+
+reuseProcesses();
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-certs-'));
 after(() => rmSync(folder, { recursive: true }));

@@ -10,10 +10,18 @@ import { STEPS } from '#src/party/events.js';
 import { HOST } from '../network/node.js';
 import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
 import { command, LAUNCHER, start, startCommand, unfolded } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { isSigned } from '../support/protocol/signatures.js';
+import { either } from '../support/torture.js';
 import { until } from '../support/until.js';
 
+reuseProcesses();
+
 const place = clusterFolders();
+
+/** A cluster whose parties search no primes while they wait. */
+const idlePlace = (name: string) =>
+  place(name, ['alice', 'bob'], { multiplication: either('ot', 'paillier') });
 
 /** Waits until nobody listens on the ports. */
 async function abandoned(ports: readonly number[]): Promise<void> {
@@ -35,6 +43,7 @@ async function isRefused(port: number): Promise<boolean> {
 test('a demo goes through every step with every party, and its backups can be verified and opened offline', async () => {
   const { cwd } = await place('whole', ['alice', 'bob', 'charlie'], {
     curve: 'secp256k1',
+    multiplication: either('ot', 'paillier'),
     policy: { threshold: 2, of: ['alice', 'bob', 'charlie'] },
   });
   const message = `it's "this" — $5\n`;
@@ -97,7 +106,7 @@ test('a demo goes through every step with every party, and its backups can be ve
 });
 
 test('a party that fails ends the demo, which names it and takes its exit status', async (t) => {
-  const { cwd, ports } = await place('port', ['alice', 'bob']);
+  const { cwd, ports } = await idlePlace('port');
   const squatter = createServer().listen(ports[1], HOST);
   t.after(() => squatter.close());
   await once(squatter, 'listening');
@@ -138,7 +147,7 @@ test('an interrupted demo ends with all of its parties', async () => {
 });
 
 test('a party that is killed ends the demo, which says so', async () => {
-  const { cwd, ports } = await place('murder', ['alice', 'bob']);
+  const { cwd, ports } = await idlePlace('murder');
   const suicide = `if (process.argv.includes('--self=bob')) setTimeout(() => process.kill(process.pid, 'SIGKILL'), 500)`;
   const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(suicide)}`;
   const { status, stderr } = await command(['demo', '--json'], {
@@ -151,7 +160,7 @@ test('a party that is killed ends the demo, which says so', async () => {
 });
 
 test('the parties of a demo that is killed do not survive it', async () => {
-  const { cwd, ports } = await place('killed', ['alice', 'bob']);
+  const { cwd, ports } = await idlePlace('killed');
   const running = startCommand(['demo'], { cwd });
   await running.prints(/\[bob\] mTLS transport established/);
   running.child.kill('SIGKILL');
@@ -160,7 +169,7 @@ test('the parties of a demo that is killed do not survive it', async () => {
 });
 
 test('a party alone waits for the others until it is interrupted', async () => {
-  const { cwd, ports } = await place('alone', ['alice', 'bob']);
+  const { cwd, ports } = await idlePlace('alone');
   const running = startCommand(['--self', 'alice', '--json'], { cwd });
   await running.prints(/"listening"/);
   running.child.kill('SIGTERM');
@@ -172,7 +181,7 @@ test('a party alone waits for the others until it is interrupted', async () => {
 });
 
 test('a party whose peer never comes ends with status 3 and its name', async () => {
-  const { cwd } = await place('unreachable', ['alice', 'bob']);
+  const { cwd } = await idlePlace('unreachable');
   const { status, stdout, stderr } = await command(['--self=alice', '--connect-timeout=500ms', '--json'], {
     cwd,
   });

@@ -5,7 +5,11 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadCluster } from '#src/config/cluster.js';
 import { command, type Ended, REPOSITORY } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { PASSPHRASE, temporaryFolder } from '../support/storage/stored-keys.js';
+import '../support/shortcuts.js';
+
+reuseProcesses();
 
 const { folder: cwd, remove } = temporaryFolder();
 after(remove);

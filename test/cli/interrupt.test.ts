@@ -4,12 +4,13 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { startCommand } from '../support/processes/command.js';
+import { either } from '../support/torture.js';
 
 const makeFolder = clusterFolders();
 
 test('an interruption ends a party within a second while it waits for the others', async () => {
   const { cwd } = await makeFolder('interrupted', ['alice', 'bob']);
-  for (const afterMillis of [0, 50, 100, 200, 400]) {
+  for (const afterMillis of either([0, 400], [0, 50, 100, 200, 400])) {
     const party = startCommand(['--self=alice', '--json'], { cwd });
     await party.prints(/"listening"/);
     await sleep(afterMillis);

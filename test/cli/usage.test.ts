@@ -6,7 +6,10 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { buildProgram, runProgram } from '#src/cli/program.js';
 import { ERROR_CODES, MpcError } from '#src/core/errors.js';
-import { command, LAUNCHER, start } from '../support/processes/command.js';
+import { command, LAUNCHER, start, startCommand } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+
+reuseProcesses();
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-usage-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -122,7 +125,7 @@ test('a text that is not UTF-8 is refused, since other bytes would be signed tha
 });
 
 test('an error is one line of what and one of what to do on standard error', async () => {
-  assert.deepEqual(await command(['foo']), {
+  assert.deepEqual(await startCommand(['foo']).ended, {
     status: 2,
     stdout: '',
     stderr:
@@ -213,7 +216,7 @@ test('help loads no library but the parser of command lines', async () => {
 });
 
 test('--version prints the version', async () => {
-  const { status, stdout } = await command(['--version']);
+  const { status, stdout } = await startCommand(['--version']).ended;
   assert.equal(status, 0);
   assert.match(stdout, /^\d+\.\d+\.\d+\n$/);
 });
