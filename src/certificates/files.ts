@@ -57,7 +57,7 @@ const replaceHint = (cluster: ClusterConfig, path: string): string =>
 
 /** How the party `name` gets its next certificate. */
 export const renewHint = (cluster: ClusterConfig, name: PartyName): string =>
-  `renew it: ${invocation(cluster, `certs request --self ${name}`)} here, \`certs sign\` on the machine that holds the CA's key, \`certs install\` here`;
+  `renew the certificate: ${invocation(cluster, `certs request --self ${name}`)} here, \`certs sign\` on the machine that holds the CA's key, \`certs install\` here`;
 
 /** A certificate's date as `2027-03-01`. */
 export const certificateDate = (text: string): string => new Date(text).toISOString().slice(0, 10);

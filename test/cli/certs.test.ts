@@ -126,7 +126,7 @@ test('ca, request, sign, install, check: certificates with no key leaving its ma
   assert.deepEqual([status, stdout], [2, '']);
   assert.match(
     stderr,
-    /^ecdsa-mpc: certs\/alice-cert\.pem expires on .*\nhint: renew it: `ecdsa-mpc certs request --self alice` here, /,
+    /^ecdsa-mpc: certs\/alice-cert\.pem expires on .*\nhint: renew the certificate: `ecdsa-mpc certs request --self alice` here, /,
   );
   // What `certs` alone finds on the two machines.
   assert.match(
