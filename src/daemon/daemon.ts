@@ -19,6 +19,8 @@ import { PoolRefiller } from './presignatures/refiller.js';
 import { Initiator } from './requests/initiator.js';
 import type { Caller } from './requests/own-request.js';
 import { type FailureListener, Participant } from './requests/participant.js';
+import type { RequestSeries } from './requests/request-series.js';
+import type { ValidRequest } from './requests/validate-request.js';
 
 export interface DaemonOptions {
   readonly context: DaemonContext;
@@ -59,19 +61,37 @@ export class Daemon implements Disposable {
     this.#refiller = new PoolRefiller(context, { unfilled, failed, isBusy: () => initiator.isBusy });
   }
 
-  /** Carries out a request of this party's user; see {@link Initiator.ask}. */
-  async ask(content: Request, caller: Caller): Promise<Outcome> {
+  /** Reads a request of this party's user: see {@link Initiator.read}. */
+  async read(content: Request): Promise<ValidRequest> {
+    try {
+      return await this.initiator.read(content);
+    } catch (error) {
+      this.#ended(content, false);
+      throw error;
+    }
+  }
+
+  /** Asks the participants: see {@link Initiator.open}. */
+  open(request: ValidRequest, caller: Caller): RequestSeries {
+    return this.initiator.open(request, caller);
+  }
+
+  /** Carries out the request that {@link open} has made: see {@link Initiator.run}. */
+  async run(series: RequestSeries): Promise<Outcome> {
+    const content = series.open?.request.content;
     let isDone = false;
     try {
-      const outcome = await this.initiator.ask(content, caller);
+      const outcome = await this.initiator.run(series);
       isDone = true;
       return outcome;
     } finally {
-      // A request may have failed because a peer has got a confirmation that this party lacks.
-      const { exclusive, facts } = operationOf(content.operation);
-      if (exclusive || !isDone) this.confirmations.ended(facts(content).key);
-      this.#refiller.look();
+      if (content !== undefined) this.#ended(content, isDone);
     }
+  }
+
+  /** {@link read}, {@link open} and {@link run} in one call, for a request that is made already. */
+  async ask(content: Request, caller: Caller): Promise<Outcome> {
+    return await this.run(this.open(await this.read(content), caller));
   }
 
   /** Another sharing of the key may be in force, it may have other terms, or there may be another backup of it. */
@@ -145,6 +165,13 @@ export class Daemon implements Disposable {
     this.participant[Symbol.dispose]();
     this.deletions[Symbol.dispose]();
     this.#options.context.pool[Symbol.dispose]();
+  }
+
+  #ended(content: Request, isDone: boolean): void {
+    // A request may have failed because a peer has got a confirmation that this party lacks.
+    const { exclusive, facts } = operationOf(content.operation);
+    if (exclusive || !isDone) this.confirmations.ended(facts(content).key);
+    this.#refiller.look();
   }
 
   async #handle(from: PartyName, { subject, body }: ControlMessage): Promise<void> {

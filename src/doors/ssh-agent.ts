@@ -15,8 +15,8 @@ import { keyIdOf } from '../crypto/curve/key-id.js';
 import { inForce } from '../party/key-ring.js';
 import { printId } from '../protocol/key-share.js';
 import { SSH_AGENT } from '../service/clients/clients.js';
-import { type CommandContext, handleCommand } from '../service/commands.js';
-import type { OperationResult } from '../service/schemas.js';
+import type { Asker } from '../service/parts.js';
+import type { Service } from '../service/service.js';
 import type { Keystore, ListedKey, StoredKey } from '../storage/keystore/keystore.js';
 import { nameOf } from '../storage/keystore/terms.js';
 import type { Notice } from './control/server.js';
@@ -55,14 +55,14 @@ interface Client {
 export class SshAgent {
   readonly #server: Server;
   readonly #connections: Connections;
-  readonly #commands: CommandContext;
+  readonly #service: Service;
   readonly #notice: Notice;
   #signingBytes = 0;
 
-  private constructor(commands: CommandContext, notice: Notice) {
-    this.#commands = commands;
+  private constructor(service: Service, notice: Notice) {
+    this.#service = service;
     this.#notice = notice;
-    this.#connections = new Connections(commands.context.clock);
+    this.#connections = new Connections(service.context.clock);
     this.#server = createServer((socket) => {
       socket.on('error', () => {}); // 'close' follows.
       if (this.#connections.admit(socket)) void this.#serve(socket);
@@ -71,8 +71,8 @@ export class SshAgent {
   }
 
   /** Listens on a socket. Throws `FILE` when somebody else listens there, or others than the named group could reach it. */
-  static async listen(place: SshAgentPlace, commands: CommandContext, notice: Notice): Promise<SshAgent> {
-    const agent = new SshAgent(commands, notice);
+  static async listen(place: SshAgentPlace, service: Service, notice: Notice): Promise<SshAgent> {
+    const agent = new SshAgent(service, notice);
     await listenAlone(agent.#server, place.socket, place.group);
     return agent;
   }
@@ -160,7 +160,7 @@ export class SshAgent {
   }
 
   get #store(): Keystore {
-    return this.#commands.context.store;
+    return this.#service.context.store;
   }
 
   #keys(): readonly StoredKey[] {
@@ -182,9 +182,10 @@ export class SshAgent {
 
   async #sign(key: StoredKey, data: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const items = [{ kind: 'ssh', message: Buffer.from(data).toString('base64') }];
-    const order = { do: 'sign', key: printId(key.keyId), items };
-    const caller = { emit: () => {}, signal, client: SSH_AGENT };
-    const { signatures = [] } = (await handleCommand(this.#commands, order, caller)) as OperationResult;
+    // Whoever reaches the socket may have `ssh` signed, and the agent makes the order itself.
+    const asker: Asker = { emit: () => {}, signal, client: SSH_AGENT, authorise: (order) => order };
+    const { outcome } = await this.#service.ask('sign', { key: printId(key.keyId), items }, asker);
+    const { signatures = [] } = await outcome;
     const [r, s] = [signatures[0]!.r, signatures[0]!.s].map((hex) => integer(fromHex(hex)!));
     return concatBytes(string('ecdsa-sha2-nistp256'), string(concatBytes(r!, s!)));
   }

@@ -16,6 +16,7 @@ import { type ApiLimits, serveApplications } from '#src/doors/http/server.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import type { Status } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
 import { freePort, HOST } from '../network/node.js';
 import {
   always,
@@ -58,11 +59,11 @@ async function serve(limits: Partial<ApiLimits> = {}): Promise<number> {
     address: { host: HOST, port, address: `${HOST}:${port}`, tls: true },
     identity,
     context: {
-      commands: {
+      service: new Service({
         ...alice,
         approvals: new ManualApprovals(systemClock, 60_000),
         status: async () => ({ event: 'status', party: 'alice' }) as Status,
-      },
+      }),
       requests: new ClientRequests(systemClock),
       announcements: new Announcements(systemClock),
     },

@@ -13,11 +13,13 @@ import { serveApplications } from '#src/doors/http/server.js';
 import { KeyDates } from '#src/party/key-dates.js';
 import { type Client, type Permission, secretText } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
-import { type CommandContext, handleCommand } from '#src/service/commands.js';
+import type { ServiceParts } from '#src/service/parts.js';
 import type { OperationResult, Status } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
 import { freePort, HOST } from '../network/node.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { always, type Daemons, DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
+import { handleLine } from '../support/daemons/orders.js';
 import { until } from '../support/until.js';
 
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
@@ -30,7 +32,7 @@ after(async () => {
 });
 
 let daemons: Daemons;
-let alice: CommandContext;
+let alice: ServiceParts;
 let port: number;
 let began: number;
 
@@ -56,7 +58,7 @@ async function serve(): Promise<void> {
   const server = await serveApplications({
     address: { host: HOST, port, address: `${HOST}:${port}`, tls: false },
     context: {
-      commands: alice,
+      service: new Service(alice),
       requests: new ClientRequests(clock),
       announcements: new Announcements(clock),
     },
@@ -67,7 +69,7 @@ async function serve(): Promise<void> {
   closers.push(() => server.close());
 }
 
-const order = (line: object) => handleCommand(alice, line, nobody()) as Promise<OperationResult>;
+const order = (line: object) => handleLine(alice, line, nobody()) as Promise<OperationResult>;
 
 before(async () => {
   ({ daemons } = await shared.make());

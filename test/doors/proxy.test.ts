@@ -15,7 +15,8 @@ import { connect } from '#src/library/connect.js';
 import { printId } from '#src/protocol/key-share.js';
 import { secretText } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
-import type { CommandContext } from '#src/service/commands.js';
+import type { ServiceParts } from '#src/service/parts.js';
+import { Service } from '#src/service/service.js';
 import { freePort, HOST } from '../network/node.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
 import { TestAuthority } from '../support/network/certs.js';
@@ -53,7 +54,7 @@ test('curl, the package and a client of AWS sign through nginx', { skip, timeout
     address: { host: HOST, port: 0, address: HOST, tls: true },
     identity: await cluster.issue(['localhost']),
     context: {
-      commands: alice as unknown as CommandContext,
+      service: new Service(alice as unknown as ServiceParts),
       requests: new ClientRequests(systemClock),
       announcements: new Announcements(systemClock),
     },

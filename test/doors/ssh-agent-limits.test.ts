@@ -12,16 +12,18 @@ import { MpcError } from '#src/core/errors.js';
 import { Connections } from '#src/doors/ssh/connections.js';
 import { SshAgent } from '#src/doors/ssh-agent.js';
 import { inForce } from '#src/party/key-ring.js';
-import { type CommandContext, handleCommand } from '#src/service/commands.js';
+import type { ServiceParts } from '#src/service/parts.js';
 import type { OperationResult, Status } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
+import { handleLine } from '../support/daemons/orders.js';
 import { toBeSigned } from '../support/programs/ssh.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 const notices: string[] = [];
-let commands: CommandContext;
+let commands: ServiceParts;
 let agent: SshAgent;
 let path: string;
 let blob: Uint8Array;
@@ -31,14 +33,14 @@ before(async () => {
   await daemons.start('bob');
   const alice = await daemons.start('alice');
   commands = { ...alice, approvals: alice.waiting, status: async () => ({}) as Status };
-  const { keyId } = (await handleCommand(
+  const { keyId } = (await handleLine(
     commands,
     { do: 'keygen', kinds: ['ssh'] },
     nobody(),
   )) as OperationResult;
   blob = keyBlob(inForce(alice.keystore.key(fromHex(keyId!)!)!).sharing.publicKey.toBytes());
   path = join(daemons.homes.folderOf('alice'), 'agent.sock');
-  agent = await SshAgent.listen({ socket: path }, commands, (what) => notices.push(what));
+  agent = await SshAgent.listen({ socket: path }, new Service(commands), (what) => notices.push(what));
 });
 after(async () => {
   await agent.close();

@@ -6,7 +6,6 @@ import { Secret } from '#src/core/bytes.js';
 import { encodeAs } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { answerKms, describeKmsError } from '#src/doors/http/kms.js';
-import type { EventSink } from '#src/party/events.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Client, Clients, clientsSchema, keyNamed, newClient } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
@@ -22,10 +21,10 @@ const TEN_MINUTES = 600_000;
 /** An operation that is understood at once, and ends as `outcome`. Counts how often it is begun. */
 function operation(id: string, outcome: Promise<OperationResult>) {
   const begun: string[] = [];
-  const act = (emit: EventSink): Promise<OperationResult> => {
+  const act = async () => {
     begun.push(id);
-    emit({ event: 'request', party: 'alice', id, from: 'alice', operation: 'sign', summary: '' });
-    return outcome;
+    outcome.catch(() => {});
+    return { id, outcome };
   };
   return { act, begun };
 }

@@ -18,7 +18,7 @@ import { isOperation } from '#src/party/operations/table.js';
 import { factsOf } from '#src/party/sharing-facts.js';
 import { fingerprint, recipientFromPem } from '#src/protocol/backup/recipient.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { type CommandContext, handleCommand } from '#src/service/commands.js';
+import type { ServiceParts } from '#src/service/parts.js';
 import {
   COMMANDS,
   type CommandName,
@@ -36,6 +36,7 @@ import {
   signContent,
   undecided,
 } from '../support/daemons/daemons.js';
+import { handleLine } from '../support/daemons/orders.js';
 import { isSigned, recoveredKey } from '../support/protocol/signatures.js';
 import { itemOf } from '../support/storage/stores.js';
 import { until } from '../support/until.js';
@@ -48,7 +49,7 @@ const { signal } = new AbortController();
 const status = async () => ({ event: 'status', party: 'alice' }) as Status;
 
 /** The daemon of alice, and the key that she shares with bob. */
-let alice: CommandContext;
+let alice: ServiceParts;
 let daemons: Daemons;
 let sharing: Sharing;
 let key: ReturnType<typeof factsOf>;
@@ -71,7 +72,7 @@ async function carryOut(
     signal: until = signal,
   }: { emit?: (event: PartyEvent) => void; signal?: AbortSignal } = {},
 ): Promise<Result> {
-  const result = await handleCommand(alice, { do: name, ...order }, { emit, signal: until });
+  const result = await handleLine(alice, { do: name, ...order }, { emit, signal: until });
   const received = JSON.parse(JSON.stringify(result));
   // The status of these tests is no whole one: it is described, and compared with its schema, elsewhere.
   if (name !== 'status') schemaOf(name).parse(received);
@@ -186,7 +187,7 @@ test('an order that no command understands is refused', async () => {
     { do: 'sign', items, receiver: 'a'.repeat(81) },
   ])
     await assert.rejects(
-      handleCommand(alice, line, { emit: () => assert.fail('it has begun'), signal }),
+      handleLine(alice, line, { emit: () => assert.fail('it has begun'), signal }),
       {
         code: 'USAGE',
         message: /^the daemon does not understand this command: /,
@@ -269,7 +270,7 @@ test('requests, reject: a flood of one peer is short to read, and rejected at on
   const flooded = await (await shared.make()).daemons.start('alice', { approval });
   const command = { ...flooded, approvals: manual, status };
   const run = async (line: object) =>
-    JSON.parse(JSON.stringify(await handleCommand(command, line, { emit: () => {}, signal })));
+    JSON.parse(JSON.stringify(await handleLine(command, line, { emit: () => {}, signal })));
   const message = new Uint8Array(16 * 1024);
   for (let count = 0; count < 15; count++)
     void flooded.daemon.receive(

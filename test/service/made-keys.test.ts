@@ -7,14 +7,17 @@ import { fromHex, randomBytes, Secret } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { encode } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
+import type { OperationName } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Client, Clients, kindsOf } from '#src/service/clients/clients.js';
 import { MAX_MADE, writeClients } from '#src/service/clients/clients-file.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
-import { type CommandContext, handleCommand } from '#src/service/commands.js';
+import type { ServiceParts } from '#src/service/parts.js';
 import type { OperationResult } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
 import { type Daemons, DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
+import { handleLine } from '../support/daemons/orders.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());
@@ -29,17 +32,20 @@ before(async () => {
   await daemons.startAll();
 });
 
-const commands = (): CommandContext => ({ ...daemons.at('alice') }) as unknown as CommandContext;
-const operator = (line: object) => handleCommand(commands(), line, nobody()) as Promise<OperationResult>;
+const commands = (): ServiceParts => ({ ...daemons.at('alice') }) as unknown as ServiceParts;
+const operator = (line: object) => handleLine(commands(), line, nobody()) as Promise<OperationResult>;
 const add = (name: string, kinds?: KindName[]): Client =>
   commands().clients.add({ name, keys: [given], may: ['sign', 'keygen'], kinds });
 
 function sessionOf({ accessKeyId }: Client): ClientSession {
   const shared = { requests: new ClientRequests(systemClock), announcements: new Announcements(systemClock) };
-  return new ClientSession({ commands: commands(), ...shared }, commands().clients.withId(accessKeyId)!);
+  return new ClientSession(
+    { service: new Service(commands()), ...shared },
+    commands().clients.withId(accessKeyId)!,
+  );
 }
 
-const ask = async (client: Client, operation: string, order: object): Promise<OperationResult> =>
+const ask = async (client: Client, operation: OperationName, order: object): Promise<OperationResult> =>
   await (await sessionOf(client).ask(operation, { ...order })).outcome;
 const idsOf = (client: Client): string[] => sessionOf(client).keys.map(({ keyId }) => printId(keyId));
 const items = [{ message: 'aGk=' }];

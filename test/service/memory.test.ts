@@ -24,11 +24,7 @@ const ask = (
   id: string,
   act: () => Promise<OperationResult>,
   order = {},
-) =>
-  requests.ask(client, { id, order }, (emit) => {
-    emit({ event: 'request', party: 'alice', id, from: 'alice', operation: 'sign', summary: '' });
-    return act();
-  });
+) => requests.ask(client, { id, order }, async () => ({ id, outcome: act() }));
 
 test('an ended request holds its answer, and nothing of its order', async () => {
   const requests = new ClientRequests(new TestClock());

@@ -11,13 +11,15 @@ import { systemClock } from '#src/core/clock.js';
 import { MpcError } from '#src/core/errors.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { answerKms } from '#src/doors/http/kms.js';
+import { isOperation } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Client, keyNamed, PERMISSIONS, type Permission } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
-import { type CommandContext, handleCommand } from '#src/service/commands.js';
 import { describeStatus } from '#src/service/describe.js';
+import type { ServiceParts } from '#src/service/parts.js';
 import { COMMANDS, type CommandResult, type OperationResult, type Status } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import {
@@ -28,6 +30,7 @@ import {
   nobody,
   recordsOf,
 } from '../support/daemons/daemons.js';
+import { handleLine } from '../support/daemons/orders.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -42,22 +45,22 @@ const ITEMS = [{ kind: 'text', message: 'aGk=' }];
 
 let daemons: Daemons;
 /** Alice approves everything. At bob, whose clients these are, requests wait for a decision. */
-let alice: CommandContext;
-let bob: CommandContext;
+let alice: ServiceParts;
+let bob: ServiceParts;
 let folder: string;
 /** Ids of the clients' key, and of another one. */
 let quick: string;
 let treasury: string;
 
-function commandsOf(self: string, approvals: ManualApprovals): CommandContext {
+function commandsOf(self: string, approvals: ManualApprovals): ServiceParts {
   const started = daemons.at(self);
   const party = { certificateExpires: new Date(), peerFacts: () => ({ up: true }) as never };
   const sources = { ...started, party, version: '0.0.0', since: new Date(), approval: 'manual' };
   return { ...started, approvals, status: async () => describeStatus(sources) };
 }
 
-const order = (at: CommandContext, line: object, signal?: AbortSignal) =>
-  handleCommand(at, line, nobody(signal)) as Promise<OperationResult>;
+const order = (at: ServiceParts, line: object, signal?: AbortSignal) =>
+  handleLine(at, line, nobody(signal)) as Promise<OperationResult>;
 
 before(async () => {
   ({ daemons } = await shared.make());
@@ -82,14 +85,17 @@ let clients = 0;
 function clientWith(may: readonly Permission[], kinds?: KindName[], commands = bob): ClientSession {
   const client = commands.clients.add({ name: `bot-${++clients}`, keys: ['quick'], may: [...may], kinds });
   const requests = new ClientRequests(systemClock);
-  return new ClientSession({ commands, requests, announcements: new Announcements(systemClock) }, client);
+  return new ClientSession(
+    { service: new Service(commands), requests, announcements: new Announcements(systemClock) },
+    client,
+  );
 }
 
 /** Alice's requests wait at bob: to sign with `quick`, to sign with `treasury`, and to make a key. */
 async function threeRequests(name: string) {
   const end = new AbortController();
   const ask = (line: object) =>
-    handleCommand(alice, line, { ...nobody(end.signal), client: name }).catch((error: MpcError) => error);
+    handleLine(alice, line, { ...nobody(end.signal), client: name }).catch((error: MpcError) => error);
   const outcome = ask({ do: 'sign', key: 'quick', items: ITEMS });
   await until(() => bob.approvals.waiting.length === 1, 'the first request');
   const rest = [ask({ do: 'sign', key: 'treasury', items: ITEMS }), ask({ do: 'keygen' })];
@@ -115,11 +121,11 @@ test('a client with all rights is refused every other command and operation', as
   const given: readonly string[] = [...PERMISSIONS, 'keys', 'public-key'];
   for (const name of [...Object.keys(COMMANDS), 'constructor'].filter((each) => !given.includes(each)))
     await assert.rejects(bot.run(name, { key: 'quick' }), { code: 'FORBIDDEN' }, name);
-  for (const name of ['approvals', 'delete', 'import', 'reshare', 'terms'])
+  for (const name of ['approvals', 'delete', 'import', 'reshare', 'terms'] as const)
     await assert.rejects(bot.ask(name, { key: 'quick' }), { code: 'FORBIDDEN' }, name);
   const idle = clientWith([]);
   for (const name of PERMISSIONS) {
-    const asked = name in COMMANDS ? idle.run(name, {}) : idle.ask(name, {});
+    const asked = isOperation(name) ? idle.ask(name, {}) : idle.run(name, {});
     await assert.rejects(asked, { code: 'FORBIDDEN' }, name);
   }
   const dryRun = { KeyId: 'alias/quick', Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256', DryRun: true };
@@ -265,7 +271,7 @@ test('the reason of a rejection names no other key', async () => {
   const commands = { ...alice, ...started };
   const client = started.clients.add({ name: 'shop', keys: [printId(sharing.keyId)], may: ['sign'] });
   const context = {
-    commands,
+    service: new Service(commands),
     requests: new ClientRequests(systemClock),
     announcements: new Announcements(systemClock),
   };

@@ -1,6 +1,6 @@
 /**
  * The machine of one party: a disk that stays, and daemons that live and die on it. Everything of a daemon is real, but
- * for what src/doors/serve.ts gives it: time, network, disk and chance come from the world.
+ * for what src/daemon/host.ts gives it: time, network, disk and chance come from the world.
  */
 
 import type { ClusterConfig } from '#src/config/cluster.js';
@@ -11,18 +11,11 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { PolicyApprovals } from '#src/daemon/approvals/policy-approvals.js';
+import { assemble, cutOff } from '#src/daemon/assemble.js';
 import type { DaemonContext } from '#src/daemon/context.js';
-import { encodeControl } from '#src/daemon/control-messages.js';
-import { Daemon } from '#src/daemon/daemon.js';
-import { Backups } from '#src/daemon/keys/backups.js';
-import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
+import type { Daemon } from '#src/daemon/daemon.js';
 import { Recorder } from '#src/daemon/recorder.js';
-import { KeyLocks } from '#src/daemon/requests/key-lock.js';
-import { RunningOperations } from '#src/daemon/requests/running-operations.js';
-import { cutOff } from '#src/doors/serve.js';
 import type { PartyEvent } from '#src/party/events.js';
-import { KeyRing } from '#src/party/key-ring.js';
 import type { SessionContext } from '#src/party/session.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
@@ -146,10 +139,8 @@ export class Machine {
       fatal: (error) => isAlive() && fatal(self, error),
       pause: later,
     });
-    const record = (event: AuditEvent): void => recorder.record(event);
-    const sync = (): void => recorder.sync();
-    record({ event: 'opened', party: self, version: '0.0.0' });
-    for (const ended of [...requests.unfinished].map(cutOff(self))) record(ended);
+    recorder.record({ event: 'opened', party: self, version: '0.0.0' });
+    for (const ended of [...requests.unfinished].map(cutOff(self))) recorder.record(ended);
 
     const sessions = new Sessions(self, (to, message) => wires.send(self, to, message, listener));
     const listener: Listener = {
@@ -161,7 +152,6 @@ export class Machine {
       control: (from, subject, body) => isAlive() && daemon.receive(from, subject, body),
       lost: (peer, error) => isAlive() && daemon.lost(peer, error),
     });
-    const pool = new PresignaturePool(clock);
     const compute = inlineCompute(world.dice.bytes);
     const audit = {
       head: { n: this.disk.log.length, hash: '' },
@@ -171,61 +161,41 @@ export class Machine {
       approvalPolicy: undefined,
       isVoid: (setup: string) => requests.isVoid(setup),
     };
-    const emit = (event: PartyEvent): void => world.tell(self, () => describe(event));
-    const context: DaemonContext = {
-      self,
-      cluster,
-      store,
-      keys: new KeyRing(store, { audit, record, sync, emit }, (keyId) => daemon.keyChanged(keyId)),
-      audit,
-      record,
-      synced: () => recorder.synced(),
-      sync,
-      locks: new KeyLocks({ self, clock, maxMillis: 2 * OPERATION_MILLIS }),
-      backups: new Backups(undefined, self, recorder),
-      // No approval policy is installed: the approvers of the scenario decide.
-      policyApprovals: new PolicyApprovals(
-        { self, cluster, store, audit, record, sync, emit, clock },
-        this.#folder(isAlive),
-        new ManualApprovals(clock, REQUEST_MILLIS),
-      ),
-      pool,
-      running: new RunningOperations(clock),
-      compute,
-      isUp: (peer) => wires.isUp(self, peer),
-      fingerprintOf: (name) =>
-        name === self || wires.isUp(self, name) ? toHex(hash('certificate', [name])) : undefined,
-      post: (to, subject, body) => {
-        void recorder
-          .synced()
-          .then(async () => {
-            if (isAlive()) await router.sendControlMessage(to, subject, encodeControl(subject, body));
-          })
-          .catch(() => {});
-      },
-      during: async ({ curve, policy }, signal, act) => {
-        const timeout = new AbortController();
-        const late = () => timeout.abort(new MpcError('TIMEOUT', 'the operation took too long'));
-        using _timer = clock.after(OPERATION_MILLIS, late);
-        return await act({
-          ...{ cluster, authority: 'the authority', curve, policy, multiplication, compute },
-          withSession: this.distort(
-            hasRealSessions ? (options, body) => withSession(router, options, body) : sessions.run,
-          ),
-          random: world.dice.bytes,
-          signal: AbortSignal.any([signal, end.signal, timeout.signal]),
-        });
-      },
-      emit,
-      signal: end.signal,
-      clock,
-      random: world.dice.bytes,
-      settings: { presignatures, requestTimeoutMillis: REQUEST_MILLIS },
-    };
     const warn = ({ reason }: { readonly reason?: string }) => world.tell(self, `warns: ${reason}`);
-    const daemon = new Daemon({
-      context,
-      approval: this.#options.approval(self, clock),
+    const { daemon, context } = assemble({
+      ...{ self, store, audit, recorder, clock },
+      folder: this.#folder(isAlive),
+      settings: { presignatures, requestTimeoutMillis: REQUEST_MILLIS, backup: undefined },
+      operationMillis: OPERATION_MILLIS,
+      // No approval policy is installed: the approvers of the scenario decide.
+      waiting: new ManualApprovals(clock, REQUEST_MILLIS),
+      approval: () => this.#options.approval(self, clock),
+      peers: {
+        cluster,
+        compute,
+        isUp: (peer) => wires.isUp(self, peer),
+        fingerprintOf: (name) =>
+          name === self || wires.isUp(self, name) ? toHex(hash('certificate', [name])) : undefined,
+        send: async (to, subject, body) => {
+          if (isAlive()) await router.sendControlMessage(to, subject, body);
+        },
+        during: async ({ curve, policy }, signal, act) => {
+          const timeout = new AbortController();
+          const late = () => timeout.abort(new MpcError('TIMEOUT', 'the operation took too long'));
+          using _timer = clock.after(OPERATION_MILLIS, late);
+          return await act({
+            ...{ cluster, authority: 'the authority', curve, policy, multiplication, compute },
+            withSession: this.distort(
+              hasRealSessions ? (options, body) => withSession(router, options, body) : sessions.run,
+            ),
+            random: world.dice.bytes,
+            signal: AbortSignal.any([signal, end.signal, timeout.signal]),
+          });
+        },
+      },
+      emit: (event) => world.tell(self, () => describe(event)),
+      signal: end.signal,
+      random: world.dice.bytes,
       version: '0.0.0',
       logger: { debug() {}, info() {}, warn, error: warn },
       fatal: (error) => isAlive() && fatal(self, error),

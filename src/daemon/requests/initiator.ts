@@ -6,7 +6,7 @@
 import type { PersonalApproval } from '../../approvals/assertion.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
-import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { PartyEvent } from '../../party/events.js';
 import type { Outcome } from '../../party/operations/operation.js';
@@ -59,7 +59,7 @@ export class Initiator {
   /** By the id of each of their requests, also of those that have ended. */
   readonly #series = new Map<string, RequestSeries>();
   /** Requests that may be open at each peer. */
-  readonly #open = new Map<PartyName, Map<string, ValidRequest>>();
+  readonly #openAt = new Map<PartyName, Map<string, ValidRequest>>();
   /** How many requests in a row have failed because of each peer. */
   readonly #failures = new Map<PartyName, number>();
   readonly #scheduler: Scheduler;
@@ -92,42 +92,59 @@ export class Initiator {
     return this.#failures.get(peer) ?? 0;
   }
 
+  /** Reads a request of this party as its peers will. Throws `USAGE` for too long a request, and as {@link validateRequest} does. */
+  async read(content: Request): Promise<ValidRequest> {
+    if (this.#stopping) throw this.#stopping;
+    const asked = describeRequest(this.#context.self, content);
+    if (asked.bytes > MAX_REQUEST_BYTES) throw tooLong();
+    return await validateRequest(this.#context, asked);
+  }
+
+  /** Records the request, and asks all participants for approval. The caller must pass the result to {@link run}. */
+  open(request: ValidRequest, caller: Caller): RequestSeries {
+    const series = new RequestSeries(this.#series);
+    try {
+      this.#open(request, caller, series);
+      return series;
+    } catch (error) {
+      series[Symbol.dispose]();
+      throw error;
+    }
+  }
+
   /**
-   * Has all participants approve `content`, and carries it out. If some of them fail and others can take their place, the
-   * others are asked, unless a person has rejected it. Throws what ends it: a rejection, the loss of a peer, an error of the
-   * operation, the time-out of requests, or the end of the caller.
+   * Carries out the open request of `series` once all have approved it. If some participants fail and others can take their
+   * place, the others are asked, unless a person has rejected the request. Throws what ends the series: a rejection, the loss
+   * of a peer, an error of the operation, the time-out of requests, or the end of the caller.
    */
-  async ask(content: Request, caller: Caller): Promise<Outcome> {
-    using series = new RequestSeries(this.#series);
+  async run(series: RequestSeries): Promise<Outcome> {
+    using _ = series;
     const { failed } = series;
-    for (let next = content; ; ) {
+    for (;;) {
+      const own = series.open;
+      invariant(own, 'a request has run twice');
       const { size } = failed;
       try {
-        return await this.#carryOut(next, caller, series);
+        return await this.#carryOut(own, series);
       } catch (error) {
-        const other = failed.size > size ? otherwise(caller, failed) : undefined;
+        const other = failed.size > size ? otherwise(own.caller, failed) : undefined;
         if (other === undefined) throw error;
-        next = other;
+        this.#open(await this.read(other), own.caller, series);
       }
     }
   }
 
-  /** Adds to `series` the request, and the peers because of which another quorum may be asked. */
-  async #carryOut(content: Request, caller: Caller, series: RequestSeries): Promise<Outcome> {
+  #open(request: ValidRequest, caller: Caller, series: RequestSeries): void {
     const { self, record, settings, pool, signal, clock, policyApprovals } = this.#context;
-    if (this.#stopping) throw this.#stopping;
-    const asked = describeRequest(self, content);
-    if (asked.bytes > MAX_REQUEST_BYTES) throw tooLong();
-    const request = await validateRequest(this.#context, asked);
     if (this.#stopping) throw this.#stopping;
     if (series.rejection) throw series.rejection;
     caller.signal.throwIfAborted();
-    const { id, operation } = request;
+    const { id, operation, content } = request;
     const own = new OwnRequest(request, caller, clock.now(), clock.millis(), self);
     const kind = operation.presignatures?.(content);
     if (kind !== undefined && settings.presignatures > 0) pool.want(kind);
     record(requestedRecord(request));
-    series.add(id, own.peers, policyApprovals.open(id, operation.name));
+    series.add(own, policyApprovals.open(id, operation.name));
     if (!policyApprovals.isInForce) {
       record({ event: 'decided', id, decision: 'approved', by: 'asker' });
       own.approved.add(self);
@@ -137,10 +154,25 @@ export class Initiator {
       whenAborted(each, (reason) => own.end(reason)),
     );
     const expiry = clock.after(settings.requestTimeoutMillis, () => this.#expire(own));
+    own.unwatch = () => {
+      for (const timer of [expiry, ...own.absences.values()]) timer[Symbol.dispose]();
+      for (const stop of stopListening) stop();
+    };
     try {
       this.#tell(own, requestEvent(self, request));
       for (const peer of own.peers) this.#announce(peer);
       if (!own.approved.has(self)) void this.#waitForPeople(own);
+    } catch (cause) {
+      // The request is on record, so its end must be recorded, too.
+      own.end(asMpcError(cause));
+    }
+  }
+
+  /** Adds to `series` the peers because of which another quorum may be asked. */
+  async #carryOut(own: OwnRequest, series: RequestSeries): Promise<Outcome> {
+    const { self, record } = this.#context;
+    const { id, facts } = own.request;
+    try {
       const outcome = await this.#scheduler.run(own);
       this.#ended(own);
       for (const peer of own.peers) this.#failures.delete(peer);
@@ -151,10 +183,10 @@ export class Initiator {
       this.#ended(own, error);
       if (!own.isRejected) record(failureRecord(id, error));
       if (series.rejection) throw error;
-      throw this.#blame(own, withRemovalHint(error, self, request.facts.key), series.failed);
+      throw this.#blame(own, withRemovalHint(error, self, facts.key), series.failed);
     } finally {
-      for (const timer of [expiry, ...own.absences.values()]) timer[Symbol.dispose]();
-      for (const stop of stopListening) stop();
+      own.unwatch();
+      series.open = undefined;
       this.#own.delete(id);
       this.#scheduler.changed();
       this.#condition.changed();
@@ -221,7 +253,7 @@ export class Initiator {
 
   /** `peer` has restarted, and has forgotten everything. */
   lost(peer: PartyName, error: MpcError): void {
-    this.#open.delete(peer);
+    this.#openAt.delete(peer);
     for (const own of this.#own.values()) {
       for (const peers of [own.asked, own.approved, own.awaited]) peers.delete(peer);
       if (!own.peers.includes(peer)) continue;
@@ -238,8 +270,8 @@ export class Initiator {
   }
 
   /**
-   * Gives up a request that waits for `peer`, if others can carry it out. What people have approved waits on: they would have
-   * to approve the request to others once more.
+   * Gives up a request that waits for `peer`, if others can carry it out. Keeps a request that people have approved: another
+   * quorum would need their approval again.
    */
   #replace(own: OwnRequest, peer: PartyName, error: MpcError): void {
     const { isUp, policyApprovals } = this.#context;
@@ -296,7 +328,7 @@ export class Initiator {
 
   /** The request `id` is over at `from`. Another one can take its place. */
   ended(from: PartyName, id: string): void {
-    this.#open.get(from)?.delete(id);
+    this.#openAt.get(from)?.delete(id);
     this.#announce(from);
   }
 
@@ -316,8 +348,8 @@ export class Initiator {
   /** Tells `peer` of the requests that it does not know, the oldest first, as long as it has room for them. */
   #announce(peer: PartyName): void {
     if (!this.#context.isUp(peer)) return;
-    const open = this.#open.get(peer) ?? new Map<string, ValidRequest>();
-    this.#open.set(peer, open);
+    const open = this.#openAt.get(peer) ?? new Map<string, ValidRequest>();
+    this.#openAt.set(peer, open);
     /** Clients that have their share of the room. */
     const served = new Set<string>();
     for (const { id, request, peers, asked } of this.#own.values()) {
@@ -383,14 +415,14 @@ const tooLong = (): MpcError =>
     hint: 'stop the daemons and run `sign` at all parties of the quorum: that signs longer messages',
   });
 
-const rejected = (peer: PartyName, reason = 'it gives no reason', person?: string): MpcError =>
+const rejected = (peer: PartyName, reason = 'no reason is given', person?: string): MpcError =>
   new MpcError('REJECTED', `${peer} does not take part: ${reason}`, {
     culprits: [peer],
     hint: person === undefined ? `ask those who run ${peer}` : `ask ${person} why`,
   });
 
 const unknown = (peer: PartyName): MpcError =>
-  new MpcError('PEER_ABORTED', `${peer} does not take part in it, or no longer`, {
+  new MpcError('PEER_ABORTED', `${peer} does not take part in the request, or no longer`, {
     culprits: [peer],
     hint: `see the audit log of ${peer}`,
   });

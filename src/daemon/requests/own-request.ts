@@ -12,8 +12,6 @@ import type { ValidRequest } from './validate-request.js';
 
 /** Who has asked this daemon. */
 export interface Caller {
-  /** The client in whose name it asks. */
-  readonly client?: string | undefined;
   readonly emit: EventSink;
   /** Aborted when the caller has gone or gives up. */
   readonly signal: AbortSignal;
@@ -59,6 +57,8 @@ export class OwnRequest extends OpenRequest {
   readonly peers: readonly PartyName[];
   /** The timers that wait for lost peers: one for each, however often it is lost. */
   readonly absences = new Map<PartyName, Disposable>();
+  /** Removes the timer and the listeners that can end the request. */
+  unwatch: () => void = () => {};
 
   constructor(
     readonly request: ValidRequest,

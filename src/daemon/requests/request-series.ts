@@ -3,12 +3,15 @@
  * rejection of any of these requests ends the whole series, also one that arrives after the next quorum was asked.
  */
 import type { MpcError, PartyName } from '../../core/errors.js';
+import type { OwnRequest } from './own-request.js';
 
 export class RequestSeries implements Disposable {
   /** The peers because of which another quorum may be asked. */
   readonly failed = new Set<PartyName>();
   /** Id of the latest request. */
   last = '';
+  /** The latest request, until it has ended. */
+  open: OwnRequest | undefined;
   /** Set when a person has rejected one of the requests, and this party has checked the proof. */
   rejection: MpcError | undefined;
   readonly #byId: Map<string, RequestSeries>;
@@ -20,8 +23,13 @@ export class RequestSeries implements Disposable {
   }
 
   /** Adds the next request. `approvals` takes the decisions of people on it, and is disposed with the series. */
-  add(id: string, peers: readonly PartyName[], approvals: Disposable): void {
+  add(own: OwnRequest, approvals: Disposable): void {
+    const {
+      peers,
+      request: { id },
+    } = own;
     this.last = id;
+    this.open = own;
     this.#requests.set(id, { peers, approvals });
     this.#byId.set(id, this);
   }

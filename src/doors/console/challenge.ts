@@ -4,7 +4,7 @@ import { approvalChallenge, type PersonalApproval } from '../../approvals/assert
 import { enrolmentId, passkeyField, personField } from '../../approvals/people.js';
 import { MpcError } from '../../core/errors.js';
 import type { DaemonContext } from '../../daemon/context.js';
-import { parse } from '../../service/commands.js';
+import { parse } from '../../service/parse.js';
 
 const schema = z.union([
   z.strictObject({ id: z.string().regex(/^[0-9a-f]{64}$/), decision: z.enum(['approved', 'rejected']) }),

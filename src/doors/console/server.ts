@@ -18,7 +18,8 @@ import { asMpcError, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
-import { type CommandContext, handleCommand } from '../../service/commands.js';
+import type { User } from '../../service/parts.js';
+import type { Service } from '../../service/service.js';
 import { listFolder, readText } from '../../storage/files/files.js';
 import { HttpServer, type TlsIdentity } from '../http/http-server.js';
 import { challengeFor } from './challenge.js';
@@ -36,14 +37,14 @@ const WAIT_MILLIS = 25_000;
 /** News are looked for so often while somebody waits for them. */
 const LOOK_MILLIS = 1_000;
 
-/** What the page can have done. A person proves each of them with a passkey. */
-const DECISIONS: readonly string[] = ['give-approval', 'enrol'];
+/** The commands of the page. A person proves each with a passkey. */
+const DECISIONS = ['give-approval', 'enrol'] as const;
 
 export interface ConsoleOptions {
   readonly address: ConsoleAddress;
   readonly identity?: TlsIdentity | undefined;
   readonly sessions: Sessions;
-  readonly commands: CommandContext;
+  readonly service: Service;
   /** Told of an error of this program. */
   readonly failed: (error: Error) => void;
 }
@@ -56,9 +57,9 @@ export function serveConsole(options: ConsoleOptions): Promise<HttpServer> {
 
 type Call = Context<{ Bindings: HttpBindings }>;
 
-function appOf({ address: { origin }, sessions, commands, failed }: ConsoleOptions, strangers: Strangers) {
+function appOf({ address: { origin }, sessions, service, failed }: ConsoleOptions, strangers: Strangers) {
   const app = new Hono<{ Bindings: HttpBindings }>();
-  const news = new News(commands);
+  const news = new News(service);
 
   app.use(
     secureHeaders({
@@ -120,13 +121,13 @@ function appOf({ address: { origin }, sessions, commands, failed }: ConsoleOptio
     return call.body(state, 200, JSON_TYPE);
   });
   app.get('/requests/:id', async (call) =>
-    answer(call, await run(call, 'request', { id: call.req.param('id') })),
+    answer(call, await service.run('request', { id: call.req.param('id') }, userOf(call))),
   );
-  app.post('/challenge', async (call) => answer(call, challengeFor(commands.context, await orderIn(call))));
+  app.post('/challenge', async (call) => answer(call, challengeFor(service.context, await orderIn(call))));
   app.post('/:command', async (call) => {
-    const command = call.req.param('command');
-    if (!DECISIONS.includes(command)) return refuse('the console cannot do this');
-    return answer(call, await run(call, command, await orderIn(call)));
+    const command = DECISIONS.find((name) => name === call.req.param('command'));
+    if (command === undefined) return refuse('the console has no such command');
+    return answer(call, await service.run(command, await orderIn(call), userOf(call)));
   });
   app.notFound(() => refuse('there is nothing at this path'));
   app.onError((error, call) => {
@@ -140,11 +141,10 @@ function appOf({ address: { origin }, sessions, commands, failed }: ConsoleOptio
       code === 'FORBIDDEN' ? 403 : code === 'BUG' ? 500 : 400,
     );
   });
-
-  const run = (call: Call, command: string, order: object): Promise<object> =>
-    handleCommand(commands, { ...order, do: command }, { emit: () => {}, signal: call.req.raw.signal });
   return app;
 }
+
+const userOf = (call: Call): User => ({ emit: () => {}, signal: call.req.raw.signal });
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 
@@ -172,15 +172,15 @@ function* pages(): Iterable<readonly [path: string, page: { readonly type: strin
 
 /** The state of the daemon, for all who look at it. */
 class News {
-  readonly #commands: CommandContext;
+  readonly #service: Service;
   #looked = Number.NEGATIVE_INFINITY;
   #look = Promise.resolve();
   /** Counts the changes, so that a page can say what it has seen. */
   #change = 0;
   #state = '';
 
-  constructor(commands: CommandContext) {
-    this.#commands = commands;
+  constructor(service: Service) {
+    this.#service = service;
   }
 
   /**
@@ -188,7 +188,7 @@ class News {
    * `check` throws.
    */
   async after(seen: number, signal: AbortSignal, check: () => void): Promise<string> {
-    const { clock } = this.#commands.context;
+    const { clock } = this.#service.context;
     const end = clock.millis() + WAIT_MILLIS;
     for (;;) {
       if (clock.millis() - this.#looked >= LOOK_MILLIS) {
@@ -204,7 +204,7 @@ class News {
   }
 
   async #renew(): Promise<void> {
-    const state = asciiJson(await stateOf(this.#commands));
+    const state = asciiJson(await stateOf(this.#service));
     if (state === this.#state) return;
     this.#state = state;
     this.#change += 1;

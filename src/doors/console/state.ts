@@ -1,9 +1,9 @@
 /** What the console shows, but for the messages of requests. The page in ./page draws it. */
 import { asMpcError } from '../../core/errors.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
-import type { CommandContext } from '../../service/commands.js';
 import { describeRequests } from '../../service/describe.js';
 import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
+import type { Service } from '../../service/service.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 
 /** So many requests of one asker are shown, so that none can hide what others ask for. */
@@ -26,18 +26,18 @@ export interface ConsoleState {
   readonly records: readonly AuditRecord[];
 }
 
-export async function stateOf(commands: CommandContext): Promise<ConsoleState> {
-  const { context, daemon } = commands;
-  const { links, ...status } = await commands.status();
+export async function stateOf(service: Service): Promise<ConsoleState> {
+  const { context, daemon } = service;
+  const { links, ...status } = await service.status();
   const requests = describeRequests(daemon, context.self);
   const shown = requests.filter(
     (request, index) => requests.slice(0, index).filter(({ from }) => from === request.from).length < SHOWN,
   );
-  const { text: _, ...approvals } = describeApprovalPolicy(commands);
+  const { text: _, ...approvals } = describeApprovalPolicy(service);
   return {
     // Round trips change all the time.
     status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
-    requests: shown.map((request) => ({ ...request, explanation: explanationOf(commands, request) })),
+    requests: shown.map((request) => ({ ...request, explanation: explanationOf(service, request) })),
     moreRequests: requests.length - shown.length,
     approvals,
     records: context.audit.newest.map(withoutText),
@@ -48,10 +48,10 @@ export async function stateOf(commands: CommandContext): Promise<ConsoleState> {
 const withoutText = (record: AuditRecord): AuditRecord =>
   record.event === 'approval-policy' ? { ...record, text: '', approvals: undefined } : record;
 
-function explanationOf(commands: CommandContext, { id }: RequestDescription): ShownRequest['explanation'] {
-  if (!commands.context.policyApprovals.isInForce) return undefined;
+function explanationOf(service: Service, { id }: RequestDescription): ShownRequest['explanation'] {
+  if (!service.context.policyApprovals.isInForce) return undefined;
   try {
-    return explain(commands, { id });
+    return explain(service, { id });
   } catch (error) {
     // This party has not read the request yet, or has no approval policy.
     if (asMpcError(error).code === 'BUG') throw error;

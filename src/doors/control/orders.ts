@@ -2,43 +2,73 @@
  * Carries out the orders of the control socket, and adds the short fields of party/one-message.ts. Clients do not come this way:
  * their rights are checked on `items`, and their lists have no whole messages.
  */
+import { MpcError } from '../../core/errors.js';
+import { quoted } from '../../core/untrusted.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
 import type { Daemon } from '../../daemon/daemon.js';
-import type { Caller } from '../../daemon/requests/own-request.js';
 import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import { hashFields, messageFields, SignatureTeller } from '../../party/one-message.js';
-import { type CommandContext, handleCommand } from '../../service/commands.js';
-import type { CommandResult, OperationResult, RequestDescription } from '../../service/schemas.js';
+import { isOperation, type OperationName } from '../../party/operations/table.js';
+import { isCommand } from '../../service/commands.js';
+import { ORDER_HINT } from '../../service/parse.js';
+import type { User } from '../../service/parts.js';
+import type { CommandName, OperationResult, RequestDescription } from '../../service/schemas.js';
+import type { Service } from '../../service/service.js';
 
 type Order = Readonly<Record<string, unknown>>;
 
-/** Returns the result of the order. Throws what {@link handleCommand} throws. */
-export async function handleOrder(commands: CommandContext, line: unknown, caller: Caller): Promise<object> {
-  const order = (line ?? {}) as Order;
-  if (order.do === 'sign' && order.message !== undefined && order.items === undefined)
-    return await signMessage(commands, order, caller);
+const fieldsOf = (line: unknown): Order => (typeof line === 'object' ? { ...line } : {});
+
+/** Whether other parties have to approve what `line` asks for. */
+export function mayWait(line: unknown): boolean {
+  const { do: name } = fieldsOf(line);
+  return typeof name === 'string' && isOperation(name);
+}
+
+/** Carries out `{ do: NAME, ...order }`. Throws `USAGE` for an unknown command or a faulty order, and what the command throws. */
+export async function handleOrder(service: Service, line: unknown, user: User): Promise<object> {
+  const { do: name, ...order } = fieldsOf(line);
+  if (name === 'sign' && order.message !== undefined && order.items === undefined)
+    return await signMessage(service, order, user);
+  if (typeof name === 'string' && isOperation(name)) return await operate(service, name, order, user);
+  if (typeof name === 'string' && isCommand(name)) return await run(service, name, order, user);
+  const what = typeof name === 'string' ? `there is no command ${quoted(name)}` : 'do names no command';
+  throw new MpcError('USAGE', `the daemon does not understand this command: ${what}`, { hint: ORDER_HINT });
+}
+
+async function operate<N extends OperationName>(
+  service: Service,
+  name: N,
+  order: Order,
+  user: User,
+): Promise<OperationResult<N>> {
+  // Only the operator can open the control socket, and may order everything.
+  const { outcome } = await service.ask(name, order, { ...user, authorise: (whole) => whole });
+  return await outcome;
+}
+
+async function run(service: Service, name: CommandName, order: Order, user: User): Promise<object> {
+  if (name === 'reject') return { ...(await service.run(name, order, user)), id: order.id };
+  if (name !== 'requests' && name !== 'request') return await service.run(name, order, user);
   // The answer waits for the disk, and a listed request may end in that time.
-  const open = order.do === 'requests' || order.do === 'request' ? openRequests(commands.daemon) : undefined;
-  const result = await handleCommand(commands, line, caller);
-  if (order.do === 'reject') return { ...result, id: order.id };
-  if (open === undefined) return result;
-  if (order.do === 'requests')
-    return { ...result, requests: withMessages(open, (result as CommandResult<'requests'>).requests) };
-  return { ...result, request: withMessages(open, [(result as CommandResult<'request'>).request])[0] };
+  const open = openRequests(service.daemon);
+  if (name === 'requests') {
+    const result = await service.run(name, order, user);
+    return { ...result, requests: withMessages(open, result.requests) };
+  }
+  const result = await service.run(name, order, user);
+  return { ...result, request: withMessages(open, [result.request])[0] };
 }
 
 /** Only an order with `message` is answered with the event and the field `signature`. */
 async function signMessage(
-  commands: CommandContext,
+  service: Service,
   { message, ...order }: Order,
-  { emit, signal }: Caller,
+  { emit, signal }: User,
 ): Promise<object> {
   const teller = new SignatureTeller();
-  const line = { ...order, items: [{ message }] };
-  const result = (await handleCommand(commands, line, {
-    emit: teller.before(emit),
-    signal,
-  })) as OperationResult;
+  const user = { emit: teller.before(emit), signal };
+  const result = await operate(service, 'sign', { ...order, items: [{ message }] }, user);
   const event = teller.eventOf(result);
   if (event === undefined) return result;
   emit(event);

@@ -20,7 +20,7 @@ import { type Order, orderSchema } from '../../service/clients/clients.js';
 import { isForClients } from '../../service/clients/rights.js';
 import { type Place, Room } from '../../service/clients/room.js';
 import { ClientSession, type ClientsContext } from '../../service/clients/session.js';
-import { parse } from '../../service/commands.js';
+import { parse } from '../../service/parse.js';
 import { AuthenticationError, checkSignature, clientOf, isBearer, type Signed } from './authenticate.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
 import { answerKms, attemptOf, describeKmsError, INTERNAL, TARGET_HEADER } from './kms.js';
@@ -118,8 +118,8 @@ function appOf(
   limits: ApiLimits,
   strangers: Strangers,
 ): Hono<Env> {
-  const { clients } = context.commands;
-  const { clock } = context.commands.context;
+  const { clients } = context.service;
+  const { clock } = context.service.context;
   const replays = new ReplayGuard(clock);
   const answered = new Room(limits);
   const idle = new Strangers({ most: limits.strangers, millis: IDLE_MILLIS });

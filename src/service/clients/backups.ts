@@ -14,8 +14,9 @@ import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { exists, readText } from '../../storage/files/files.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { parse } from '../commands.js';
 import { describeBackup } from '../describe.js';
+import { parse } from '../parse.js';
+import type { CommandResult } from '../schemas.js';
 import type { Order } from './clients.js';
 import type { Run } from './rights.js';
 import type { ClientView } from './view.js';
@@ -27,7 +28,7 @@ export const clientBackupField = backupField.pick({ to: true }).partial().option
 export const clientBackupOrder = z.strictObject({ key: keyField, backup: clientBackupField });
 
 /** Where the backup goes. Throws `FORBIDDEN` when `backup` chooses anything else, or the settings name no folder. */
-export function checkBackup({ client, commands }: ClientView, backup: unknown): BackupFolder {
+export function checkBackup({ client, service }: ClientView, backup: unknown): BackupFolder {
   const refused = (what: string, hint: string): MpcError =>
     new MpcError('FORBIDDEN', `the client ${client.name} may not ${what}`, { hint });
   if (typeof backup === 'object' && backup !== null && 'file' in backup)
@@ -36,7 +37,7 @@ export function checkBackup({ client, commands }: ClientView, backup: unknown): 
       'leave `file` out: the settings of the daemon name a folder',
     );
   const { to } = parse(clientBackupOrder, { backup }).backup ?? {};
-  const { folder } = commands.context.backups;
+  const { folder } = service.context.backups;
   if (folder === undefined)
     throw refused(
       'have a backup made: the settings name no folder for it',
@@ -60,8 +61,12 @@ function fingerprintIn(text: string): string | undefined {
 }
 
 /** Backs up the share in force of one of the client's keys, unless its backup is in the folder already. */
-export async function backUpFor(view: ClientView, { backup, ...asked }: Order, run: Run): Promise<object> {
-  const { self, signal } = view.commands.context;
+export async function backUpFor(
+  view: ClientView,
+  { backup, ...asked }: Order,
+  run: Run<'backup'>,
+): Promise<CommandResult<'backup'>> {
+  const { self, signal } = view.service.context;
   const folder = checkBackup(view, backup);
   const wanted = parse(clientBackupOrder, asked).key;
   using _turn = await folder.turn.enter(signal);

@@ -6,8 +6,9 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, describeError, type ErrorDescription, MpcError } from '../../core/errors.js';
-import type { EventSink } from '../../party/events.js';
+import type { OperationName } from '../../party/operations/table.js';
 import type { OperationResult } from '../schemas.js';
+import type { Asked } from '../service.js';
 import { Room, type RoomLimits } from './room.js';
 
 /** How long the end of a request is remembered, and a message that was announced. */
@@ -16,16 +17,18 @@ export const REMEMBERED_MILLIS = 10 * 60_000;
 /** For all clients together: of open requests, of remembered answers, and of announced messages. One client gets half. */
 const LIMITS: RoomLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
 
-/** Carries out a request. Emits an event `request` with the id that all parties give it, once it is understood. */
-type Act = (emit: EventSink) => Promise<OperationResult>;
+/** Asks the parties. */
+type Act<N extends OperationName> = () => Promise<Asked<N>>;
 
 /** How a request has ended. An error itself would hold the whole request, through its cause and its stack. */
-type End = { readonly result: OperationResult } | { readonly error: ErrorDescription };
+type End<N extends OperationName = OperationName> =
+  | { readonly result: OperationResult<N> }
+  | { readonly error: ErrorDescription };
 
 /** A request that is open or remembered. */
-export class ClientRequest {
+export class ClientRequest<N extends OperationName = OperationName> {
   /** The promise of its result; after its end, the {@link End} as JSON. */
-  #state: Promise<OperationResult> | string;
+  #state: Promise<OperationResult<N>> | string;
   /** Those who wait for its end. */
   readonly #waiting = new Set<() => void>();
 
@@ -33,14 +36,14 @@ export class ClientRequest {
     /** Its access key id: another client may get the name of one that was removed. */
     readonly client: string,
     readonly id: string,
-    outcome: Promise<OperationResult>,
+    outcome: Promise<OperationResult<N>>,
   ) {
     this.#state = outcome;
   }
 
-  get outcome(): Promise<OperationResult> {
+  get outcome(): Promise<OperationResult<N>> {
     if (typeof this.#state !== 'string') return this.#state;
-    const end: End = JSON.parse(this.#state);
+    const end: End<N> = JSON.parse(this.#state);
     return 'result' in end
       ? Promise.resolve(end.result)
       : Promise.reject(new MpcError(end.error.code, end.error.message, end.error));
@@ -50,7 +53,7 @@ export class ClientRequest {
    * The outcome, or `undefined` when that takes longer than so many milliseconds. `Promise.race` would leave something behind
    * at each call, for as long as the request is open.
    */
-  within(clock: Clock, millis: number): Promise<OperationResult | undefined> {
+  within(clock: Clock, millis: number): Promise<OperationResult<N> | undefined> {
     if (typeof this.#state === 'string') return this.outcome;
     return new Promise((resolve) => {
       const ended = (): void => {
@@ -108,7 +111,12 @@ export class ClientRequests {
    * Has `act` carry out `order`, unless `client` has asked for the same and the answer is to come, or was a signature or a
    * rejection. Throws what ends the request before it is understood.
    */
-  async ask(client: string, order: object, act: Act): Promise<ClientRequest> {
+  ask<N extends OperationName>(client: string, order: object, act: Act<N>): Promise<ClientRequest<N>> {
+    // An order names its operation, so an equal order has the same type of result.
+    return this.#ask(client, order, act) as Promise<ClientRequest<N>>;
+  }
+
+  async #ask(client: string, order: object, act: Act<OperationName>): Promise<ClientRequest> {
     const text = JSON.stringify(order);
     const name = `${client} ${createHash('sha256').update(text).digest('hex')}`;
     const same = this.#byOrder.get(name);
@@ -127,15 +135,8 @@ export class ClientRequests {
     }
   }
 
-  async #begin(client: string, act: Act): Promise<ClientRequest> {
-    let understood = (_id: string): void => {};
-    const named = new Promise<string>((resolve) => {
-      understood = resolve;
-    });
-    const outcome = act((event) => {
-      if (event.event === 'request') understood(event.id);
-    });
-    const id = await Promise.race([named, outcome.then(() => named)]);
+  async #begin(client: string, act: Act<OperationName>): Promise<ClientRequest> {
+    const { id, outcome } = await act();
     const request = new ClientRequest(client, id, outcome);
     this.#byId.set(id, request);
     return request;

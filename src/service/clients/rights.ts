@@ -7,8 +7,9 @@ import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import { parse } from '../commands.js';
-import { COMMANDS, type CommandName, type CommandResult, type Status } from '../schemas.js';
+import { isCommand } from '../commands.js';
+import { parse } from '../parse.js';
+import { COMMANDS, type CommandName, type CommandResult } from '../schemas.js';
 import { backUpFor, checkBackup } from './backups.js';
 import {
   allowsKind,
@@ -35,11 +36,16 @@ interface OperationRight extends Right {
 }
 
 /** Carries out an order of one command, in the name of the client. */
-export type Run = (order: object) => Promise<object>;
+export type Run<N extends CommandName> = (order: object) => Promise<CommandResult<N>>;
+type RunAny = <N extends CommandName>(name: N, order: object) => Promise<CommandResult<N>>;
 
-interface CommandRight extends Right {
+interface CommandRight<N extends CommandName> extends Right {
   /** What the client is answered. Throws for an order that the client may not give. */
-  readonly answer: (view: ClientView, asked: Order, run: Run) => object | Promise<object>;
+  readonly answer: (
+    view: ClientView,
+    asked: Order,
+    run: Run<N>,
+  ) => CommandResult<N> | Promise<CommandResult<N>>;
 }
 
 const OPERATION_RIGHTS: Readonly<Record<OperationName, OperationRight | typeof NEVER>> = {
@@ -55,10 +61,10 @@ const OPERATION_RIGHTS: Readonly<Record<OperationName, OperationRight | typeof N
   terms: NEVER,
 };
 
-const COMMAND_RIGHTS: Readonly<Record<CommandName, CommandRight | typeof NEVER>> = {
+const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NEVER } = {
   keys: { needs: 'nothing', answer: listKeys },
   'public-key': { needs: 'nothing', answer: (view, asked, run) => run(onOwnKey(view, asked)) },
-  status: { needs: 'status', answer: async (view, asked, run) => view.status((await run(asked)) as Status) },
+  status: { needs: 'status', answer: async (view, asked, run) => view.status(await run(asked)) },
   requests: { needs: 'requests', answer: listRequests },
   approve: { needs: 'approve', answer: approve },
   reject: { needs: 'reject', answer: reject },
@@ -84,15 +90,8 @@ export const isForClients = (name: string): boolean =>
     ([each, right]) => each === name && right !== NEVER,
   );
 
-/** The line of `name` in a table. Throws `FORBIDDEN` unless the client has that right. */
-function rightOf<R extends Right>(
-  table: Readonly<Record<string, R | typeof NEVER>>,
-  client: Client,
-  name: string,
-): R {
-  if (!Object.hasOwn(table, name))
-    throw forbidden(client, printable(name, 80), 'there is no such command: see GET /v1/openapi.json');
-  const right = table[name];
+/** Returns `right`, which is the line of `name` in a table. Throws `FORBIDDEN` unless the client has that right. */
+function granted<R extends Right>(right: R | typeof NEVER, client: Client, name: string): R {
   if (right === NEVER)
     throw forbidden(
       client,
@@ -107,12 +106,12 @@ function rightOf<R extends Right>(
  * The order of an operation as the client may give it. Throws `FORBIDDEN` for what it may not do, `USAGE` for a key that it
  * does not have.
  */
-export const permitted = (view: ClientView, operation: string, asked: Order): Order =>
-  rightOf(OPERATION_RIGHTS, view.client, operation).order(view, asked);
+export const permitted = (view: ClientView, operation: OperationName, asked: Order): Order =>
+  granted(OPERATION_RIGHTS[operation], view.client, operation).order(view, asked);
 
 /** Throws `FORBIDDEN` unless the client may give the operation at all. */
 export const checkRight = (client: Client, operation: OperationName): void =>
-  void rightOf(OPERATION_RIGHTS, client, operation);
+  void granted(OPERATION_RIGHTS[operation], client, operation);
 
 /**
  * Throws `FORBIDDEN` unless the client may name the key. AWS's service makes a key first and names it later. So a client that
@@ -126,12 +125,21 @@ export function checkNaming(client: Client, { keyId, terms }: ListedKey): void {
 }
 
 /** The answer to a command, as far as the client may give and see it. Throws as {@link permitted} does. */
-export const answerCommand = async (
+export async function answerCommand(
   view: ClientView,
   command: string,
   asked: Order,
-  run: Run,
-): Promise<object> => await rightOf(COMMAND_RIGHTS, view.client, command).answer(view, asked, run);
+  run: RunAny,
+): Promise<object> {
+  const { client } = view;
+  if (!isCommand(command))
+    throw forbidden(client, printable(command, 80), 'there is no such command: see GET /v1/openapi.json');
+  const answer = <N extends CommandName>(name: N) =>
+    granted<CommandRight<N>>(COMMAND_RIGHTS[name], client, name).answer(view, asked, (order) =>
+      run(name, order),
+    );
+  return await answer(command);
+}
 
 const onOwnKey = (view: ClientView, asked: Order): Order => ({
   ...asked,
@@ -154,7 +162,7 @@ function signing(view: ClientView, asked: Order): Order {
 /** Leaves `backup` out: the daemon backs up each refreshed share to the folder of its settings. */
 function refreshing(view: ClientView, { backup, ...asked }: Order): Order {
   if (backup !== undefined) {
-    rightOf(COMMAND_RIGHTS, view.client, 'backup');
+    granted(COMMAND_RIGHTS.backup, view.client, 'backup');
     checkBackup(view, backup);
   }
   return onOwnKey(view, asked);
@@ -162,13 +170,13 @@ function refreshing(view: ClientView, { backup, ...asked }: Order): Order {
 
 function listKeys(view: ClientView, asked: Order): CommandResult<'keys'> {
   const { after } = parse(COMMANDS.keys.order, asked);
-  return { event: 'keys', party: view.commands.context.self, ...view.describeKeys(view.keys, after) };
+  return { event: 'keys', party: view.service.context.self, ...view.describeKeys(view.keys, after) };
 }
 
 function listRequests(view: ClientView, asked: Order): CommandResult<'requests'> {
   const { from } = parse(COMMANDS.requests.order, asked);
   const requests = view.requests().filter((each) => from === undefined || each.from === from);
-  return { event: 'requests', party: view.commands.context.self, requests };
+  return { event: 'requests', party: view.service.context.self, requests };
 }
 
 /** Throws the same for a request that the client does not see as for one that there is not. */
@@ -177,30 +185,29 @@ function checkSeen(view: ClientView, id: string): void {
 }
 
 /** To approve a signing is to have something signed: so its kinds must be the client's, too. */
-function approve(view: ClientView, asked: Order, run: Run): Promise<object> {
-  const { client, commands } = view;
+function approve(view: ClientView, asked: Order, run: Run<'approve'>): Promise<CommandResult<'approve'>> {
+  const { client, service } = view;
   const { id } = parse(COMMANDS.approve.order, asked);
   checkSeen(view, id);
-  const content = commands.daemon.participant.list().find(({ request }) => request.id === id)
-    ?.request.content;
+  const content = service.daemon.participant.list().find(({ request }) => request.id === id)?.request.content;
   if (content?.operation !== 'sign') return run({ id });
   const other = content.items.find(({ kind }) => !allowsKind(client, content.key, kind));
   if (other !== undefined) throw forbidden(client, `approve ${other.kind}, but ${client.kinds.join(', ')}`);
   return run({ id });
 }
 
-async function reject(view: ClientView, asked: Order, run: Run): Promise<object> {
+async function reject(view: ClientView, asked: Order, run: Run<'reject'>): Promise<CommandResult<'reject'>> {
   const order = parse(COMMANDS.reject.order, asked);
   if ('id' in order) {
     checkSeen(view, order.id);
     return await run(order);
   }
-  const { self } = view.commands.context;
-  const waiting = new Set(view.commands.approvals.waiting);
+  const { self } = view.service.context;
+  const waiting = new Set(view.service.approvals.waiting);
   const ids = view
     .requests()
     .filter(({ id, from }) => from === order.from && from !== self && waiting.has(id))
     .map(({ id }) => id);
   await Promise.all(ids.map((id) => run({ id, reason: order.reason })));
-  return { event: 'rejected', party: self, ids } satisfies CommandResult<'reject'>;
+  return { event: 'rejected', party: self, ids };
 }

@@ -1,4 +1,4 @@
-/** What a client can have done, whichever protocol it speaks. */
+/** The actions of an authenticated client, for both HTTPS and KMS. */
 import { randomUUID } from 'node:crypto';
 import { anyOf } from '../../core/abort-signal.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -6,13 +6,15 @@ import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
-import type { EventSink } from '../../party/events.js';
 import { KeyDates } from '../../party/key-dates.js';
 import { digestsOf, itemOrder } from '../../party/operations/sign.js';
+import type { OperationName } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { type CommandContext, handleCommand, parse } from '../commands.js';
+import { parse } from '../parse.js';
+import type { Asker, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
+import type { Service } from '../service.js';
 import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clients.js';
 import { dryRun } from './dry-run.js';
 import { identifyKind } from './identify.js';
@@ -25,7 +27,7 @@ const ANSWER_MILLIS = 10_000;
 
 /** What the sessions of all clients share. */
 export interface ClientsContext {
-  readonly commands: CommandContext;
+  readonly service: Service;
   readonly requests: ClientRequests;
   readonly announcements: Announcements;
 }
@@ -39,7 +41,7 @@ export class ClientSession {
 
   constructor(context: ClientsContext, client: Client) {
     this.#context = context;
-    this.#view = new ClientView(context.commands, client);
+    this.#view = new ClientView(context.service, client);
     this.client = client;
   }
 
@@ -48,7 +50,7 @@ export class ClientSession {
   }
 
   get clock(): Clock {
-    return this.#context.commands.context.clock;
+    return this.#context.service.context.clock;
   }
 
   /** When this party got each of the keys. */
@@ -63,33 +65,42 @@ export class ClientSession {
 
   /** The result of a command that needs nobody's approval, as far as the client may see it. */
   run(command: string, asked: Order): Promise<object> {
-    return answerCommand(this.#view, command, asked, (order) => this.#carryOut(command, order));
+    return answerCommand(this.#view, command, asked, async (name, order) => {
+      using user = this.#user();
+      try {
+        return await this.#context.service.run(name, order, user);
+      } catch (error) {
+        throw withoutOtherKeys(error);
+      }
+    });
   }
 
   /** Throws what would keep this party from asking that `item` is signed with the key. */
   async checkSigning({ keyId }: StoredKey, { item }: Announced): Promise<void> {
     const order = permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
     try {
-      await dryRun(this.#context.commands.context, this.client.name, order);
+      await dryRun(this.#context.service, this.client.name, order);
     } catch (error) {
       throw withoutOtherKeys(error);
     }
   }
 
   /** Asks all participants for an operation on keys, or joins the same request made before. */
-  async ask(operation: string, asked: Order): Promise<ClientRequest> {
-    return await this.#ask(operation, permitted(this.#view, operation, asked));
+  async ask<N extends OperationName>(operation: N, asked: Order): Promise<ClientRequest<N>> {
+    return await this.#ask(operation, asked, (order) => permitted(this.#view, operation, order));
   }
 
   /** Asks for a new key, even if a request for an equal one is open. */
-  async make(asked: Order): Promise<ClientRequest> {
-    return await this.#ask('keygen', permitted(this.#view, 'keygen', asked), randomUUID());
+  async make(asked: Order): Promise<ClientRequest<'keygen'>> {
+    return await this.#ask('keygen', asked, (order) => permitted(this.#view, 'keygen', order), randomUUID());
   }
 
   /** Asks for the first name of a key that the client has made. */
-  async name(key: StoredKey, name: string): Promise<ClientRequest> {
-    checkNaming(this.client, key);
-    return await this.#ask('terms', { key: printId(key.keyId), name });
+  async name(key: StoredKey, name: string): Promise<ClientRequest<'terms'>> {
+    return await this.#ask('terms', { key: printId(key.keyId), name }, (order) => {
+      checkNaming(this.client, key);
+      return order;
+    });
   }
 
   /** Whether any key of this party has that name. Throws `FORBIDDEN` unless `keygen` would tell the client so, too. */
@@ -99,7 +110,10 @@ export class ClientSession {
   }
 
   /** The result of a request, or `undefined` when it is not there within `millis`. */
-  async answerTo(request: ClientRequest, millis = ANSWER_MILLIS): Promise<OperationResult | undefined> {
+  async answerTo<N extends OperationName>(
+    request: ClientRequest<N>,
+    millis = ANSWER_MILLIS,
+  ): Promise<OperationResult<N> | undefined> {
     return await request.within(this.clock, millis);
   }
 
@@ -164,40 +178,53 @@ export class ClientSession {
   }
 
   /** Orders with different labels are different requests. */
-  #ask(operation: string, order: Order, label?: string): Promise<ClientRequest> {
-    return this.#context.requests.ask(
-      this.client.accessKeyId,
-      { operation, order, label },
-      async (emit) => (await this.#carryOut(operation, order, emit)) as OperationResult,
-    );
+  #ask<N extends OperationName>(
+    operation: N,
+    asked: Order,
+    authorise: Asker['authorise'],
+    label?: string,
+  ): Promise<ClientRequest<N>> {
+    const { service, requests } = this.#context;
+    // A repetition must be allowed, too. It is found by the allowed order, whichever name it has for the key.
+    const order = authorise(asked);
+    return requests.ask(this.client.accessKeyId, { operation, order, label }, async () => {
+      const user = this.#user();
+      const failed = (error: unknown): never => {
+        user[Symbol.dispose]();
+        throw withoutOtherKeys(error);
+      };
+      try {
+        const maker = operation === 'keygen' ? service.clients.makerFor(this.client) : undefined;
+        const { id, outcome } = await service.ask(operation, order, { ...user, maker, authorise });
+        return { id, outcome: outcome.catch(failed).finally(user[Symbol.dispose]) };
+      } catch (error) {
+        return failed(error);
+      }
+    });
   }
 
   get #store(): Keystore {
-    return this.#context.commands.context.store;
+    return this.#context.service.context.store;
   }
 
   #digestsOf(key: StoredKey, item: object): Promise<string[]> {
-    return digestsOf(parse(itemOrder, item), key, this.#context.commands.context.cluster);
+    return digestsOf(parse(itemOrder, item), key, this.#context.service.context.cluster);
   }
 
-  /** The request goes on when the client hangs up. It ends when the client is removed, and with the daemon. */
-  async #carryOut(command: string, order: object, emit: EventSink = () => {}): Promise<object> {
-    const { commands } = this.#context;
-    using ending = anyOf(commands.context.signal, commands.clients.removalOf(this.client));
-    ending.signal.throwIfAborted();
-    // Last, so that nothing in the order can name another command.
-    const line = { ...order, do: command };
-    try {
-      const maker = command === 'keygen' ? commands.clients.makerFor(this.client) : undefined;
-      return await handleCommand(commands, line, {
-        emit,
-        signal: ending.signal,
-        client: this.client.name,
-        maker,
-      });
-    } catch (error) {
-      throw withoutOtherKeys(error);
+  /** The client as the service knows it. Its orders go on when it hangs up, and end with its removal or with the daemon. */
+  #user(): User & Disposable {
+    const { context, clients } = this.#context.service;
+    const ending = anyOf(context.signal, clients.removalOf(this.client));
+    if (ending.signal.aborted) {
+      ending[Symbol.dispose]();
+      throw ending.signal.reason;
     }
+    return {
+      emit: () => {},
+      signal: ending.signal,
+      client: this.client.name,
+      [Symbol.dispose]: ending[Symbol.dispose],
+    };
   }
 }
 

@@ -3,8 +3,8 @@ import { MpcError } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
-import type { CommandContext } from '../commands.js';
 import { describeBackups, describeKeys, describeRequests } from '../describe.js';
+import type { ServiceParts } from '../parts.js';
 import type { RequestDescription, Status } from '../schemas.js';
 import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 
@@ -13,12 +13,12 @@ const MAX_TOLD = 20;
 
 export class ClientView {
   constructor(
-    readonly commands: CommandContext,
+    readonly service: ServiceParts,
     readonly client: Client,
   ) {}
 
   get keys(): readonly ListedKey[] {
-    return keysOf(this.client, this.commands.context.store);
+    return keysOf(this.client, this.service.context.store);
   }
 
   /** The client's key with that name or whole id; without `wanted` the only one that it was given. Throws `USAGE`, the same for all other keys. */
@@ -26,7 +26,7 @@ export class ClientView {
     const { client } = this;
     const [only, another] = client.keys;
     const name = wanted ?? (only !== undefined && another === undefined ? printId(only) : undefined);
-    const key = name === undefined ? undefined : keyNamed(client, this.commands.context.store, name);
+    const key = name === undefined ? undefined : keyNamed(client, this.service.context.store, name);
     if (key !== undefined) return key;
     const what =
       name === undefined ? 'the order does not name the key' : 'the client has no key of that name or id';
@@ -37,13 +37,13 @@ export class ClientView {
 
   /** The first of `listed` whose ids come after `after`, without the places of their backups. */
   describeKeys(listed: readonly ListedKey[], after?: string): Pick<Status, 'keys' | 'moreKeys'> {
-    const { keys, moreKeys } = describeKeys(this.commands.context.store, listed, after);
+    const { keys, moreKeys } = describeKeys(this.service.context.store, listed, after);
     return { keys: keys.map((key) => ({ ...key, backups: [] })), moreKeys };
   }
 
   /** The open requests that the client sees. One without a key, such as `keygen`, is seen by the client that made it only. */
   requests(): readonly RequestDescription[] {
-    const { context, daemon } = this.commands;
+    const { context, daemon } = this.service;
     const isOwnKey = this.#isOwnKey();
     // The name of a client is the word of the party that asks.
     const seen = describeRequests(daemon, context.self).filter(
@@ -74,7 +74,7 @@ export class ClientView {
       requests: requests.length,
       waitingHere: requests.filter(({ waitingFor }) => waitingFor.includes(whole.party)).length,
       ...this.describeKeys(keys.filter(({ terms }) => terms.state !== 'archived')),
-      backups: describeBackups(this.commands.daemon.coverage.missing(keys), keys.length),
+      backups: describeBackups(this.service.daemon.coverage.missing(keys), keys.length),
       presignatures: whole.presignatures.filter(isOwnKey),
       audit: whole.audit,
     };

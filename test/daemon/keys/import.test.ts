@@ -10,7 +10,6 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { operationOf, type Request } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { handleCommand } from '#src/service/commands.js';
 import { describeKey } from '#src/service/describe.js';
 import type { Status } from '#src/service/schemas.js';
 import { policyFile } from '../../support/approvals/approvals.js';
@@ -24,6 +23,7 @@ import {
   settled,
   signContent,
 } from '../../support/daemons/daemons.js';
+import { handleLine } from '../../support/daemons/orders.js';
 import { errorAt, type Intercept, valuesOf } from '../../support/protocol/memory-network.js';
 import { assertSignature } from '../../support/protocol/signatures.js';
 import { Searched, soughtOf } from '../../support/secrets/secret-search.js';
@@ -51,7 +51,7 @@ async function order(daemons: Daemons, self: PartyName, fields: object) {
   const { waiting: approvals, ...daemon } = daemons.at(self);
   const status = async () => ({}) as Status;
   const caller = { emit: daemon.context.emit, signal: new AbortController().signal };
-  const result = await handleCommand({ ...daemon, approvals, status }, { do: 'import', ...fields }, caller);
+  const result = await handleLine({ ...daemon, approvals, status }, { do: 'import', ...fields }, caller);
   await settled();
   return result as { readonly keyId: string };
 }

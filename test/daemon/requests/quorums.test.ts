@@ -1,4 +1,5 @@
 // Any two of three can sign: a party that rejects, is absent or fails does not keep the others from it.
+
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { type Clock, systemClock } from '#src/core/clock.js';
@@ -7,7 +8,6 @@ import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import type { RunContext } from '#src/party/operations/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
-import { handleCommand } from '#src/service/commands.js';
 import type { Status } from '#src/service/schemas.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
@@ -21,6 +21,7 @@ import {
   shareFacts,
   undecided,
 } from '../../support/daemons/daemons.js';
+import { handleLine } from '../../support/daemons/orders.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
@@ -33,7 +34,7 @@ async function signers(daemons: Daemons, quorum?: readonly PartyName[]): Promise
   const context = { ...daemons.at('alice'), approvals, status: async () => ({}) as Status };
   const order = { do: 'sign', items: [{ message: 'aGVsbG8=' }], quorum, receiver: 'all' };
   const { signal } = new AbortController();
-  const result = await handleCommand(context, order, { emit: () => {}, signal });
+  const result = await handleLine(context, order, { emit: () => {}, signal });
   return (result as { readonly receivers: readonly string[] }).receivers;
 }
 

@@ -1,5 +1,6 @@
 // Control messages that no honest daemon would send, or not at that time. They must not end a daemon, repeat an operation,
 // block a key for good, or fill the log.
+
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
@@ -21,7 +22,6 @@ import type { Request } from '#src/party/operations/table.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import { handleCommand } from '#src/service/commands.js';
 import type { Status } from '#src/service/schemas.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
@@ -40,6 +40,7 @@ import {
   type TestDaemon,
   undecided,
 } from '../../support/daemons/daemons.js';
+import { handleLine } from '../../support/daemons/orders.js';
 import { garbled, type Intercept } from '../../support/protocol/memory-network.js';
 import { itemOf } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
@@ -268,7 +269,7 @@ describe('a request that was approved', () => {
     const approvals = new ManualApprovals(systemClock, 1_000);
     const command = { ...bob, approvals, status: async () => ({}) as Status };
     const order = { do: 'reject', id: toHex(id), reason: 'a mistake' };
-    return handleCommand(command, order, nobody());
+    return handleLine(command, order, nobody());
   };
 
   for (const state of ['before it begins', 'while it runs'])

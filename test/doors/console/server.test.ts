@@ -76,7 +76,7 @@ test('nothing of the daemon is shown without a session, and a session decides no
   assert.equal(status, 200);
   assert.equal(JSON.parse(body).state.status.party, 'alice');
   for (const command of ['sign', 'keygen', 'approve', 'reject', 'add-client', 'console', 'session2'])
-    assert.match((await ask(`/${command}`, { method: 'POST', headers, body: {} })).body, /cannot do this/);
+    assert.match((await ask(`/${command}`, { method: 'POST', headers, body: {} })).body, /no such command/);
 });
 
 test('a body with a field twice is refused', async () => {

@@ -12,20 +12,13 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { PolicyApprovals } from '#src/daemon/approvals/policy-approvals.js';
+import { assemble, cutOff } from '#src/daemon/assemble.js';
 import type { DaemonContext } from '#src/daemon/context.js';
-import { encodeControl } from '#src/daemon/control-messages.js';
-import { Daemon } from '#src/daemon/daemon.js';
-import { Backups } from '#src/daemon/keys/backups.js';
-import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
+import type { Daemon } from '#src/daemon/daemon.js';
 import { Recorder } from '#src/daemon/recorder.js';
-import { KeyLocks } from '#src/daemon/requests/key-lock.js';
 import type { Caller } from '#src/daemon/requests/own-request.js';
-import { RunningOperations } from '#src/daemon/requests/running-operations.js';
-import { cutOff } from '#src/doors/serve.js';
 import type { TransportLogger } from '#src/network/log.js';
 import type { PartyEvent } from '#src/party/events.js';
-import { KeyRing } from '#src/party/key-ring.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import type { Outcome, PresignatureKind, ShareFacts } from '#src/party/operations/operation.js';
 import type { SignRequest } from '#src/party/operations/sign.js';
@@ -33,7 +26,6 @@ import type { Request } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { Clients } from '#src/service/clients/clients.js';
 import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
-import type { AuditEvent } from '#src/storage/audit/record.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
@@ -127,66 +119,40 @@ export class Daemons {
       },
     });
     const session = homes.session(self, party);
-    const pool = new PresignaturePool(clock);
     const fatal = (error: MpcError): void => {
       if (!end.signal.aborted) faults.push(error);
     };
-    const recorder = new Recorder({ log: audit, fatal, pause: () => turn() });
-    const record = (event: AuditEvent): void => recorder.record(event);
-    const sync = (): void => recorder.sync();
-    const emit = (event: PartyEvent): void => void events.push(event);
     const waiting = new ManualApprovals(clock, requestTimeoutMillis);
-    const policyApprovals = new PolicyApprovals(
-      { self, cluster: session.cluster, store: keystore, audit, record, sync, emit, clock },
-      folderOnDisk(homes.folderOf(self)),
-      waiting,
-    );
-    if (settings.policy !== undefined) policyApprovals.install(settings.policy);
-    policyApprovals.isInForce = policyApprovals.file.policy !== undefined;
-    const context: DaemonContext = {
-      self,
-      cluster: session.cluster,
+    const assembled = assemble({
+      ...{ self, audit, waiting, fatal, clock },
       store: keystore,
-      audit,
-      signal: end.signal,
-      clock,
-      random: randomBytes,
-      settings: { presignatures, requestTimeoutMillis },
-      record,
-      synced: () => recorder.synced(),
-      sync,
-      keys: new KeyRing(keystore, { audit, record, sync, emit }, (keyId) => daemon?.keyChanged(keyId)),
-      compute: party.compute,
-      backups: new Backups(settings.backup, self, recorder),
-      policyApprovals,
-      locks: new KeyLocks({ self, clock, maxMillis: 180_000 }),
-      pool,
-      running: new RunningOperations(clock),
-      isUp: (peer) => this.#running.has(peer),
-      fingerprintOf: (name) => (name === self || this.#running.has(name) ? testFingerprint(name) : undefined),
-      post: (to, subject, body) => {
-        const encoded = encodeControl(subject, body);
-        void recorder
-          .synced()
-          .then(() => party.router.sendControlMessage(to, subject, encoded))
-          .catch(() => {});
+      folder: folderOnDisk(homes.folderOf(self)),
+      recorder: new Recorder({ log: audit, fatal, pause: () => turn() }),
+      settings: { presignatures, requestTimeoutMillis, backup: settings.backup },
+      operationMillis: 90_000,
+      peers: {
+        cluster: session.cluster,
+        compute: party.compute,
+        isUp: (peer) => this.#running.has(peer),
+        fingerprintOf: (name) =>
+          name === self || this.#running.has(name) ? testFingerprint(name) : undefined,
+        send: (to, subject, body) => party.router.sendControlMessage(to, subject, body),
+        during: ({ curve, policy }, signal, act) =>
+          act({ ...session, curve, policy, signal: AbortSignal.any([signal, end.signal]) }),
       },
-      during: (kind, signal, act) =>
-        act({
-          ...session,
-          curve: kind.curve,
-          policy: kind.policy,
-          signal: AbortSignal.any([signal, end.signal]),
-        }),
-      emit,
-    };
-    daemon = new Daemon({
-      context,
-      approval: policyApprovals.isInForce ? (...asked) => policyApprovals.wait(...asked) : approval,
+      approval(policyApprovals) {
+        if (settings.policy !== undefined) policyApprovals.install(settings.policy);
+        policyApprovals.isInForce = policyApprovals.file.policy !== undefined;
+        return policyApprovals.isInForce ? (...asked) => policyApprovals.wait(...asked) : approval;
+      },
+      emit: (event) => void events.push(event),
+      signal: end.signal,
+      random: randomBytes,
       version: '0.0.0',
       logger: { ...silent, warn: ({ reason }) => settings.warned?.(reason ?? '') },
-      fatal,
     });
+    const { context } = assembled;
+    daemon = assembled.daemon;
     const clients = new Clients(keystore);
     const started: TestDaemon = {
       self,

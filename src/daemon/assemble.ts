@@ -1,0 +1,116 @@
+/**
+ * Puts a daemon together. Network, disk, time and chance are given to it, so the simulation runs the same daemon as `serve`.
+ */
+import type { ClusterConfig } from '../config/cluster.js';
+import type { Settings } from '../config/settings.js';
+import type { PartyName } from '../core/errors.js';
+import { KeyRing } from '../party/key-ring.js';
+import type { AuditLog } from '../storage/audit/log.js';
+import type { AuditEvent } from '../storage/audit/record.js';
+import type { UnfinishedRequest } from '../storage/audit/request-tracker.js';
+import type { Approval } from './approvals/approval-request.js';
+import type { ManualApprovals } from './approvals/manual-approvals.js';
+import { PolicyApprovals, type StateFolder } from './approvals/policy-approvals.js';
+import type { DaemonContext } from './context.js';
+import { encodeControl, type Subject } from './control-messages.js';
+import { Daemon, type DaemonOptions } from './daemon.js';
+import { Backups } from './keys/backups.js';
+import { PresignaturePool } from './presignatures/pool.js';
+import type { Recorder } from './recorder.js';
+import { KeyLocks } from './requests/key-lock.js';
+import { RunningOperations } from './requests/running-operations.js';
+
+/** The links of a party to its peers, and its sessions with them. */
+export interface Peers
+  extends Pick<DaemonContext, 'cluster' | 'compute' | 'isUp' | 'fingerprintOf' | 'during'> {
+  /** Sends a control message at once. */
+  readonly send: (to: PartyName, subject: Subject, body: Uint8Array) => Promise<void>;
+}
+
+export interface DaemonParts
+  extends Pick<DaemonContext, 'self' | 'store' | 'emit' | 'signal' | 'clock' | 'random'>,
+    Omit<DaemonOptions, 'context' | 'approval'> {
+  readonly settings: DaemonContext['settings'] & Pick<Settings, 'backup'>;
+  readonly peers: Peers;
+  readonly folder: StateFolder;
+  readonly audit: DaemonContext['audit'] & Pick<AuditLog, 'isVoid'>;
+  /** Writes to `audit`. */
+  readonly recorder: Recorder;
+  /** The place where requests wait for people. */
+  readonly waiting: ManualApprovals;
+  /** Makes the function that decides on the requests of peers. Called once, before the daemon runs. */
+  readonly approval: (policyApprovals: PolicyApprovals) => Approval;
+  /** The time-out of one operation. */
+  readonly operationMillis: number;
+  /** Called with the duration of each operation. */
+  readonly took?: ConstructorParameters<typeof RunningOperations>[1];
+}
+
+export interface Assembled {
+  readonly daemon: Daemon;
+  /** A reload replaces `settings` and `backups`. */
+  readonly context: DaemonContext & { settings: DaemonContext['settings']; backups: Backups };
+}
+
+/** Throws `CONFIG` or `FILE` when a file of the approvals in the state folder cannot be used. */
+export function assemble(parts: DaemonParts): Assembled {
+  const { self, store, settings, peers, audit, recorder, emit, signal, clock, random } = parts;
+  const record = (event: AuditEvent): void => recorder.record(event);
+  const sync = (): void => recorder.sync();
+  const log = { audit, record, sync, emit };
+  const policyApprovals = new PolicyApprovals(
+    {
+      ...log,
+      self,
+      store,
+      clock,
+      get cluster(): ClusterConfig {
+        return peers.cluster;
+      },
+    },
+    parts.folder,
+    parts.waiting,
+  );
+  const context: Assembled['context'] = {
+    ...log,
+    ...{ self, store, settings, policyApprovals, signal, clock, random },
+    get cluster(): ClusterConfig {
+      const { cluster } = peers;
+      return { ...cluster, tokens: policyApprovals.tokens ?? cluster.tokens };
+    },
+    keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),
+    locks: new KeyLocks({ self, clock, maxMillis: 2 * parts.operationMillis }),
+    pool: new PresignaturePool(clock),
+    running: new RunningOperations(clock, parts.took),
+    backups: new Backups(settings.backup, self, recorder),
+    compute: peers.compute,
+    isUp: peers.isUp,
+    fingerprintOf: peers.fingerprintOf,
+    synced: () => recorder.synced(),
+    post(to, subject, body) {
+      const encoded = encodeControl(subject, body);
+      // All records are on the disk before a message leaves. A failed message is reported as the loss of its receiver.
+      void recorder
+        .synced()
+        .then(() => peers.send(to, subject, encoded))
+        .catch(() => {});
+    },
+    during: (kind, ending, act) =>
+      peers.during(kind, ending, (session) => act({ ...session, cluster: context.cluster })),
+  };
+  const { version, console, logger, fatal } = parts;
+  const approval = parts.approval(policyApprovals);
+  const daemon = new Daemon({ context, approval, version, console, logger, fatal });
+  return { daemon, context };
+}
+
+/** The record that ends a request which this party's last daemon has left open. */
+export const cutOff =
+  (self: PartyName) =>
+  ([id, { hasBegun, request }]: readonly [string, UnfinishedRequest]): AuditEvent => {
+    const others = hasBegun ? (request.receivers ?? []).filter((name) => name !== self) : [];
+    const reason = 'the daemon ended before the request was done';
+    return others.length === 0
+      ? { event: 'failed', id, code: 'INTERRUPTED', reason }
+      : { event: 'undecided', id, reason: `${reason}: ${others.join(' or ')} may have the signature` };
+  };

@@ -1,0 +1,179 @@
+/** A daemon on a real machine: with TLS links, an audit log on the disk, and settings that can be read again. */
+import { setImmediate } from 'node:timers/promises';
+import { type ClusterConfig, clusterParty, partiesOf } from '../config/cluster.js';
+import type { Settings } from '../config/settings.js';
+import { randomBytes } from '../core/bytes.js';
+import { systemClock } from '../core/clock.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import { Throttle } from '../network/throttle.js';
+import type { PartyEvent } from '../party/events.js';
+import { ONE_SHOT } from '../party/one-shot.js';
+import type { Party } from '../party/party.js';
+import type { AuditLog } from '../storage/audit/log.js';
+import { displayPath } from '../storage/files/files.js';
+import { folderOnDisk } from '../storage/files/folder.js';
+import type { Keystore } from '../storage/keystore/keystore.js';
+import { approvalOf } from './approvals/approval.js';
+import type { Approval } from './approvals/approval-request.js';
+import { ManualApprovals } from './approvals/manual-approvals.js';
+import { Notifier } from './approvals/notify.js';
+import type { PolicyApprovals } from './approvals/policy-approvals.js';
+import { type Assembled, assemble, type DaemonParts, type Peers } from './assemble.js';
+import type { Daemon } from './daemon.js';
+import { Backups } from './keys/backups.js';
+import { Recorder } from './recorder.js';
+import { Renewal } from './renewal.js';
+
+export interface HostOptions
+  extends Pick<DaemonParts, 'self' | 'version' | 'logger' | 'emit' | 'operationMillis' | 'took'> {
+  readonly settings: Settings;
+  readonly store: Keystore;
+  readonly audit: AuditLog;
+  readonly party: Party;
+  /** Aborted when nothing may go on. The daemon aborts it when a record cannot be written. */
+  readonly end: AbortController;
+  /** Called when the party has begun to use a new certificate. */
+  readonly renewed: () => void;
+}
+
+export class Host implements Disposable {
+  readonly daemon: Daemon;
+  readonly context: Assembled['context'];
+  /** The requests that wait for people. */
+  readonly waiting: ManualApprovals;
+  readonly renewal: Renewal;
+  readonly #options: HostOptions;
+  readonly #notifier: Notifier;
+  #settings: Settings;
+  #approval!: Approval;
+
+  constructor(options: HostOptions) {
+    const { settings, store, audit, party, end, logger } = options;
+    this.#options = options;
+    this.#settings = settings;
+    this.#notifier = new Notifier(settings.notify, {
+      failed: (reason) => logger.warn({ reason }, 'the program of `notify`'),
+      signal: end.signal,
+    });
+    this.waiting = new ManualApprovals(systemClock, settings.requestTimeoutMillis, (request, over) =>
+      this.#notifier.tell(request, over),
+    );
+    const fatal = (error: MpcError): void => end.abort(error);
+    ({ daemon: this.daemon, context: this.context } = assemble({
+      ...options,
+      fatal,
+      peers: peersOf(party),
+      folder: folderOnDisk(store.folder),
+      recorder: new Recorder({ log: audit, fatal, pause: () => setImmediate() }),
+      waiting: this.waiting,
+      approval: (policyApprovals) => {
+        this.#useApproval(policyApprovals);
+        return (request, signal) => this.#approval(request, signal);
+      },
+      emit: (event) => {
+        options.emit(event);
+        // After a set-up, the party looks for the safe primes of the next one.
+        if (['key', 'refreshed', 'reshared'].includes(event.event)) party.prepareSetups(1);
+      },
+      console: settings.console?.origin,
+      signal: end.signal,
+      clock: systemClock,
+      random: randomBytes,
+    }));
+    this.renewal = new Renewal({
+      party,
+      renewed: () => this.#tellRenewed(),
+      unfit: ({ message }) => logger.warn({ reason: message }, 'the certificate on disk is not used'),
+    });
+    this.#hearPeers();
+  }
+
+  /** The settings in force. */
+  get settings(): Settings {
+    return this.#settings;
+  }
+
+  /** Uses the new files. Throws `CONFIG` or `FILE` for unfit ones, and then keeps the present settings. */
+  async reload(cluster: ClusterConfig, settings: Settings): Promise<void> {
+    const { self, party } = this.#options;
+    checkChange(party.cluster, cluster, self);
+    const backups = new Backups(settings.backup, self, this.context);
+    if (await party.renew(cluster)) this.#tellRenewed();
+    this.context.policyApprovals.read();
+    this.#settings = settings;
+    this.#useApproval(this.context.policyApprovals);
+    this.#notifier.program = settings.notify;
+    this.waiting.timeoutMillis = settings.requestTimeoutMillis;
+    this.context.settings = settings;
+    this.context.backups = backups;
+  }
+
+  [Symbol.dispose](): void {
+    this.daemon[Symbol.dispose]();
+    this.context.policyApprovals[Symbol.dispose]();
+  }
+
+  #useApproval(policyApprovals: PolicyApprovals): void {
+    const { approval, approveAlso } = this.#settings;
+    policyApprovals.isInForce = approval.by === 'policy';
+    this.#approval = approvalOf(approval, {
+      manualApprovals: this.waiting,
+      policyApprovals,
+      also: approveAlso,
+    });
+  }
+
+  #tellRenewed(): void {
+    const { self, party, emit, renewed } = this.#options;
+    emit({ event: 'renewed', party: self, expires: party.certificateExpires.toISOString() });
+    renewed();
+  }
+
+  #hearPeers(): void {
+    const { self, party, emit } = this.#options;
+    const links = new Throttle<PartyEvent & { readonly event: 'link' }>((event, count) =>
+      emit(count === 1 ? event : { ...event, count }),
+    );
+    party.hear({
+      control: (from, subject, body) => this.daemon.receive(from, subject, body),
+      lost: (peer, error) => this.daemon.lost(peer, error),
+      refuse: (operation) => (operation.startsWith(ONE_SHOT) ? isDaemon(self) : undefined),
+      link: (peer, up) => {
+        links.push(peer, { event: 'link', party: self, peer, up });
+        if (up) this.daemon.linkUp(peer);
+      },
+    });
+  }
+}
+
+const peersOf = (party: Party): Peers => ({
+  get cluster(): ClusterConfig {
+    return party.cluster;
+  },
+  compute: party.compute,
+  isUp: (peer) => party.peerFacts(peer).up,
+  fingerprintOf: (name) => party.fingerprintOf(name),
+  send: (to, subject, body) => party.sendControlMessage(to, subject, body),
+  during: (kind, signal, act) => party.during(kind, act, { signal }),
+});
+
+export const needsRestart = (what: string): MpcError =>
+  new MpcError('CONFIG', what, { hint: 'restart the daemon to use the new files' });
+
+/** Throws `CONFIG` if the cluster file `next` needs a restart of a daemon that runs with `present`. */
+function checkChange(present: ClusterConfig, next: ClusterConfig, self: PartyName): void {
+  const file = displayPath(next.path);
+  const removed = partiesOf(present).filter((name) => !partiesOf(next).includes(name));
+  if (removed.length > 0) throw needsRestart(`${file} does not list ${removed.join(', ')} any more`);
+  for (const field of ['security', 'multiplication'] as const)
+    if (next[field] !== present[field]) throw needsRestart(`\`${field}\` has changed in ${file}`);
+  if (clusterParty(next, self).address !== clusterParty(present, self).address)
+    throw needsRestart(`the address of ${self} itself has changed in ${file}`);
+}
+
+const isDaemon = (self: PartyName): MpcError =>
+  // Peers are told the message, and no hint.
+  new MpcError(
+    'DISAGREEMENT',
+    `${self} runs as a daemon, which takes part in requests of other daemons only: run serve here, too, or end that daemon`,
+  );

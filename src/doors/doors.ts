@@ -1,0 +1,167 @@
+/** The doors of a daemon: one for each field of the settings that names a place to listen. */
+import type { ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
+import { needsRestart } from '../daemon/host.js';
+import type { TransportLogger } from '../network/log.js';
+import { Announcements, ClientRequests } from '../service/clients/requests.js';
+import type { Status } from '../service/schemas.js';
+import type { Service } from '../service/service.js';
+import { readPem } from '../storage/files/files.js';
+import { checkPrivateFile } from '../storage/files/private.js';
+import type { Sessions } from './console/sessions.js';
+import { handleOrder, mayWait } from './control/orders.js';
+import { ControlServer, type Notice } from './control/server.js';
+import type { TlsIdentity } from './http/http-server.js';
+import type { Page } from './http/monitor.js';
+import { readToken, type TokenHash } from './http/token.js';
+import type { Metrics } from './metrics.js';
+import { SshAgent } from './ssh-agent.js';
+
+/** What the doors may use. */
+export interface DoorContext {
+  readonly service: Service;
+  readonly version: string;
+  readonly logger: TransportLogger;
+  /** Reads the party's certificate and key. */
+  readonly identity: () => TlsIdentity;
+  /** The sessions of the console. */
+  readonly sessions: Sessions;
+  readonly metrics: Metrics;
+  readonly status: () => Status;
+  readonly isStopping: () => boolean;
+}
+
+export interface Door {
+  /** Uses the party's new certificate. */
+  renew?(): void;
+  /** Reads the door's own files again, and returns a function that puts them in force. Throws `FILE`. */
+  reread?(): () => void;
+  close(): Promise<void>;
+}
+
+/** In the order in which they open. */
+const NAMES = ['control', 'monitor', 'sshAgent', 'api', 'console'] as const;
+type DoorName = (typeof NAMES)[number];
+type Places = { readonly [N in DoorName]: NonNullable<Settings[N]> };
+
+// The HTTP servers are loaded only by daemons that have one.
+const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContext) => Promise<Door> } = {
+  control: (path, { service, logger }) =>
+    ControlServer.listen({
+      path,
+      party: service.context.self,
+      notice: noticeTo(logger),
+      handle: (line, connection) => handleOrder(service, line, connection),
+      mayWait,
+    }),
+
+  async monitor(address, { identity, metrics, status, isStopping, logger }) {
+    let token = tokenOf(address);
+    const { serveMonitor } = await import('./http/monitor.js');
+    const server = await serveMonitor({
+      address,
+      identity: address.token === undefined ? undefined : identity(),
+      token: () => token,
+      pages: {
+        '/healthz': () => health(status(), isStopping()),
+        '/metrics': async () => ({
+          status: 200,
+          contentType: metrics.contentType,
+          body: await metrics.text(),
+        }),
+      },
+      failed: failedAt('monitor', logger),
+    });
+    return {
+      renew: () => server.renew(identity()),
+      reread() {
+        const next = tokenOf(address);
+        return () => {
+          token = next;
+        };
+      },
+      close: () => server.close(),
+    };
+  },
+
+  sshAgent: (place, { service, logger }) => SshAgent.listen(place, service, noticeTo(logger)),
+
+  async api(address, { service, identity, version, logger }) {
+    const { serveApplications } = await import('./http/server.js');
+    const { clock } = service.context;
+    const server = await serveApplications({
+      address,
+      identity: address.tls ? identity() : undefined,
+      context: { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) },
+      version,
+      log: (access) => logger.debug(access, 'api'),
+      failed: failedAt('api', logger),
+    });
+    return { renew: () => server.renew(identity()), close: () => server.close() };
+  },
+
+  async console(address, { service, sessions, logger }) {
+    const { serveConsole } = await import('./console/server.js');
+    const identity = consoleIdentity(address);
+    const failed = failedAt('console', logger);
+    const server = await serveConsole({ address, identity, sessions, service, failed });
+    return {
+      reread() {
+        const next = consoleIdentity(address);
+        return () => next && server.renew(next);
+      },
+      close: () => server.close(),
+    };
+  },
+};
+
+/** Opens the doors that the settings name, one after the other. The caller closes each. Throws `PORT` or `FILE`. */
+export async function* openDoors(settings: Settings, context: DoorContext): AsyncGenerator<Door> {
+  const listen = <N extends DoorName>(name: N, place: Places[N]): Promise<Door> =>
+    LISTEN[name](place, context);
+  for (const name of NAMES) {
+    const place = settings[name];
+    if (place !== undefined) yield await listen(name, place);
+  }
+}
+
+/** Throws `CONFIG` if `next` opens, closes or moves a door. */
+export function checkSameDoors(present: Settings, next: Settings): void {
+  const changed = NAMES.find((name) => JSON.stringify(present[name]) !== JSON.stringify(next[name]));
+  if (changed !== undefined) throw needsRestart(`\`${changed}\` of the settings has changed`);
+}
+
+const noticeTo =
+  (logger: TransportLogger): Notice =>
+  (reason, cause) =>
+    logger.warn({ reason, detail: cause instanceof Error ? cause.stack : undefined }, 'control');
+
+/** Logs an error of this program at one of its doors. */
+const failedAt =
+  (door: DoorName, logger: TransportLogger) =>
+  ({ message, stack }: Error): void =>
+    logger.error({ reason: message, detail: stack }, door);
+
+/** Certificate and key of the console, if it has some. Throws `FILE` when they cannot be read, or others can read the key. */
+function consoleIdentity({ tls }: ConsoleAddress): TlsIdentity | undefined {
+  if (tls === undefined) return undefined;
+  checkPrivateFile(tls.key, 'name another key as `console.key`');
+  return { cert: readPem(tls.cert), key: readPem(tls.key) };
+}
+
+const tokenOf = ({ token }: MonitorAddress): TokenHash | undefined =>
+  token === undefined ? undefined : readToken(token);
+
+/**
+ * A daemon that can serve is healthy. Missing peers are named, but are no fault of the daemon: whether enough peers are
+ * there depends on the policy and the request.
+ */
+function health({ party, version, links, certificateExpires }: Status, isStopping: boolean): Page {
+  const isExpired = Date.parse(certificateExpires) <= Date.now();
+  const state = isStopping ? 'stopping' : isExpired ? 'certificate expired' : 'ok';
+  const missing = links.filter(({ up }) => !up).map(({ peer }) => peer);
+  return {
+    status: state === 'ok' ? 200 : 503,
+    contentType: 'application/json',
+    body: `${JSON.stringify({ status: state, party, version, missing })}\n`,
+  };
+}

@@ -1,0 +1,65 @@
+/** The time limits that a user gives with an order: `timeout` and `connectTimeout`. */
+import type { z } from 'zod';
+import { anyOf, type CombinedSignal } from '../core/abort-signal.js';
+import { formatDuration } from '../core/duration.js';
+import { MpcError } from '../core/errors.js';
+import type { DaemonContext } from '../daemon/context.js';
+import type { OwnRequest } from '../daemon/requests/own-request.js';
+import { timedOut } from '../daemon/requests/request-errors.js';
+import type { RequestSeries } from '../daemon/requests/request-series.js';
+import type { limitsSchema } from './schemas.js';
+
+type Context = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
+
+export class TimeLimits implements Disposable {
+  /** Aborted with the user's signal, and when a limit is over. */
+  readonly signal: AbortSignal;
+  readonly #ending: CombinedSignal | undefined;
+  readonly #timers: Disposable[] = [];
+  #series: RequestSeries | undefined;
+
+  /** The time runs from now. */
+  constructor(
+    { timeout, connectTimeout }: z.output<typeof limitsSchema>,
+    signal: AbortSignal,
+    context: Context,
+  ) {
+    this.#ending = timeout === undefined && connectTimeout === undefined ? undefined : anyOf(signal);
+    this.signal = this.#ending?.signal ?? signal;
+    for (const [millis, errorOf] of [
+      [connectTimeout, unconnected],
+      [timeout, notDone],
+    ] as const) {
+      if (millis === undefined) continue;
+      const giveUp = (): void => {
+        const error = errorOf(formatDuration(millis), this.#series?.open, context);
+        if (error !== undefined) this.#ending?.abort(error);
+      };
+      this.#timers.push(context.clock.after(millis, giveUp));
+    }
+  }
+
+  /** From now on the errors name the parties that the open request of `series` waits for. */
+  watch(series: RequestSeries): void {
+    this.#series = series;
+  }
+
+  [Symbol.dispose](): void {
+    for (const timer of this.#timers) timer[Symbol.dispose]();
+    this.#ending?.[Symbol.dispose]();
+  }
+}
+
+function unconnected(time: string, own: OwnRequest | undefined, { isUp }: Context): MpcError | undefined {
+  const missing = own?.peers.filter((name) => !isUp(name)) ?? [];
+  if (missing.length === 0) return undefined;
+  return new MpcError('UNREACHABLE', `no connection to ${missing.join(', ')} within ${time}`, {
+    hint: 'see why: ecdsa-mpc status; or wait longer with --connect-timeout',
+    culprits: missing,
+  });
+}
+
+function notDone(time: string, own: OwnRequest | undefined, context: Context): MpcError {
+  const hint = 'the request is withdrawn: ask again, and allow more time with --timeout';
+  return timedOut(`the request was not done within ${time}`, own?.waitingFor ?? [], context, hint);
+}

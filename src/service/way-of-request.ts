@@ -1,0 +1,82 @@
+/** How the order of a user becomes an answer, whichever door it has come through. docs/way-of-a-request.md has a picture. */
+import { compiled } from '../core/codec.js';
+import type { PartyName } from '../core/errors.js';
+import { commandEvent } from '../party/one-shot.js';
+import type { Requester } from '../party/operations/operation.js';
+import { type OperationName, operationOf } from '../party/operations/table.js';
+import { orderSchema } from './clients/clients.js';
+import { describeOutcome } from './describe.js';
+import { parse } from './parse.js';
+import type { Asker, ServiceParts } from './parts.js';
+import { limitsSchema, type OperationResult } from './schemas.js';
+import { TimeLimits } from './time-limits.js';
+
+/** Carries out an operation on keys. Calls `asked` with the id of the request, once the other parties are being asked. */
+export async function wayOfRequest<N extends OperationName>(
+  parts: ServiceParts,
+  name: N,
+  sent: object,
+  asker: Asker,
+  asked: (id: string) => void,
+): Promise<OperationResult<N>> {
+  const { context, daemon } = parts;
+  const { emit, client, maker } = asker;
+  const operation = operationOf(name);
+
+  // 1. Parse the fields that all orders share: the time limits, and what rights depend on.
+  const { timeout, connectTimeout, ...fields } = parse(compiled(orderSchema), sent);
+  using limits = new TimeLimits(parse(limitsSchema, { timeout, connectTimeout }), asker.signal, context);
+
+  // 2. Authorise. A client's order comes back with the whole id of its key, and a kind for each message.
+  const order = parse(compiled(operation.order), asker.authorise(fields));
+  using privateKey = operation.privateKey?.(order);
+
+  // 3. Read. The order becomes a request with a quorum. This party reads each message as its peers will.
+  const without = (failed: ReadonlySet<PartyName>) =>
+    operation.requestOf(order, requester(parts, client, failed));
+  const content = without(new Set());
+  emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
+  const target = operation.backupTarget?.(order);
+  if (target !== undefined) context.backups.check(target);
+  const request = await daemon.read(content);
+
+  // 4. Ask. The request is recorded, and goes to each participant, whose rules or people decide.
+  const backupTarget = target && (() => target);
+  const series = daemon.open(request, {
+    emit,
+    signal: limits.signal,
+    without,
+    backupTarget,
+    privateKey,
+    maker,
+  });
+  limits.watch(series);
+  asked(request.id);
+
+  // 5. Sign, or run the other operation, once all have approved. If a party fails, another quorum is asked.
+  const outcome = await daemon.run(series);
+
+  // 6. Answer. Clients are not told where backups are.
+  const result = describeOutcome(context.self, name, outcome);
+  return client === undefined ? result : { ...result, voided: undefined };
+}
+
+/** What an operation needs to choose a quorum. The `failed` peers count as absent. */
+export function requester(
+  { context, daemon }: ServiceParts,
+  client: string | undefined,
+  failed: ReadonlySet<PartyName> = new Set(),
+): Requester {
+  const { cluster, store, policyApprovals, fingerprintOf, clock, random } = context;
+  return {
+    cluster,
+    store,
+    policyApprovals,
+    fingerprintOf,
+    clock,
+    random,
+    client,
+    isUp: (peer) => context.isUp(peer) && !failed.has(peer),
+    failuresOf: (peer) => daemon.initiator.failuresOf(peer),
+  };
+}

@@ -1,0 +1,83 @@
+/** The way of a request, as the service gives it to the doors. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { fromHex } from '#src/core/bytes.js';
+import { MpcError } from '#src/core/errors.js';
+import type { PartyEvent } from '#src/party/events.js';
+import type { Asker } from '#src/service/parts.js';
+import { Service } from '#src/service/service.js';
+import { DaemonsWithKey, nobody, type TestDaemon, undecided } from '../support/daemons/daemons.js';
+import { until } from '../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const ORDER = { items: [{ message: 'aGk=' }] };
+const operator = (): Asker => ({ ...nobody(), authorise: (order) => order });
+
+const serviceOf = (started: TestDaemon): Service =>
+  new Service({ ...started, approvals: started.waiting, status: () => assert.fail('not asked for') });
+
+test('an order that is not authorised reaches neither the log nor a peer', async () => {
+  const { daemons } = await shared.make();
+  await daemons.startAll();
+  const before = daemons.linesOf('alice');
+  const authorise = (): never => {
+    throw new MpcError('FORBIDDEN', 'no');
+  };
+  await assert.rejects(serviceOf(daemons.at('alice')).ask('sign', ORDER, { ...nobody(), authorise }), {
+    code: 'FORBIDDEN',
+  });
+  assert.deepEqual(daemons.linesOf('alice'), before);
+});
+
+test('the order that is carried out is the one that the authorisation returns', async () => {
+  const { daemons } = await shared.make();
+  await daemons.startAll();
+  const asker: Asker = { ...nobody(), authorise: (order) => ({ ...order, receivers: ['alice'] }) };
+  const { outcome } = await serviceOf(daemons.at('alice')).ask(
+    'sign',
+    { ...ORDER, receivers: ['bob'] },
+    asker,
+  );
+  assert.deepEqual((await outcome).receivers, ['alice']);
+});
+
+test('the id is given only when the request is on the disk', async (context) => {
+  const { daemons } = await shared.make();
+  await daemons.startAll();
+  const alice = daemons.at('alice');
+  const sync = alice.audit.syncInBackground.bind(alice.audit);
+  let release: (() => void) | undefined;
+  const held = context.mock.method(alice.audit, 'syncInBackground', async () => {
+    await new Promise<void>((resolve) => (release = resolve));
+    await sync();
+  });
+  let isGiven = false;
+  const asked = serviceOf(alice).ask('sign', ORDER, operator());
+  void asked.then(() => (isGiven = true));
+  await until(() => release !== undefined && alice.daemon.initiator.list().length === 1, 'the sync');
+  assert.equal(isGiven, false);
+  held.mock.restore();
+  release?.();
+  assert.equal((await (await asked).outcome).signatures?.length, 1);
+});
+
+test('the id is that of the first request, and its outcome is that of the next quorum', async () => {
+  const { daemons } = await shared.make();
+  const alice = await daemons.start('alice');
+  await daemons.start('bob', { approval: undecided });
+  await daemons.start('charlie');
+  const ids: string[] = [];
+  const emit = (event: PartyEvent): void => void (event.event === 'request' && ids.push(event.id));
+  const { id, outcome } = await serviceOf(alice).ask('sign', ORDER, { ...operator(), emit });
+  await until(() => daemons.at('bob').daemon.participant.list().length === 1, 'the request at bob');
+  alice.daemon.initiator.failed('bob', id, {
+    attempt: 0,
+    code: 'FILE',
+    reason: 'the disk is full',
+    id: fromHex(id)!,
+  });
+  assert.equal((await outcome).signatures?.length, 1);
+  assert.deepEqual([ids.length, ids[0]], [2, id]);
+});
