@@ -143,7 +143,7 @@ export class Daemon implements Disposable {
   /** Accepts no more requests, and ends those that have not begun. */
   stop(): void {
     const reason = new MpcError('INTERRUPTED', `the daemon of ${this.#options.context.self} is stopping`, {
-      hint: 'ask again when it has been started',
+      hint: 'ask again when the daemon has been started',
     });
     this.#refiller[Symbol.dispose]();
     this.initiator.stop(reason);
@@ -249,8 +249,8 @@ export class Daemon implements Disposable {
   }
 }
 
-const CHEATED = 'somebody cheated in what a peer asked for';
-const FAILED_HERE = 'this machine failed in what a peer asked for';
+const CHEATED = "a party cheated during a peer's request";
+const FAILED_HERE = "this machine failed during a peer's request";
 
 /** What this party's user is told of the failures of requests of peers. */
 const FAILURES: Readonly<Partial<Record<ErrorCode, string>>> = {

@@ -139,7 +139,7 @@ export class SshAgent {
     const objection = binding.objectionTo(data);
     if (objection !== undefined) return this.#refuse(objection);
     if (this.#signingBytes + data.length > MAX_SIGNING_BYTES)
-      return this.#refuse('too much waits to be signed');
+      return this.#refuse('too many requests wait to be signed');
     this.#signingBytes += data.length;
     this.#connections.note(socket, true);
     this.#connections.hold(socket, 0);

@@ -66,7 +66,7 @@ test('what waits to be signed has a limit in bytes', async (context) => {
     await until(() => mock.callCount() === count, 'the request');
   }
   await once(askLarge(), 'data');
-  assert.deepEqual([mock.callCount(), notices], [64, ['ssh-agent: too much waits to be signed']]);
+  assert.deepEqual([mock.callCount(), notices], [64, ['ssh-agent: too many requests wait to be signed']]);
   end();
   await Promise.all(sockets.map((socket) => once(socket, 'data')));
   await once(askLarge(), 'data');

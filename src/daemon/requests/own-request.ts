@@ -19,7 +19,7 @@ export interface Caller {
   readonly backupTarget?: RunContext['backupTarget'];
   /** What the caller wants to import. Stays the caller's. */
   readonly privateKey?: RunContext['privateKey'];
-  /** Told of the key that the caller makes. */
+  /** Called with the key that the caller makes. */
   readonly maker?: RunContext['maker'];
   /** What the caller wants, for a quorum without these parties if it has named none. Throws when there is no such quorum. */
   readonly without?: (failed: ReadonlySet<PartyName>) => Request;
@@ -64,7 +64,7 @@ export class OwnRequest extends OpenRequest {
     readonly request: ValidRequest,
     readonly caller: Caller,
     readonly since: Date,
-    /** The same moment, in milliseconds of a clock that nobody sets back. */
+    /** The moment `since`, in milliseconds of a clock that nobody sets back. */
     readonly madeAt: number,
     self: PartyName,
   ) {
@@ -82,7 +82,7 @@ export class OwnRequest extends OpenRequest {
     this.queue?.leave(this);
   }
 
-  /** Participants that have not approved it yet. */
+  /** Participants that have not approved the request yet. */
   get waitingFor(): readonly PartyName[] {
     return this.request.participants.parties.filter((name) => !this.approved.has(name));
   }
@@ -91,6 +91,6 @@ export class OwnRequest extends OpenRequest {
 export function expired({ waitingFor, request }: OwnRequest, context: InitiatorContext): MpcError {
   const what = `the request ${request.id} has waited too long${waitingFor.length === 0 ? ': it could not begin' : ''}`;
   const hint =
-    'have it approved there, and ask again; requestTimeout in the settings says how long a request may wait';
+    'have those parties approve the request, and ask again; requestTimeout in the settings says how long a request may wait';
   return timedOut(what, waitingFor, context, hint);
 }

@@ -45,7 +45,7 @@ export interface ConsoleOptions {
   readonly identity?: TlsIdentity | undefined;
   readonly sessions: Sessions;
   readonly service: Service;
-  /** Told of an error of this program. */
+  /** Called with an error of this program. */
   readonly failed: (error: Error) => void;
 }
 
@@ -76,7 +76,7 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
         trustedTypes: ["'none'"],
       },
       xFrameOptions: 'DENY',
-      // It would hold for all ports of the host.
+      // The header would hold for all ports of the host.
       strictTransportSecurity: false,
     }),
   );
@@ -84,7 +84,7 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
     call.header('Cache-Control', 'no-store');
     const { host, origin: asker = origin } = call.env.incoming.headers;
     if (host !== new URL(origin).host)
-      throw new MpcError('FORBIDDEN', `the console is at ${origin}`, { hint: 'open it there' });
+      throw new MpcError('FORBIDDEN', `the console is at ${origin}`, { hint: 'open that address' });
     if (asker !== origin)
       throw new MpcError('FORBIDDEN', 'another web page may not use the console', {
         hint: 'close that page',

@@ -29,7 +29,7 @@ import { ReplayGuard } from './replay.js';
 
 /** A message of 1 MiB in base64, and what stands around it. */
 const MAX_BODY_BYTES = 1_500_000;
-/** The same where a signature is to prove who sends it, for which the whole body must be there. AWS's service takes 4 KiB. */
+/** The limit of a body whose signature proves who sends it: all of it must be read first. AWS's service takes 4 KiB. */
 const MAX_SIGNED_BYTES = 128 * 1024;
 /** Most fields and list entries of an order, and most levels. With more, it would keep the daemon busy for seconds. */
 const MAX_MARKS = 2_000;
@@ -84,10 +84,10 @@ export interface ApiOptions {
   /** Unless the settings turn TLS off. */
   readonly identity?: TlsIdentity | undefined;
   readonly context: ClientsContext;
-  /** Of this program. */
+  /** The version of this program. */
   readonly version: string;
   readonly log: (access: Access) => void;
-  /** Told of an error of this program. */
+  /** Called with an error of this program. */
   readonly failed: (error: Error) => void;
   readonly limits?: Partial<ApiLimits>;
 }
@@ -280,7 +280,7 @@ function orderIn(call: Call): Order {
   const body = call.get('body');
   let marks = 0;
   for (let i = 0; i < body.length; i += 1) if (MARKS.has(body[i]!)) marks += 1;
-  if (marks > MAX_MARKS) fail(400, 'the order has too many parts');
+  if (marks > MAX_MARKS) fail(400, 'the request has too many parts');
   const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
   if (value === undefined) throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/api.md' });
   return parse(orderSchema, value);

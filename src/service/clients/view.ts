@@ -8,7 +8,7 @@ import type { ServiceParts } from '../parts.js';
 import type { RequestDescription, Status } from '../schemas.js';
 import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 
-/** So many keys are named in an error. */
+/** The most keys that are named in an error. */
 const MAX_TOLD = 20;
 
 export class ClientView {
@@ -29,7 +29,7 @@ export class ClientView {
     const key = name === undefined ? undefined : keyNamed(client, this.service.context.store, name);
     if (key !== undefined) return key;
     const what =
-      name === undefined ? 'the order does not name the key' : 'the client has no key of that name or id';
+      name === undefined ? 'the request does not name the key' : 'the client has no key of that name or id';
     throw new MpcError('USAGE', what, {
       hint: `the keys of ${client.name}: ${this.keys.slice(0, MAX_TOLD).map(nameOf).join(', ')}`,
     });
