@@ -19,6 +19,9 @@ const REFILL_MILLIS = 20_000;
 /** After a refusal a client waits a moment. */
 const REFUSED_MILLIS = 50;
 
+/** Not 32: on secp256k1 the daemons refuse a message that could be a hash. */
+const MESSAGE_BYTES = 48;
+
 export interface Setting {
   readonly signers: number;
   readonly parties: number;
@@ -169,7 +172,7 @@ export class Daemons implements AsyncDisposable {
         try {
           await this.#ask({
             do: 'sign',
-            items: [{ message: Buffer.from(randomBytes(32)).toString('base64') }],
+            items: [{ message: Buffer.from(randomBytes(MESSAGE_BYTES)).toString('base64') }],
           });
           times.push(performance.now() - began);
         } catch (error) {
