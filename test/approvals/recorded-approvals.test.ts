@@ -1,4 +1,5 @@
 // What an audit log says of people is checked again, offline.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

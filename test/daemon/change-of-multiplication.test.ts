@@ -1,4 +1,5 @@
 // A running cluster changes from Paillier to oblivious transfer, by the steps of the manual.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,10 +7,12 @@ import { test } from 'node:test';
 import { SETUP_FORMS } from '#src/protocol/multiplication/multiplication.js';
 import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
+reuseProcesses();
 
 test('daemons change to `ot` one by one: the key stays and signs, and a refresh erases the primes', async () => {
   const { cwd } = await makeFolder('change', PARTIES, { policy: { threshold: 2, of: PARTIES } });

@@ -1,4 +1,5 @@
 // A fourth party joins three daemons that run, as processes over TLS, while a client signs all the time.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // A daemon holds nothing of a request that has ended, whatever its peers and clients have done meanwhile.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';

@@ -1,5 +1,6 @@
 // Four daemons as processes over TLS, and the commands of their users: what is asked for at one is approved or rejected
 // at the others, given up, and cut short; and beside them commands that run without a daemon.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
@@ -13,10 +14,12 @@ import { freePort } from '../network/node.js';
 import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders, eventsIn, type PrintedResult } from '../support/processes/cluster-folder.js';
 import { type Running, unfolded } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 const makeFolder = clusterFolders();
+reuseProcesses();
 
 let daemons: DaemonProcesses;
 /** Where alice serves a monitor on her machine, and bob one that comes from elsewhere. */

@@ -1,5 +1,6 @@
 // Several callers ask daemons at once, while daemons are killed, restarted and separated at random: each request ends once,
 // signed or refused, and the audit logs agree.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import type { MpcError, PartyName } from '#src/core/errors.js';

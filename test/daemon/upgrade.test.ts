@@ -1,4 +1,4 @@
-// Two versions of the program that speak the same protocol: four daemons are upgraded one after the other, and sign all
+// Two versions of the program that speak the same protocol: daemons are upgraded one after the other, and sign all
 // the time.
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -7,9 +7,10 @@ import { test } from 'node:test';
 import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { REPOSITORY } from '../support/processes/command.js';
+import { either } from '../support/torture.js';
 import { until } from '../support/until.js';
 
-const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
+const PARTIES = ['alice', 'bob', 'charlie', ...either([], ['dave'])];
 const LATER = '0.99.0';
 const makeFolder = clusterFolders();
 
@@ -30,7 +31,7 @@ function copyOfProgram(folder: string, version: string): string {
 }
 
 test('daemons are upgraded one by one, while the others sign', async () => {
-  const policy = { threshold: 3, of: PARTIES };
+  const policy = { threshold: PARTIES.length - 1, of: PARTIES };
   const { cwd } = await makeFolder('upgrade', PARTIES, { multiplication: 'ot', policy });
   const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'auto', presignatures: 0 }));
   const launcher = copyOfProgram(join(cwd, 'later'), LATER);
@@ -46,7 +47,7 @@ test('daemons are upgraded one by one, while the others sign', async () => {
     assert.equal(result.publicKey, publicKey);
   };
 
-  await sign('alice', 'bob', 'charlie');
+  await sign(...PARTIES.slice(0, -1));
   for (const [at, self] of PARTIES.entries()) {
     const others = PARTIES.filter((name) => name !== self);
     assert.equal((await daemons.stop(self)).status, 0);
@@ -54,8 +55,8 @@ test('daemons are upgraded one by one, while the others sign', async () => {
     daemons.install(self, launcher);
     await daemons.start(self);
     await daemons.linked();
-    await sign(self, ...others.slice(0, 2));
-    // Half of the parties run each version: now all of them make new shares together.
+    await sign(self, ...others.slice(0, -1));
+    // Some parties run each version: now all of them make new shares together.
     if (at === 1) assert.equal((await daemons.request('alice', 'refresh', {})).epoch, 1);
 
     for (const party of PARTIES)

@@ -1,6 +1,7 @@
-// Four daemons over TLS are asked for fifty signatures by several callers at once, while they are killed and started
+// Four daemons over TLS are asked for signatures by several callers at once, while they are killed and started
 // again at random moments and the shares renewed: every request ends signed or refused, none twice, none in silence,
 // and the audit logs agree.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,19 +12,23 @@ import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-process
 import type { TcpProxy } from '../support/network/proxy.js';
 import { proxyLines } from '../support/processes/ceremonies.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { Chance, count, either, TORTURE } from '../support/torture.js';
+import { Chance, count, either } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 const makeFolder = clusterFolders();
 
-const SIGNATURES = either(50, 150);
+const SIGNATURES = either(24, 150);
 /** Callers at each party, each of which asks again as soon as it has been answered. */
 const CALLERS = 2;
 /** Who keeps a pool of presignatures: they are made anew after every kill, and that is much of the work. */
 const WITH_POOL = ['alice'];
 /** So many requests, from and below, are made between two kills, two refreshes, two cuts of a line. */
-const BETWEEN = { kills: [5, 11], refreshes: [25, 40], cuts: [1, 4] } as const;
+const BETWEEN = {
+  kills: [5, 11],
+  refreshes: either([12, 16] as const, [25, 40] as const),
+  cuts: [1, 4],
+} as const;
 /** How long the next of these may take to come: daemons that were killed have much to do. */
 const LONGEST_SECONDS = 600;
 
@@ -216,8 +221,6 @@ interface Kind {
 const KINDS: readonly Kind[] = [
   { quorum: 3, multiplication: 'ot' },
   { quorum: 4, multiplication: 'ot' },
-];
-const MORE: readonly Kind[] = [
   { quorum: 3, multiplication: 'paillier' },
   { quorum: 3, multiplication: 'ot', isCut: true },
 ];
@@ -225,12 +228,9 @@ const MORE: readonly Kind[] = [
 const textOf = ({ quorum, multiplication, isCut }: Kind): string =>
   `${quorum} of four sign, ${multiplication}${isCut ? ', over lines that are cut' : ''}`;
 
-/** One of {@link KINDS}, at random, unless it is given. */
-async function endure(t: TestContext, given?: Kind): Promise<void> {
+async function endure(t: TestContext, kind: Kind): Promise<void> {
   const chance = new Chance(t);
-  const kind = given ?? chance.pick(KINDS);
   const { quorum, multiplication, isCut = false } = kind;
-  t.diagnostic(textOf(kind));
   const cluster = await makeFolder(`${quorum}-${multiplication}${isCut ? '-cut' : ''}`, PARTIES, {
     ...{ multiplication, policy: { threshold: quorum, of: PARTIES } },
   });
@@ -278,7 +278,6 @@ async function endure(t: TestContext, given?: Kind): Promise<void> {
   if (isCut) count(t, 'lines between daemons cut', cuts);
 }
 
-describe('fifty signatures of daemons that are killed and started again are all accounted for', () => {
-  if (TORTURE) for (const kind of [...KINDS, ...MORE]) test(textOf(kind), (t) => endure(t, kind));
-  else test('at random', (t) => endure(t));
+describe('signatures of daemons that are killed and started again are all accounted for', () => {
+  for (const kind of either(KINDS.slice(0, 1), KINDS)) test(textOf(kind), (t) => endure(t, kind));
 });

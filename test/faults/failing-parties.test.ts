@@ -1,5 +1,6 @@
 // A party that is killed, frozen, cut off, stuck or interrupted in any step: the others end in time, with status 3 and
 // its name, and no half-written file stays behind.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -28,7 +29,7 @@ const HEARTBEAT_LIMIT_MILLIS = DEFAULT_LIMITS.goneMillis + 15_000;
 
 interface Disaster {
   readonly parties: readonly PartyName[];
-  /** Steps of the ceremony in which it strikes: a random one, or all. */
+  /** Steps of the ceremony in which it strikes. */
   readonly steps: readonly StepName[];
   /** Arguments of all parties. */
   readonly args?: readonly string[];
@@ -52,7 +53,7 @@ const LAST_STEPS: readonly StepName[] = ['sign-again', 'backup-again'];
 async function befalls(t: TestContext, what: string, disaster: Disaster): Promise<void> {
   const chance = new Chance(t);
   const { parties, steps } = disaster;
-  for (const step of either([chance.pick(steps)], steps)) {
+  for (const step of steps) {
     const name = chance.pick(parties);
     const folder = await makeFolder(`${what}-${step}`, parties);
     const lines = await proxyLines(folder, parties);
@@ -109,6 +110,9 @@ function assertNames(ended: Ended, victim: PartyName, codes: readonly ErrorCode[
   assert.match(unfolded(ended), new RegExp(`(^|\n)ecdsa-mpc: .*\\b${victim}\\b`), told);
 }
 
+/** All steps in the long form, and `step` in the short one. */
+const stepsOr = (step: StepName): readonly StepName[] => either<readonly StepName[]>([step], STEPS);
+
 const was = (signal: NodeJS.Signals) => (victim: PartyProcess) => {
   victim.child.kill(signal);
 };
@@ -118,7 +122,7 @@ describe('in a ceremony', { concurrency: 5 }, () => {
   test('a party that is killed', (t) =>
     befalls(t, 'killed', {
       parties: ['alice', 'bob', 'charlie'],
-      steps: STEPS,
+      steps: stepsOr('sign'),
       strike: was('SIGKILL'),
       victim: isDead,
       codes: ['PEER_LEFT'],
@@ -128,7 +132,7 @@ describe('in a ceremony', { concurrency: 5 }, () => {
   test('a party whose machine freezes', (t) =>
     befalls(t, 'frozen', {
       parties: ['alice', 'bob'],
-      steps: STEPS,
+      steps: stepsOr('keygen'),
       strike: was('SIGSTOP'),
       victim: isDead,
       codes: ['PEER_LEFT'],
@@ -138,7 +142,7 @@ describe('in a ceremony', { concurrency: 5 }, () => {
   test('a party whose network is gone, and which takes the others to be', (t) =>
     befalls(t, 'cut off', {
       parties: ['alice', 'bob'],
-      steps: STEPS,
+      steps: stepsOr('setup'),
       strike: (victim, lines) => {
         for (const proxy of lines.of(victim.self)) proxy.stall();
       },
@@ -168,7 +172,7 @@ describe('in a ceremony', { concurrency: 5 }, () => {
     const signal = new Chance(t).pick(['SIGINT', 'SIGTERM', 'SIGHUP'] as const);
     return befalls(t, 'interrupted', {
       parties: ['alice', 'bob'],
-      steps: STEPS,
+      steps: stepsOr('setup'),
       strike: async (victim) => {
         victim.child.kill(signal);
         const start = performance.now();

@@ -1,6 +1,7 @@
 // One-shot commands are killed at any moment, above all at and between the calls that change their state folders. The
 // next command can use what they leave: all parties still sign under the same public key, and no share that the key
 // needs is lost.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -31,7 +31,7 @@ async function knock(port: number, manners: readonly Visit[], stop: AbortSignal)
 
 test('a ceremony ends well although strangers come to every door throughout', async (t) => {
   const chance = new Chance(t);
-  const sizes = either([3], [2, 3, 4]);
+  const sizes = either([2], [2, 3, 4]);
   for (const [round, size] of sizes.entries()) {
     const parties = ['alice', 'bob', 'charlie', 'dave'].slice(0, size);
     const { cwd, ports } = await makeFolder(`strangers-${round}`, parties);

@@ -1,5 +1,6 @@
 // Concurrent operations on stored keys: signatures and presignatures that share set-ups, and what only an operation may do
 // that has the key for itself.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';

@@ -1,4 +1,5 @@
 /** A party may end as soon as it has finished. The others finish what they have begun with it, and make nothing twice. */
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
 import { after, test } from 'node:test';

@@ -1,4 +1,5 @@
 // One place erases shares, and the audit log knows of each erasure before it happens.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

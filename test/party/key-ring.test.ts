@@ -1,5 +1,6 @@
 // Stored keys of three parties in memory: made, used and refreshed, interrupted at every moment that matters, and completed
 // by the next operation. OpenSSL verifies every signature.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, renameSync, rmSync } from 'node:fs';
 import { after, describe, test } from 'node:test';

@@ -1,4 +1,5 @@
 // What each operation refuses of a request that a peer may have made up, and what its participants must agree on.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { ClusterConfig } from '#src/config/cluster.js';

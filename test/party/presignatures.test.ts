@@ -1,5 +1,6 @@
 // Presignatures, and signatures made with them, by three parties in memory with stored keys; and what a party is told before
 // it gives out its share of a signature.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { randomBytes, Secret } from '#src/core/bytes.js';

@@ -1,4 +1,5 @@
 // The terms of a key, changed without daemons: each party counts the changes by itself.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';

@@ -1,4 +1,5 @@
 // Work ahead for a stored key: done while a party is idle, used by the next signature, and wiped with its set-up.
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';

@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { allOf, parsePolicy } from '#src/crypto/access/policy.js';
+import { either } from '../support/torture.js';
 import { Life, type Plan, type Rule } from './lives.js';
 import { Dice } from './world.js';
 
 /** `LIVES=300000 node scripts/test.js simulation/lives` tries more. */
-const LIVES = Number(process.env.LIVES ?? 100);
+const LIVES = Number(process.env.LIVES ?? either(20, 100));
 
 /** What has gone wrong in a life, told in words. */
 function faultOf(seed: number, without?: Rule, plan?: Plan): string | undefined {

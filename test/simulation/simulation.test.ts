@@ -1,4 +1,4 @@
-// Some hundred histories of daemons among which machines end, links break and one party lies: docs/testing.md. Before that,
+// Histories of daemons among which machines end, links break and one party lies: docs/testing.md. Before that,
 // faults that are put in on purpose must be found, or the rest would prove nothing.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -7,20 +7,22 @@ import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { KeyLock } from '#src/daemon/requests/key-lock.js';
 import { Presignature } from '#src/protocol/presign.js';
+import { either } from '../support/torture.js';
 import { planOf, Run } from './scenario.js';
 import { Session } from './sessions.js';
 import { reportOf, simulate } from './simulate.js';
 
-const SEEDS = 200;
+const SEEDS = either(30, 200);
 
 /** Most seeds that it may take to find a fault that was put in. */
 const MOST = 500;
 
 describe('the simulation finds', () => {
-  const finds = (what: string, fault: RegExp, putIn: (context: TestContext) => void): void => {
+  /** The search begins at `first`, a seed that has found the fault: that saves time as long as its history stays. */
+  const finds = (what: string, fault: RegExp, first: number, putIn: (context: TestContext) => void): void => {
     test(what, async (context) => {
       putIn(context);
-      for (let seed = 1; seed <= MOST; seed += 1) {
+      for (let seed = first; seed < first + MOST; seed += 1) {
         const { faults } = await simulate({ ...planOf(seed), presignatures: 1, hasRealSessions: false });
         if (faults.some((each) => fault.test(each))) return context.diagnostic(`found by seed ${seed}`);
       }
@@ -28,14 +30,14 @@ describe('the simulation finds', () => {
     });
   };
 
-  finds('a rejection that is taken for an approval', /without approval/, ({ mock }) => {
+  finds('a rejection that is taken for an approval', /without approval/, 19, ({ mock }) => {
     const { decide } = Run.prototype;
     mock.method(Run.prototype, 'decide', function (this: Run, ...request: Parameters<typeof decide>) {
       return { ...decide.apply(this, request), decision: 'approved' };
     });
   });
 
-  finds('a presignature that is used twice', /presignature \w+ a second time/, ({ mock }) => {
+  finds('a presignature that is used twice', /presignature \w+ a second time/, 4, ({ mock }) => {
     // It stays in the pools, and its secrets stay readable.
     const { take, takeHeld } = PresignaturePool.prototype;
     mock.method(
@@ -65,15 +67,15 @@ describe('the simulation finds', () => {
     });
   });
 
-  finds('a signature that was given out and is told to have failed', /has its signature/, ({ mock }) => {
+  finds('a signature that was given out and is told to have failed', /has its signature/, 21, ({ mock }) => {
     mock.method(Session.prototype, 'onFailure', () => {});
   });
 
-  finds('a share that leaves before its record is on the disk', /ended before \w+ signed/, ({ mock }) => {
+  finds('a share that leaves before its record is on the disk', /ended before \w+ signed/, 42, ({ mock }) => {
     mock.method(Recorder.prototype, 'synced', async () => {});
   });
 
-  finds('a key that stays reserved', /cannot be used at the end|never ends/, ({ mock }) => {
+  finds('a key that stays reserved', /cannot be used at the end|never ends/, 8, ({ mock }) => {
     mock.method(KeyLock.prototype, 'release', () => {});
   });
 });

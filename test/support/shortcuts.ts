@@ -1,9 +1,10 @@
 /**
- * A test file imports this module if its subject is neither the base transfers of a set-up nor the key of a passphrase.
- * The short form then saves that work. The long form (`make torture`) takes no shortcut.
+ * A test file imports this module if its subject is none of these: the base transfers of a set-up, the key of a passphrase,
+ * several worker threads. The short form then saves that work. The long form (`make torture`) takes no shortcut.
  */
 import crypto, { createHash, type ScryptOptions } from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
 import { useOpenTransfers } from './protocol/open-transfers.js';
 import { TORTURE } from './torture.js';
 
@@ -31,11 +32,13 @@ function rememberScrypt(): void {
       });
   };
   Object.assign(crypto, { scrypt: remembering });
-  syncBuiltinESMExports();
 }
 
 if (!TORTURE) {
   rememberScrypt();
+  // Each worker thread loads and compiles the program anew.
+  Object.assign(os, { availableParallelism: () => 1 });
+  syncBuiltinESMExports();
   useOpenTransfers();
   // The parties that this process starts do the same, if they have stored primes.
   process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS = '1';

@@ -1,4 +1,5 @@
 /** A file with failing tests or wrong checksums stays in force where an earlier version has accepted it, and is refused as a new one. */
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

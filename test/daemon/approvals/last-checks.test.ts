@@ -1,4 +1,5 @@
 // What stands between an approval and a signature: each party checks again, until its share leaves.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';

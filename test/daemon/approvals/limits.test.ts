@@ -1,4 +1,5 @@
 /** Payments that a rule allows without a person, up to a limit per day. */
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // Changes of the approval policy in which a party has taken no part: one peer alone brings only what is as good as a request.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

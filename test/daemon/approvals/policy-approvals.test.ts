@@ -1,4 +1,5 @@
 // Requests among daemons that decide by the approval policy: people approve at consoles, and every daemon checks that.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';

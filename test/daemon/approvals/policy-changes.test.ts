@@ -1,4 +1,5 @@
 // How the approval policy changes: by requests that the rules in force allow, with people whom two parties have seen.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

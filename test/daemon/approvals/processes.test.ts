@@ -1,4 +1,5 @@
 // Daemons as processes over TLS that decide by the approval policy, with the commands of their users.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,10 +9,12 @@ import { type CONSOLES, type PEOPLE, policyFile } from '../../support/approvals/
 import { decideAtProcess, policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';
 import { assertSigned, DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
+reuseProcesses();
 let daemons: DaemonProcesses;
 
 const KEYS = { name: 'keys', operation: 'keygen', approvals: 0 };

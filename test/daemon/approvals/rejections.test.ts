@@ -1,4 +1,5 @@
 // A person's rejection is final: no other quorum is asked, and nothing is signed, wherever and whenever it was given.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import type { PersonalApproval } from '#src/approvals/assertion.js';

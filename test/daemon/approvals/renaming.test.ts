@@ -1,4 +1,5 @@
 /** Daemons judge by the names of their keys, and let no operation slip a key past a rule by its name. */
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';

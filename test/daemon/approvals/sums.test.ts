@@ -1,4 +1,5 @@
 /** A daemon counts each request whose share has left it, and no others. */
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { encodeFunctionData, erc20Abi, hexToBytes, parseEther, serializeTransaction } from 'viem';

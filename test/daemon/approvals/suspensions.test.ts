@@ -1,4 +1,5 @@
 // Suspensions: how they reach all parties, how long they last, who lifts them, and what a suspended person can do.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

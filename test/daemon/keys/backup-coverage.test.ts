@@ -1,4 +1,5 @@
 // For which keys all parties have a backup of their present shares, as each daemon learns it from its peers.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,11 +17,13 @@ import { freePort } from '../../network/node.js';
 import { DaemonProcesses, resultIn } from '../../support/daemons/daemon-processes.js';
 import { type Daemons, DaemonsWithKey, nobody, refreshContent } from '../../support/daemons/daemons.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
 import { newRecoveryKey } from '../../support/protocol/backups.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
+reuseProcesses();
 const folder = mkdtempSync(join(tmpdir(), 'mpc-backup-coverage-'));
 after(() => rmSync(folder, { recursive: true }));
 

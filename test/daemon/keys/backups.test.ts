@@ -1,4 +1,5 @@
 // Every daemon backs up its refreshed share, whichever party has asked for the refresh.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // A daemon erases its share of a deleted key by itself only when the other holders agree that the days are over.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';

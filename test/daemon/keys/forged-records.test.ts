@@ -1,4 +1,5 @@
 // A record or confirmation of a peer changes nothing unless this party has recomputed it, or has stored the same.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

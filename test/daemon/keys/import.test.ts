@@ -1,5 +1,6 @@
 // A private key from elsewhere becomes a key of all parties: it signs as before, is marked for ever, and leaves its importer in
 // shares only. An import that was cut off is done again.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { afterEach, describe, test } from 'node:test';
 import { getBytes, verifyMessage, Wallet } from 'ethers';

@@ -1,4 +1,5 @@
 // Disabled, archived and deleted keys: each daemon obeys its own terms, and erases its share by itself.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { safeEncode } from 'zod';

@@ -1,4 +1,5 @@
 // Whatever bob has done before, alice and charlie can remove him, keep no share that fits his, and use the key.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';

@@ -1,4 +1,5 @@
 // A key gets other holders while daemons run: other parties, another policy, a new machine for a lost one.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { after, describe, test } from 'node:test';

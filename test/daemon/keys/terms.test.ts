@@ -1,4 +1,5 @@
 // The terms of a key change by a request of their own, and hold for every signature that begins later.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';

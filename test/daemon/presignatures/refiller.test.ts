@@ -1,4 +1,5 @@
 // What a daemon has made ahead for multiplications is wiped with the set-up that it was made for.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { parsePolicy } from '#src/crypto/access/policy.js';

@@ -1,4 +1,5 @@
 // Each failed check of oblivious transfers tells the peer something of the set-up. So no set-up sees a second one.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { randomBytes, Secret } from '#src/core/bytes.js';

@@ -1,4 +1,5 @@
 // Requests that wait for the same signers are signed in one session. Each keeps its approval, its records and its end.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';

@@ -1,5 +1,6 @@
 // Daemons with more to do than they have room for at a time. Who asks, and when, is what is tested here: the protocol is
 // replaced by a stand-in that tells the audit log the same.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { RunContext } from '#src/party/operations/operation.js';
@@ -12,11 +13,14 @@ import {
   recordsOf,
   shareFacts,
 } from '../../support/daemons/daemons.js';
+import { either } from '../../support/torture.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());
 
-test('300 requests at once, and 1,000 one after the other, are all signed', async (context) => {
+const IN_A_ROW = either(300, 1000);
+
+test(`300 requests at once, and ${IN_A_ROW} one after the other, are all signed`, async (context) => {
   const { daemons, sharing } = await shared.make();
   context.mock.method(sign, 'run', async (run: RunContext, request: SignRequest) => {
     await run.beforeShares?.(shareFacts(sharing, request));
@@ -24,8 +28,8 @@ test('300 requests at once, and 1,000 one after the other, are all signed', asyn
   });
   await daemons.startAll();
   await Promise.all(Array.from({ length: 300 }, () => ask(daemons, 'alice', sharing)));
-  for (let i = 0; i < 1000; i += 1) await ask(daemons, 'alice', sharing);
+  for (let i = 0; i < IN_A_ROW; i += 1) await ask(daemons, 'alice', sharing);
   await hasRequests(daemons.at('bob'), 0);
-  for (const self of ['alice', 'bob']) assert.equal(recordsOf(daemons, self, 'done').length, 1300);
+  for (const self of ['alice', 'bob']) assert.equal(recordsOf(daemons, self, 'done').length, 300 + IN_A_ROW);
   await assertAgreement(daemons);
 });

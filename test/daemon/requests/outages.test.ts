@@ -1,5 +1,6 @@
 // Daemons that lose each other during an operation, are stopped, run out of time, or cannot write their logs: each request
 // ends, none is signed twice, and afterwards the key is free.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
@@ -65,10 +66,14 @@ function controlIn(bytes: Uint8Array): ControlMessage | undefined {
 
 /** A link from one party to another that loses such frames, until it is mended. */
 function lossy(from: PartyName, to: PartyName, isLost: (bytes: Uint8Array) => boolean) {
-  const link: { isMended: boolean; readonly intercept: Intercept } = {
+  const link: { isMended: boolean; hasLost: boolean; readonly intercept: Intercept } = {
     isMended: false,
-    intercept: (sender, receiver, bytes) =>
-      !link.isMended && sender === from && receiver === to && isLost(bytes) ? [] : undefined,
+    hasLost: false,
+    intercept: (sender, receiver, bytes) => {
+      if (link.isMended || sender !== from || receiver !== to || !isLost(bytes)) return undefined;
+      link.hasLost = true;
+      return [];
+    },
   };
   return link;
 }
@@ -106,7 +111,8 @@ describe('a signature whose share has been given out', () => {
       await daemons.startAll();
       const asked = failure(ask(daemons, 'alice', sharing));
       const hasShared = (self: string) => recordsOf(daemons, self, 'signing').length > 0;
-      await until(() => ['alice', 'bob'].every(hasShared), 'both shares to be given out');
+      // The record comes before the share, so the record alone does not show that the share has left.
+      await until(() => link.hasLost && ['alice', 'bob'].every(hasShared), 'both shares to be given out');
       link.isMended = true;
       await happens(daemons);
       const { code, culprits } = await asked;

@@ -1,4 +1,5 @@
 /** A participant refuses requests of a time of which it cannot remember what has begun, and records nothing of them. */
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';

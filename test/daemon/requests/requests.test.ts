@@ -1,5 +1,6 @@
 // Daemons in memory: one asks for signatures, refreshes and new keys, and the others approve or reject them. OpenSSL verifies
 // every signature, and the audit logs must agree.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readdirSync, rmSync } from 'node:fs';

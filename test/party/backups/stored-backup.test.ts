@@ -1,4 +1,5 @@
 // What a store says of its keys at every stage of their lives, and which backups it takes.
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -30,6 +30,7 @@ import {
   type Shared,
   sharedKey,
 } from '../../support/protocol/backups.js';
+import { either, TORTURE } from '../../support/torture.js';
 
 const NAMES = ['ann', 'ben', 'cleo', 'dan', 'eve'];
 const POLICY = { threshold: 3, of: NAMES };
@@ -98,11 +99,21 @@ test('3 of 5 trustees: the backup verifies, any three open it, and it has at mos
   assert.equal(Secret.live, live);
 });
 
-test('five RSA keys: at most 40 KB; and RSA and P-256 keys may be mixed', async () => {
-  const rsa = await Promise.all(NAMES.map(() => newRecoveryKey('rsa-oaep')));
-  const large = largestOfRsa(read(backupOf(shared, trusteesWith(rsa))));
-  assert.ok(large <= 40_000, `${large} bytes`);
-  const keys = [rsa[0]!, p256[1]!, rsa[2]!, p256[3]!, p256[4]!];
+if (TORTURE)
+  test('five RSA keys: at most 40 KB', async () => {
+    const rsa = await Promise.all(NAMES.map(() => newRecoveryKey('rsa-oaep')));
+    const large = largestOfRsa(read(backupOf(shared, trusteesWith(rsa))));
+    assert.ok(large <= 40_000, `${large} bytes`);
+  });
+
+test('RSA and P-256 keys may be mixed', async () => {
+  const keys = [
+    await newRecoveryKey('rsa-oaep'),
+    p256[1]!,
+    await newRecoveryKey('rsa-oaep'),
+    p256[3]!,
+    p256[4]!,
+  ];
   const mixed = read(backupOf(shared, trusteesWith(keys)));
   assert.ok(isVerified(mixed));
   using opening = await Opening.start(mixed);
@@ -229,7 +240,7 @@ test('a backup altered in any part is refused', () => {
   const at = (bytes: Uint8Array): number => Buffer.from(file).indexOf(bytes);
   const last = rows.at(-1)!.c;
   const places = [at(salt), at(seeds), at(seeds) + seeds.length - 1, at(last), at(last) + last.length - 1];
-  for (const place of places) {
+  for (const place of either(places.slice(-1), places)) {
     const altered = file.with(place, file[place]! ^ 1);
     assert.equal(isVerified(read(altered)), false, `byte ${place}`);
   }

@@ -27,6 +27,7 @@ import {
   receiverKept,
   senderKept,
 } from '../../support/protocol/ot.js';
+import { either, TORTURE } from '../../support/torture.js';
 
 const CURVES = ['P-256', 'secp256k1'] as const;
 
@@ -216,7 +217,7 @@ for (const name of CURVES) {
         assert.equal(curve.mod(c[0] + d[0]), curve.mod(a_0 * chi));
         assert.equal(curve.mod(c[1] + d[1]), curve.mod(a_1 * chi));
       }),
-      { numRuns: 250 },
+      { numRuns: either(25, 250) },
     );
   });
 }
@@ -259,7 +260,7 @@ test('the first message of a batch is that of the naive implementation, whether 
 
 test('a column made with another x is detected if and only if Δ_i is 1', () => {
   const errors = [1n, 1n << 7n, 1n << 455n, 1n << 456n, 1n << 583n];
-  for (const i of indices(128)) {
+  for (const i of indices(128).filter((i) => TORTURE || i % 9 === 1)) {
     const error = errors[i % errors.length]!;
     const { message1 } = naiveOpen(ctx, pair.both, (column) => (column === i ? error : 0n));
     const chosen = extendChosen(ctx, senderKept(pair), message1);

@@ -9,6 +9,7 @@ import { Recorder } from '#src/daemon/recorder.js';
 import { refused } from '#src/party/operations/fields.js';
 import { reshare } from '#src/party/operations/reshare.js';
 
+import { either, TORTURE } from '../../support/torture.js';
 import { FORGING, reportOf } from '../simulate.js';
 import { Dice } from '../world.js';
 import { simulate } from './checks.js';
@@ -19,7 +20,7 @@ import { encodedIn, isFields, plainOf, Seen } from './seen.js';
 // Only now, when the simulation has replaced the curve: one message has the record of a key.
 const { MESSAGES } = await import('../../support/daemons/control-messages.js');
 
-const SEEDS = 40;
+const SEEDS = either(6, 40);
 
 /** Most histories that it may take to find a fault that was put in. */
 const MOST = 200;
@@ -51,31 +52,33 @@ describe('the forger', () => {
       assert.ok(fits(schema, forger.make(schema, subject)), subject);
   });
 
-  test('changes every field of every message and request, also inside a record', () => {
-    const paths = new Set<string>();
-    for (const [subject, bytes] of MESSAGES) {
-      const message = plainOf(bytes);
-      const left = new Map(fieldsOf(message, subject));
-      // These have one value only.
-      for (const name of ['operation', 'terms.deletedAt']) left.delete(`request.content.${name}`);
-      for (const path of left.keys()) paths.add(path);
-      for (let tries = 0; left.size > 0 && tries < 5_000; tries += 1)
-        for (const [path, value] of fieldsOf(
-          forger.vary(CONTROL_SCHEMAS[subject as Subject], message, subject),
-          subject,
-        ))
-          if (left.get(path) !== value) left.delete(path);
-      assert.deepEqual([...left.keys()], []);
-    }
-    assert.ok(paths.has('certificate.sharing.history.chainCode'));
-  });
+  if (TORTURE)
+    test('changes every field of every message and request, also inside a record', () => {
+      const paths = new Set<string>();
+      for (const [subject, bytes] of MESSAGES) {
+        const message = plainOf(bytes);
+        const left = new Map(fieldsOf(message, subject));
+        // These have one value only.
+        for (const name of ['operation', 'terms.deletedAt']) left.delete(`request.content.${name}`);
+        for (const path of left.keys()) paths.add(path);
+        for (let tries = 0; left.size > 0 && tries < 5_000; tries += 1)
+          for (const [path, value] of fieldsOf(
+            forger.vary(CONTROL_SCHEMAS[subject as Subject], message, subject),
+            subject,
+          ))
+            if (left.get(path) !== value) left.delete(path);
+        assert.deepEqual([...left.keys()], []);
+      }
+      assert.ok(paths.has('certificate.sharing.history.chainCode'));
+    });
 });
 
 describe('the liar finds', () => {
-  /** Only the steps that are `useful` happen, which saves time. */
+  /** Only the steps that are `useful` happen, which saves time. So does `skipped`: the histories before one that has found the fault. */
   const finds = (
     what: string,
     fault: RegExp,
+    skipped: number,
     useful: (step: Step) => boolean,
     putIn: (context: TestContext) => void,
   ): void => {
@@ -86,6 +89,7 @@ describe('the liar finds', () => {
         const steps = plan.steps.filter(useful);
         if (steps.length === 0) continue;
         tried += 1;
+        if (tried <= skipped) continue;
         const { faults } = await simulate({ ...plan, steps });
         if (faults.some((each) => fault.test(each))) return context.diagnostic(`found in history ${tried}`);
       }
@@ -97,6 +101,7 @@ describe('the liar finds', () => {
   finds(
     'a record in a request that is known by its shid alone',
     /the chain code has changed/,
+    12,
     (step) => step.kind === 'ask' && step.operation === 'reshare' && step.isForged && !step.conduct.cuts,
     ({ mock }) =>
       mock.method(reshare, 'participants', (...[asked, party]: Parameters<typeof participants>) => {
@@ -109,6 +114,7 @@ describe('the liar finds', () => {
   finds(
     'a removal that needs the same terms at all holders',
     /the liar cannot be removed/,
+    12,
     (step) => step.kind === 'ask' && step.operation === 'terms' && step.conduct.cuts,
     ({ mock }) =>
       mock.method(reshare, 'participants', (...[asked, party]: Parameters<typeof participants>) => {
@@ -121,6 +127,7 @@ describe('the liar finds', () => {
   finds(
     'a share that is erased before its record is on the disk',
     /without a record/,
+    0,
     () => true,
     ({ mock }) => mock.method(Recorder.prototype, 'sync', () => {}),
   );

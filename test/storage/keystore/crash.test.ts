@@ -1,4 +1,5 @@
 /** Every change, interrupted at every call that changes the disk: the state before it is left, or the one after it. */
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, truncateSync } from 'node:fs';
 import { createRequire, syncBuiltinESMExports } from 'node:module';

@@ -1,4 +1,5 @@
 /** Files that are not what was put there: refused with an error that names them, and nothing changed. */
+import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import {
   chmodSync,

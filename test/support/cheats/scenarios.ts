@@ -37,12 +37,13 @@ import {
   testMultiplication,
 } from '../protocol/protocols.js';
 import { verify } from '../protocol/signatures.js';
+import { either, TORTURE } from '../torture.js';
 
 export const CHEAT = 'mallory';
 const three = ['alice', CHEAT, 'bob'];
 const two = ['alice', CHEAT];
 const curve = curveByName('P-256');
-const digests = ['one', 'two'].map((text) => messageDigest(new TextEncoder().encode(text)));
+const DIGESTS = ['one', 'two'].map((text) => messageDigest(new TextEncoder().encode(text)));
 const policyOf = (parties: readonly PartyName[]) => parsePolicy({ and: parties }, parties);
 
 /** What each party keeps for good, newest first, while the protocol runs. */
@@ -65,6 +66,12 @@ export interface Scenario<T = unknown> {
 
 /** A multiplication to play the protocols with. */
 interface Kind {
+  /** Who sets up and signs. */
+  readonly parties: readonly PartyName[];
+  /** How many presignatures one session makes. */
+  readonly batch: number;
+  /** Whether a refresh is played, too. Its own rounds are the same with each kind. */
+  readonly refreshes: boolean;
   readonly multiplication: (curve: Curve, index: number) => Multiplication;
   /** Set-ups to presign with. A kind whose failed checks void a set-up makes new ones each time it is asked. */
   readonly setups: (
@@ -75,6 +82,10 @@ interface Kind {
 
 const KINDS: readonly Kind[] = [
   {
+    // Paillier is slow. The short form leaves the third party, the batch and the refresh to `ot`.
+    parties: either(two, three),
+    batch: either(1, 2),
+    refreshes: TORTURE,
     multiplication: testMultiplication,
     setups: (curve, parties) => {
       const setups = quickSetups(curve, parties);
@@ -82,6 +93,9 @@ const KINDS: readonly Kind[] = [
     },
   },
   {
+    parties: three,
+    batch: 2,
+    refreshes: true,
     multiplication: (curve, index) => testMultiplication(curve, index, 'ot'),
     setups: (curve, parties) => {
       const setups = quickSetups(curve, parties, 'ot');
@@ -241,8 +255,13 @@ const sameFinding = (ended: ReadonlyMap<PartyName, unknown>): void => {
   for (const other of others) assert.deepEqual(other, first);
 };
 
-/** The shares of a key of three parties. */
 type Shares = ReadonlyMap<PartyName, KeyShare>;
+
+/** The shares of a new key that needs all of `parties`. */
+async function sharesOf(parties: readonly PartyName[]): Promise<Shares> {
+  const made = await runParties(parties, (party) => keygenAt(party, curve, policyOf(parties)));
+  return new Map(valuesOf(made).map((share) => [share.self, share]));
+}
 
 /** The use of a stored key whose confirmation one party has not seen. */
 function settling(shares: Shares): Scenario<Omit<AgreedSharing, 'confirmation'>> {
@@ -292,12 +311,13 @@ function completing(shares: Shares): Scenario<Uint8Array | undefined> {
   };
 }
 
-function setUp({ multiplication }: Kind, shares: Shares): Scenario<PairwiseSetup> {
+async function setUp({ parties, multiplication }: Kind): Promise<Scenario<PairwiseSetup>> {
+  const shares = await sharesOf(parties);
   const rounds = confirmedSetupRounds(multiplication(curve, 0));
-  const of = ({ self }: TestParty) => multiplication(curve, three.indexOf(self));
+  const of = ({ self }: TestParty) => multiplication(curve, parties.indexOf(self));
   return {
     name: `set-up (${multiplication(curve, 0).name})`,
-    parties: three,
+    parties,
     rounds,
     act: (party) =>
       party.session({ operation: 'setup', rounds }, (run) =>
@@ -314,27 +334,34 @@ function setUp({ multiplication }: Kind, shares: Shares): Scenario<PairwiseSetup
   };
 }
 
-/** Two presignatures of one batch, each of which signs a message in one session. */
+/** The presignatures of one batch, each of which signs a message in one session. */
 async function signing({
+  parties,
+  batch,
   multiplication,
   setups,
 }: Kind): Promise<Scenario<readonly Signature[] | undefined>> {
-  const shares = valuesOf(await runParties(three, (party) => keygenAt(party, curve, policyOf(three))));
+  const digests = DIGESTS.slice(0, batch);
+  const shares = [...(await sharesOf(parties)).values()];
   const { publicKey } = shares[0]!.sharing;
-  const fresh = setups(curve, three);
+  const fresh = setups(curve, parties);
   let states: ReadonlyMap<PartyName, SharingState>;
   return {
     name: `presigning and signing (${multiplication(curve, 0).name})`,
-    parties: three,
-    rounds: [...Object.values(presignRounds(multiplication(curve, 0), 2)), ...signRounds(curve, 2)],
+    parties,
+    rounds: [
+      ...Object.values(presignRounds(multiplication(curve, 0), batch)),
+      // Only a third party, which is no receiver, gets a message of the cheat in each round of signing.
+      ...(parties.length > 2 ? signRounds(curve, batch) : []),
+    ],
     prepare: () => {
       const current = fresh();
       states = new Map(shares.map((share) => [share.self, sharingState(share, current.get(share.self)!)]));
     },
     act: async (party) => {
       const state = states.get(party.self)!;
-      const own = multiplication(curve, three.indexOf(party.self));
-      const presignatures = await presignBatchAt(party, three, state, own, 'presign', digests.length);
+      const own = multiplication(curve, parties.indexOf(party.self));
+      const presignatures = await presignBatchAt(party, parties, state, own, 'presign', digests.length);
       const items = digests.map((digest, b) => ({ digest, publicKey, presignature: presignatures[b]! }));
       return await signItemsAt(party, items, { receivers: ['alice', CHEAT] });
     },
@@ -375,10 +402,13 @@ async function refreshing({ multiplication }: Kind): Promise<Scenario<Sharing>> 
 
 /** All protocols, those of the multiplication with each kind of it. */
 export async function allScenarios(): Promise<readonly Scenario[]> {
-  const made = await runParties(three, (party) => keygenAt(party, curve, policyOf(three)));
-  const shares = new Map(valuesOf(made).map((share) => [share.self, share]));
+  const shares = await sharesOf(three);
   const withKinds = await Promise.all(
-    KINDS.map(async (kind) => [setUp(kind, shares), await signing(kind), await refreshing(kind)]),
+    KINDS.map(async (kind) => [
+      await setUp(kind),
+      await signing(kind),
+      ...(kind.refreshes ? [await refreshing(kind)] : []),
+    ]),
   );
   return [
     agreement(),

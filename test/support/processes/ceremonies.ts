@@ -11,7 +11,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
 import type { ErrorEvent, StepName } from '#src/party/events.js';
 import { TcpProxy } from '../network/proxy.js';
-import type { Chance } from '../torture.js';
+import { type Chance, either } from '../torture.js';
 import { type ClusterFolder, clusterJson, eventsIn, type PrintedEvent } from './cluster-folder.js';
 import { beginOf, type CommandOptions, type Ended, type Running, startCommand } from './command.js';
 
@@ -77,9 +77,9 @@ export function assertSigned(results: readonly DoneEvent[]): void {
     assert.ok(verify('sha256', Buffer.from(receiver.message), key, fromHex(der)!));
 }
 
-/** The argument that has all parties of a ceremony multiply by the one or the other. */
+/** The argument that has all parties of a ceremony multiply by `ot`; in the long form by the one or the other. */
 export const eitherMultiplication = (chance: Chance): string =>
-  `--multiplication=${chance.pick(['paillier', 'ot'])}`;
+  `--multiplication=${chance.pick(either(['ot'], ['paillier', 'ot']))}`;
 
 /** The lines of a party's log that say `message`. */
 export const logged = ({ stderr }: Ended, message: string): Record<string, unknown>[] =>
