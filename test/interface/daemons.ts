@@ -48,7 +48,7 @@ export class Daemons {
   }
 
   #serve(self: Party): void {
-    this.#started.set(self, this.product.start(`serve --self ${self} --json --threads 1 ${PATIENT}`));
+    this.#started.set(self, this.product.start(`serve --self ${self} --json ${PATIENT}`));
   }
 
   async #linked(): Promise<void> {
