@@ -1,9 +1,5 @@
 // Any two of three can sign: a party that rejects, is absent or fails does not keep the others from it.
-<<<<<<< Updated upstream
-
-=======
 import '../../support/shortcuts.js';
->>>>>>> Stashed changes
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { type Clock, systemClock } from '#src/core/clock.js';

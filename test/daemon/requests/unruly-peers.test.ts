@@ -1,10 +1,6 @@
 // Control messages that no honest daemon would send, or not at that time. They must not end a daemon, repeat an operation,
 // block a key for good, or fill the log.
-<<<<<<< Updated upstream
-
-=======
 import '../../support/shortcuts.js';
->>>>>>> Stashed changes
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
