@@ -9,8 +9,7 @@ import { beginOf, STUCK_IN } from './stuck-in.js';
 useStoredPrimes(process.argv);
 
 // Set by ../shortcuts.ts.
-if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined)
-  (await import('../protocol/open-transfers.js')).useOpenTransfers();
+if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined) await import('../shortcuts.js');
 
 // A party that is alive and never gets on with its work, from the beginning of a step: no job of it ever ends.
 const stuckIn = process.env[STUCK_IN];
