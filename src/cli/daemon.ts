@@ -21,7 +21,7 @@ export async function requireDaemon(options: SharedOptions, self: PartyName): Pr
 
 export const noDaemon = (self: PartyName): MpcError =>
   new MpcError('UNREACHABLE', `no daemon of ${self} is up`, {
-    hint: `start it: ecdsa-mpc serve --self ${self}`,
+    hint: `start the daemon: ecdsa-mpc serve --self ${self}`,
   });
 
 /** Has the daemon of `--self` run a command. Throws `UNREACHABLE` when none is up. */

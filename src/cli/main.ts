@@ -15,7 +15,7 @@ const GRACE_MILLIS = 800;
 const interruption = new AbortController();
 /** Set by a command that runs as a service. */
 let service: ServiceControl | undefined;
-/** What the command is, once that is known. */
+/** The kind of the command, once the command line is parsed. */
 let command: 'serve' | 'other' | undefined;
 /** A SIGHUP has come, and waits until the command is known or the service has started. */
 let isHungUp = false;
@@ -32,7 +32,7 @@ program.hook('preAction', (_program, chosen) => {
   if (isHungUp) hangUp();
 });
 
-/** SIGHUP has a daemon read its files again, which may have changed since its start read them. It ends other commands. */
+/** SIGHUP has a daemon read its files again, which may have changed since its start read them. SIGHUP ends other commands. */
 function hangUp(): void {
   isHungUp = service === undefined && command !== 'other';
   if (service !== undefined) service.reload();
@@ -50,7 +50,7 @@ function endSoon(reason: MpcError): void {
   setTimeout(() => process.exit(fail(undefined)), service?.stopMillis ?? GRACE_MILLIS);
 }
 
-/** Prints the error that ends the program: after an interruption always that. Returns the exit status. */
+/** Prints the error that ends the program: after an interruption, always the interruption. Returns the exit status. */
 function fail(cause: unknown): number {
   const error = asMpcError(interruption.signal.aborted ? interruption.signal.reason : cause);
   printError(error, isForDevelopers(program.opts<SharedOptions>().logLevel));
@@ -74,9 +74,13 @@ function outputFailed({ code }: NodeJS.ErrnoException): void {
   // A service goes on without its output.
   if (service !== undefined || unwritten !== undefined) return;
   const reason =
-    code === 'EPIPE' ? 'nobody reads it' : code === 'ENOSPC' ? 'the disk is full' : `the system says ${code}`;
+    code === 'EPIPE'
+      ? 'nobody reads the pipe'
+      : code === 'ENOSPC'
+        ? 'the disk is full'
+        : `the system says ${code}`;
   unwritten = new MpcError('FILE', `standard output cannot be written: ${reason}`, {
-    hint: 'send it elsewhere; a command that changes or signs something may have done so: look before you repeat it',
+    hint: 'send the output elsewhere; the command may have changed or signed something: check before you repeat it',
   });
   if (!interruption.signal.aborted) endSoon(unwritten);
 }
@@ -91,7 +95,7 @@ if (process.channel) {
   process.channel.unref();
 }
 process.stdout.on('error', outputFailed);
-// Nobody can be told. Without a listener, each error would be told by the next one.
+// A failure of standard error cannot be reported. Without a listener, reporting it would cause the next one.
 process.stderr.on('error', () => {});
 process.on('uncaughtException', (error) => void end(fail(error)));
 

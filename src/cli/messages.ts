@@ -21,7 +21,7 @@ export async function messagesOf(
 ): Promise<Uint8Array[]> {
   const given = [message, digest, messageFile[0]].filter((each) => each !== undefined);
   if (given.length !== 1)
-    throw new MpcError('USAGE', 'what is to be signed? give one of --message, --message-file and --digest', {
+    throw new MpcError('USAGE', 'sign needs exactly one of --message, --message-file and --digest', {
       hint: 'say for example --message "first of March", or --message-file - for standard input',
     });
   if (message !== undefined) return [new TextEncoder().encode(message)];
@@ -29,7 +29,7 @@ export async function messagesOf(
     const bytes = savedHex(digest);
     if (bytes?.length === 32 && (kind === undefined || kind === 'digest')) return [bytes];
     throw new MpcError('USAGE', '--digest takes 64 hex digits, and no other --kind than digest', {
-      hint: 'sign the message itself with --message-file, if you have it: its signers can read it then',
+      hint: 'if you have the message, sign it with --message-file: the signers can then read the message',
     });
   }
   if (messageFile.filter(isStandardInput).length > 1)

@@ -80,7 +80,7 @@ function pointOf(publicKey: Uint8Array): Uint8Array {
   const type = fields.text();
   if (type !== TYPE) {
     const what = Object.hasOwn(OTHER_TYPES, type) ? OTHER_TYPES[type] : `of the type ${printable(type, 40)}`;
-    throw new MpcError('FILE', `this is an OpenSSH key ${what}`, {
+    throw new MpcError('FILE', `the file holds an OpenSSH key ${what}`, {
       hint: `of OpenSSH's keys only ${TYPE} can be imported; make a new key with \`ecdsa-mpc keygen --curve P-256\``,
     });
   }

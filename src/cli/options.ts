@@ -59,8 +59,8 @@ export interface CommandContext {
   /** Aborts with an INTERRUPTED error when the user interrupts the program. */
   readonly signal: AbortSignal;
   /**
-   * Makes the command a service: SIGHUP has it read its files again, it goes on when nobody reads its output, and it has more
-   * time to end after an interruption, of which a second one ends it at once.
+   * Makes the command a service: a service reads its files again on SIGHUP, goes on when nobody reads its output, and has
+   * more time to end after an interruption. A second interruption ends the service at once.
    */
   readonly becomeService: (service: ServiceControl) => void;
 }
@@ -95,7 +95,7 @@ export const addSharedOptions = (program: Command): Command =>
     .addOption(
       new Option(
         '--multiplication <name>',
-        'two-party multiplication, the same for every party (default: that of the cluster file)',
+        'two-party multiplication, the same for every party (default: as in the cluster file)',
       ).choices(MULTIPLICATIONS),
     )
     .option('--json', 'print JSON on standard output, one object a line')
@@ -107,8 +107,8 @@ export const addSharedOptions = (program: Command): Command =>
     .addOption(
       new Option(
         '--timeout <duration>',
-        'time limit, counted from the last connection (default: 90s, or 5m at security 128); with a daemon: from the ' +
-          'request on, approvals included (default: requestTimeout of its settings)',
+        'time limit, counted from the last connection (default: 90s, or 5m at security 128); with a daemon: ' +
+          "from the request on, approvals included (default: requestTimeout of the daemon's settings)",
       ).argParser(durationOption),
     )
     .addOption(
@@ -123,8 +123,8 @@ export const addSharedOptions = (program: Command): Command =>
     )
     .option(
       '--passphrase-file <file>',
-      'file with the passphrase of the stored keys (default: ask for it); made with a random one where a new state folder ' +
-        'needs it',
+      'file with the passphrase of the stored keys (default: a prompt); for a new state folder, a missing ' +
+        'file is made with a random passphrase',
     )
     .option(
       '--settings <file>',
@@ -140,7 +140,7 @@ export const quorumOption = (): Option =>
 export const receiverOption = (): Option =>
   new Option(
     '--receiver <name>',
-    'who gets the signature: a member of the quorum, or "all" of it (default: its first member)',
+    'who gets the signature: a member of the quorum, or "all" members (default: the first member)',
   );
 
 export const keyOption = (): Option =>
@@ -152,16 +152,16 @@ export const keyOption = (): Option =>
 export const withBackupOptions = (command: Command): Command =>
   command
     .option('--backup-to <file>', 'PEM public recovery key to encrypt a backup of the new share to')
-    .option('--backup-out <file>', 'where to write that backup; a file that does not exist yet');
+    .option('--backup-out <file>', 'where to write the backup; a file that does not exist yet');
 
 export function requestOption(text: string): string {
   const id = text.toLowerCase();
   if (!/^[0-9a-f]{64}$/.test(id))
-    throw new InvalidArgumentError('give all of its 64 hex digits, as `requests` shows them');
+    throw new InvalidArgumentError('the id needs all of its 64 hex digits, as `requests` shows them');
   return id;
 }
 
-/** So many requests of one asker are listed at most, so that none can hide what others ask for. */
+/** `requests` lists at most so many requests of one party, so that no party can hide the requests of others. */
 export const LISTED_REQUESTS = 5;
 
 function kindsArgument(text: string): readonly KindName[] {

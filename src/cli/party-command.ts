@@ -19,8 +19,8 @@ const CONNECT_TIMEOUT_MILLIS = 300_000;
 /** The party that `--self` names; throws `USAGE` when it is missing. */
 export function requireSelf({ self }: SharedOptions, alternative = ''): PartyName {
   if (self !== undefined) return self;
-  throw new MpcError('USAGE', 'which party is this? --self is missing', {
-    hint: `say for example --self alice${alternative}`,
+  throw new MpcError('USAGE', '--self is missing', {
+    hint: `name this party, for example --self alice${alternative}`,
   });
 }
 

@@ -27,10 +27,10 @@ import { addSharedOptions, type CommandContext, ceremonyOptions } from './option
 import { programVersion } from './version.js';
 
 const EXAMPLES = `  $ ecdsa-mpc certs                         make certificates for the parties of cluster.json
-  $ ecdsa-mpc demo                          run all of them on this machine
-  $ ecdsa-mpc --self alice                  run one of them; the others run theirs
+  $ ecdsa-mpc demo                          run all parties on this machine
+  $ ecdsa-mpc --self alice                  run one party; the others run theirs
   $ ecdsa-mpc --self=bob --message="Sign this message"
-  $ ecdsa-mpc keygen --self alice           make a key that lives, with the others
+  $ ecdsa-mpc keygen --self alice           make and store a key, with the other parties
   $ ecdsa-mpc sign --self alice --message "first of March" --quorum alice,bob
   $ ecdsa-mpc backup verify backup-alice.hex`;
 
@@ -48,7 +48,7 @@ export function buildProgram(context: CommandContext): Command {
     .configureOutput({ outputError: () => {} })
     .configureHelp({
       showGlobalOptions: true,
-      // Without a command the program is `run`: its help shows the options of that, too.
+      // Without a command the program is `run`: its help also shows the options of `run`.
       visibleOptions: (command): Option[] => [
         ...Help.prototype.visibleOptions.call(new Help(), command),
         ...(command === program ? ceremonyOptions() : []),
@@ -96,7 +96,7 @@ export async function runProgram(program: Command, args: readonly string[]): Pro
   // Node.js has put this character where bytes are not UTF-8: other bytes than were given would be signed.
   if (args.some((arg) => arg.includes('\ufffd')))
     throw new MpcError('USAGE', 'the command line is not UTF-8', {
-      hint: 'use a UTF-8 terminal, or write the message into a file and name that with --message-file',
+      hint: 'use a UTF-8 terminal, or write the message into a file and name the file with --message-file',
     });
   try {
     await program.parseAsync(args, { from: 'user' });

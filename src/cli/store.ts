@@ -29,7 +29,7 @@ export async function withStore<T>(
   const cluster = loadCluster(options.config, options);
   clusterParty(cluster, self);
   const folder = stateFolder(options, cluster, self);
-  // Before the user is asked for a passphrase.
+  // The folder is checked before the user is asked for a passphrase.
   if (!create) checkStateFolder(folder);
   const isNew = !isStateFolder(folder);
   const prompt = terminalPrompt(signal);
@@ -45,7 +45,7 @@ export async function withStore<T>(
   const due = tellsDue ? keystore.list().filter(({ terms }) => isDue(terms, new Date())) : [];
   for (const name of due.map(nameOf))
     process.stderr.write(
-      `the days of the deleted key ${name} are over; if the date is right, run \`ecdsa-mpc keys erase ${name}\`\n`,
+      `the waiting period of the deleted key ${name} is over; if the date is right, run \`ecdsa-mpc keys erase ${name}\`\n`,
     );
   return await body(keystore, cluster);
 }

@@ -20,7 +20,7 @@ export const printLine = (line: string): void => {
   process.stdout.write(`${terminalSafe(line)}\n`);
 };
 
-/** Lines that may hold words of others, which a terminal must not break where those want. */
+/** Prints a line that may hold words of others, folded, so that they cannot choose where a terminal breaks it. */
 export const printFolded = (line: string, begin = ''): void => {
   const indent = /^ */.exec(line)![0];
   folded(line.trimStart(), `${indent}${begin}`, `${indent}  > `).forEach(printLine);
@@ -35,9 +35,11 @@ export const printJson = (value: object): void => {
 export function printError(error: MpcError, debug: boolean): void {
   const hint =
     error.hint ??
-    (error.code === 'BUG' ? 'run it again with --log-level debug and report what it says' : undefined);
-  // With these, others are involved, and the message may hold their words. It is folded, also in a file that somebody looks at
-  // later: a terminal would break it where those others want, and so draw lines that are not ours.
+    (error.code === 'BUG'
+      ? 'run the command again with --log-level debug, and report its output'
+      : undefined);
+  // Errors with these statuses involve peers, and may quote their words. The message is folded, also in a file that somebody
+  // reads later: a terminal would break the line where a peer wants, and so draw false lines.
   const width = error.exitStatus === 3 || error.exitStatus === 4 ? WIDTH : Number.POSITIVE_INFINITY;
   const lines = folded(terminalSafe(error.message), 'ecdsa-mpc: ', '  > ', width);
   if (hint !== undefined) lines.push(`hint: ${terminalSafe(hint)}`);
@@ -82,7 +84,7 @@ export class Narrator {
     return `[${this.#party}] `;
   }
 
-  /** For lines with words of others. A terminal would break them where those others want, and so draw false lines. */
+  /** Folds a line with words of peers. A terminal would break the line where a peer wants, and so draw false lines. */
   #folded = (line: string): string[] => folded(line, '', '  > ', WIDTH - this.#begin.length);
 
   #tell(event: PartyEvent | DoneEvent): string[] {
@@ -124,13 +126,13 @@ export class Narrator {
             : event.imported
               ? '✓ Key imported and stored'
               : event.completed
-                ? '✓ Key completed, whose generation had been cut off; no other key was made'
+                ? '✓ Key completed after an interrupted key generation; no other key was made'
                 : '✓ Key generated and stored',
           `  Public Key: ${event.publicKey}`,
           `  Key ID: ${event.keyId}`,
         ];
       case 'settled':
-        return [`✓ All hold a share of epoch ${event.epoch}`];
+        return [`✓ All parties hold a share of epoch ${event.epoch}`];
       case 'setup':
         return [`✓ Pairwise set-up completed with ${parties(event.peers)}`];
       case 'not-in-quorum':
@@ -152,7 +154,7 @@ export class Narrator {
       case 'recovered':
         return [
           event.skipped
-            ? '✓ Recovery left out: whoever holds the backup key can do it'
+            ? '✓ Recovery left out: only the holder of the recovery key can open the backup'
             : '✓ Key recovered successfully and verified to match original',
         ];
       case 'refreshed':
@@ -250,7 +252,7 @@ function daemonLines(event: DaemonEvent): string[] {
   switch (event.event) {
     case 'serving':
       return [
-        `Serving (version ${event.version}); requests of peers are decided on by: ${event.approval}`,
+        `Serving (version ${event.version}); approval mode: ${event.approval}`,
         `  Control socket: ${event.control}`,
         ...(event.monitor === undefined ? [] : [`  Health and metrics: ${event.monitor}`]),
         ...(event.api === undefined ? [] : [`  API: ${event.api}`]),
@@ -289,12 +291,12 @@ function daemonLines(event: DaemonEvent): string[] {
     case 'setup-void':
       return [
         `✗ ${event.peer} has failed a check with the key ${event.keyId}: the set-up is void`,
-        ...(event.erased ? [] : ['  It could not be erased: repair the disk, and refresh the key']),
+        ...(event.erased ? [] : ['  The set-up could not be erased: repair the disk, and refresh the key']),
       ];
     case 'reloaded':
       return [
         event.reason === undefined
-          ? `✓ Settings and cluster file read again; requests of peers are decided on by: ${event.approval}`
+          ? `✓ Settings and cluster file read again; approval mode: ${event.approval}`
           : `✗ Settings stay as they are: ${event.reason}`,
       ];
     case 'renewed':
@@ -337,7 +339,7 @@ const timings = ({ millis }: DoneEvent): string =>
     .map(([step, value]) => `${step} ${formatDuration(value)}`)
     .join(', ');
 
-/** What may wait for the reader of an output, bytes. */
+/** The most bytes that may wait for the reader of an output. */
 const MAX_UNREAD = 1024 * 1024;
 
 /** Whether `output` is read. A log collector may stop reading, and what a daemon tells it must not fill the memory then. */
@@ -345,8 +347,8 @@ export const isRead = ({ writableLength }: Pick<NodeJS.WriteStream, 'writableLen
   writableLength < MAX_UNREAD;
 
 /**
- * Prints the result of an operation: as JSON, or these lines for people. It is made and must not be lost: if standard output
- * cannot be written, it goes to standard error.
+ * Prints the result of an operation: as JSON, or as `lines` for people. The result must not be lost: if standard output
+ * cannot be written, the result goes to standard error.
  */
 export function tellResult(
   result: { readonly party: PartyName; readonly [field: string]: unknown },

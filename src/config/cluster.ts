@@ -88,7 +88,7 @@ export interface Address {
   /** Without brackets. */
   readonly host: string;
   readonly port: number;
-  /** Both, as text. */
+  /** Host and port, as text. */
   readonly address: string;
 }
 
@@ -104,7 +104,7 @@ export function parseListenAddress(text: string): Address | undefined {
 /** Hosts that stand for all addresses of a machine. */
 const ALL: readonly string[] = ['0.0.0.0', '::'];
 
-/** The same for an address that others can dial. */
+/** Host and port of an address that peers can dial, or `undefined`. */
 export function parseAddress(text: string): Address | undefined {
   const address = parseListenAddress(text);
   return address === undefined || ALL.includes(address.host) ? undefined : address;
@@ -141,10 +141,12 @@ const partySchema = z.strictObject({
     '1 to 32 lower-case letters, digits and inner hyphens, not `localhost`; a DNS name in the party’s certificate',
   ),
   address: addressField.describe(
-    '`host:port` or `[ipv6]:port`: where the party listens, and where the others dial it',
+    '`host:port` or `[ipv6]:port`: where the party listens, and which its peers dial',
   ),
-  cert: pathField.describe('the party’s certificate, PEM; only one’s own need exist'),
-  key: pathField.describe('its private key, PEM, mode 0600; only one’s own need exist'),
+  cert: pathField.describe('the party’s certificate, PEM; a machine needs only the file of its own party'),
+  key: pathField.describe(
+    'the party’s private key, PEM, mode 0600; a machine needs only the file of its own party',
+  ),
   fingerprint: fingerprintField
     .optional()
     .describe(
@@ -161,7 +163,7 @@ export const clusterSchema = z.strictObject({
     .array(partySchema)
     .min(2)
     .max(MAX_PARTIES)
-    .describe(`2 to ${MAX_PARTIES} parties; two of them talk when each lists the other`),
+    .describe(`2 to ${MAX_PARTIES} parties; two parties connect when each lists the other`),
   curve: z.enum(CURVE_NAMES).default('P-256').describe('`"P-256"` or `"secp256k1"`'),
   security: z
     .literal([112, 128])
@@ -177,7 +179,7 @@ export const clusterSchema = z.strictObject({
         'transfer, which takes a tenth of the computation and five times the bytes for a signature, searches no ' +
         'safe primes, and does not depend on `security`. `init` writes `"ot"`',
     ),
-  policy: z.unknown().optional().describe('who can sign; without it all parties together'),
+  policy: z.unknown().optional().describe('who can sign; by default all parties together'),
   tokens: tokenList
     .default([])
     .describe('ERC-20 tokens that approvers can read about; calls of other contracts are refused'),
@@ -205,7 +207,10 @@ function duplicate(values: readonly (readonly [string, string])[]): Fault | unde
   for (const [field, value] of values) {
     const earlier = seen.get(value);
     if (earlier !== undefined)
-      return { what: `${field} is ${show(value)}, as ${earlier} is`, hint: 'make them different' };
+      return {
+        what: `${field} is ${show(value)}, as ${earlier} is`,
+        hint: 'give the two fields different values',
+      };
     seen.set(value, field);
   }
   return undefined;
@@ -225,12 +230,12 @@ function crossCheck(file: z.output<typeof clusterSchema>): Fault | undefined {
       ]),
     ]);
   if (repeated !== undefined) return repeated;
-  // The party's certificate names its host, too. It would then be a certificate of two parties.
+  // The party's certificate names its host, too. The certificate would then name two parties.
   for (const party of parties)
     if (parties.some((other) => other !== party && other.name === party.address.host))
       return {
         what: `${party.field}.address has the host ${show(party.address.host)}, which is another party's name`,
-        hint: 'use its IP address, or rename that party',
+        hint: "use the host's IP address, or rename the other party",
       };
   return undefined;
 }
@@ -266,7 +271,7 @@ export function parseCluster(text: string, path: string, overrides: ClusterOverr
   const [fault = crossCheck(file)] = tokenFaults(file.tokens);
   if (fault !== undefined) throw faultyFile(shown, fault);
   const fromFile = (name: string): string => resolve(dirname(absolute), name);
-  // Each party's file may list them in its own order.
+  // Each party's file may list the parties in its own order.
   const parties = file.parties.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const knownHostsPath = file.known_hosts === undefined ? undefined : fromFile(file.known_hosts);
   return {

@@ -46,12 +46,12 @@ function describeIssue(issue: z.core.$ZodIssue, words: FileWords): Fault {
     case 'unrecognized_keys':
       return {
         what: `${fieldName([...issue.path, issue.keys[0] ?? ''])} is not a known field`,
-        hint: `remove it, or update ecdsa-mpc if a newer version wrote it; the fields here are ${words.fieldsAt(issue.path).join(', ')}`,
+        hint: `remove the field, or update ecdsa-mpc if a newer version wrote the file; the fields here are ${words.fieldsAt(issue.path).join(', ')}`,
       };
     case 'invalid_type':
       return issue.input === undefined
-        ? { what: `${field} is missing`, hint: 'add it' }
-        : { what: `${field} is ${show(issue.input)}`, hint: `make it a JSON ${issue.expected}` };
+        ? { what: `${field} is missing`, hint: 'add the field' }
+        : { what: `${field} is ${show(issue.input)}`, hint: `write a JSON ${issue.expected}` };
     case 'invalid_value':
       return {
         what: `${field} is ${show(issue.input)}`,
@@ -84,7 +84,7 @@ function valueIn(text: string, shown: string): unknown {
     const position = /at position (\d+)/.exec(message)?.[1];
     const line = position === undefined ? undefined : text.slice(0, Number(position)).split('\n').length;
     throw new MpcError('CONFIG', `${shown}${line === undefined ? '' : `:${line}`}: not valid JSON`, {
-      hint: `correct it there (${jsonSlip(text) ?? message})`,
+      hint: `correct the syntax (${jsonSlip(text) ?? message})`,
       cause: error,
     });
   }
@@ -110,7 +110,7 @@ function judge<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: Fil
     return schema.safeParse(json, { reportInput: true });
   } catch (cause) {
     throw new MpcError('CONFIG', `${shown}: a field is of the wrong kind`, {
-      hint: `compare it with ${words.documentation}`,
+      hint: `compare the file with ${words.documentation}`,
       cause,
     });
   }

@@ -1,6 +1,6 @@
 /**
  * The list of tokens that an organisation keeps. A token is found by chain and address, and named by its symbol: both are
- * unique, and no symbol is that of the chain's own coin, which a rule or an approver would take it for.
+ * unique, and no symbol is that of the chain's own coin, because a rule or an approver would mistake the token for the coin.
  */
 import { z } from 'zod';
 import { hasWrongChecksum } from '../content/checksums.js';
@@ -18,7 +18,7 @@ const symbol = z
 export const tokenSchema = z.strictObject({
   chain: z.int().min(1).describe('id of the chain; 1 is Ethereum'),
   address: address.describe('address of the contract'),
-  symbol: symbol.describe('what approvers and rules call it'),
+  symbol: symbol.describe('the name of the token for approvers and rules'),
   decimals: z.int().min(0).max(77).describe('digits after the point'),
 });
 

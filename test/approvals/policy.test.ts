@@ -59,7 +59,7 @@ test('rules can be made for every operation that a party knows', () => {
 
 test('text that has two meanings, or hides something, is refused', () => {
   const sound = JSON.stringify(policyFile());
-  refusedText('{', /approvals\.json.*: not valid JSON$/, /correct it there/);
+  refusedText('{', /approvals\.json.*: not valid JSON$/, /correct the syntax/);
   refusedText('[]', 'it is not a JSON object', /name/);
   refusedText(
     sound.replace('"rpId":', '"rpId":"example.com","rpId":'),
@@ -98,7 +98,7 @@ test('unknown fields are named, with those that there are', () => {
 });
 
 test('a rule must say how many approve', () => {
-  refused(withRule({ approvals: undefined }), 'rules[0].approvals is missing', /add it/);
+  refused(withRule({ approvals: undefined }), 'rules[0].approvals is missing', /add the field/);
   refused(withRule({ approvals: '2' }), 'rules[0].approvals is "2"', /number/);
   refused(withRule({ approvals: -1 }), 'rules[0].approvals -1 is not possible', /0 to 100/);
   refused(withRule({ approvals: 1.5 }), 'rules[0].approvals 1.5 is not possible', /0 to 100/);

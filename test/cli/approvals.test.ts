@@ -26,7 +26,7 @@ test('init writes a draft that check accepts, and replaces no file', async () =>
   assert.deepEqual([made.status, made.stderr], [0, '']);
   assert.equal(
     made.stdout,
-    'made draft.json\nchange it, and then run: ecdsa-mpc approvals check draft.json\n',
+    'made draft.json\nchange the draft, and then run: ecdsa-mpc approvals check draft.json\n',
   );
   const draft = JSON.parse(readFileSync(join(cwd, 'draft.json'), 'utf8'));
   assert.deepEqual(Object.keys(draft.consoles), ['alice', 'bob', 'charlie', 'dave']);
@@ -170,7 +170,7 @@ test('from the first file to a change that people approve', async () => {
   const [explained = ''] = await says('alice', 'explain', id);
   assert.ok(
     explained.startsWith(
-      `waiting\nann has approved it at the console of alice, until ${new Date(end).toISOString()}\n`,
+      `waiting\nann has approved the request at the console of alice, until ${new Date(end).toISOString()}\n`,
     ),
   );
   const waits = 'waits for 1 more: bea\n  waits for an approval at another console than that of alice\n';

@@ -88,7 +88,7 @@ test('export writes the whole key for OpenSSL, which signs with it under the sam
   const all = [...files, ...keys('bob', 'charlie', 'dave'), ...out];
   const { status, stdout, stderr } = await exportKey(`${digits}\n`, ...all);
   assert.equal(status, 0, stderr);
-  assert.match(stderr, /whoever has this file signs alone, for ever/);
+  assert.match(stderr, /Whoever has this file can sign alone, for ever/);
   assert.equal(stdout, `✓ The key ${toHex(keyId)} is in whole.pem\n`);
   assert.equal(statSync(pathOf('whole.pem')).mode & 0o777, 0o600);
 
@@ -121,7 +121,7 @@ test('export writes nothing without the digits of the key, a quorum and all reco
   await refused(
     `${digits}\n`,
     5,
-    /charlie\.backup: its recovery key is missing/,
+    /charlie\.backup: the recovery key of this backup is missing/,
     ...files,
     ...keys('alice', 'bob'),
   );

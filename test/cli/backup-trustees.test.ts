@@ -99,7 +99,7 @@ test('two trustees open the backup, each with one command that says what it is f
     return `something else\n${answers.join('')}`;
   };
   const shown = await withTrustees(['recover', 'alice.backup', '--out', 'alice.share'], '', help);
-  assert.match(shown, /That is no answer[\s\S]*✓ ann has answered[\s\S]*✓ cleo has answered/);
+  assert.match(shown, /That line is not an answer[\s\S]*✓ ann has answered[\s\S]*✓ cleo has answered/);
   for (const key of oneTimeKeys) assert.ok(shown.includes(key), 'both sides show the one-time key');
   assert.equal(readFileSync(join(cwd, 'alice.share'), 'utf8'), `${toHex(shared.x)}\n`);
 });
@@ -128,7 +128,7 @@ test('a backup, keys, requests and answers that have been through Windows and ma
   const shown = await withTrustees(['recover', backup, '--out', 'saved.share'], '', async (request) =>
     wide((await answer('ann', request)) + (await answer('cleo', request))),
   );
-  assert.doesNotMatch(shown, /That is no answer/);
+  assert.doesNotMatch(shown, /That line is not an answer/);
   assert.equal(readFileSync(join(cwd, 'saved.share'), 'utf8'), `${toHex(shared.x)}\n`);
 });
 
@@ -152,7 +152,10 @@ test('the private keys may stay in hardware modules', async () => {
       '--decrypt-with',
       'false',
     ]);
-    assert.match(failed.stderr, /the program of --decrypt-with did not decrypt: it ended with status 1/);
+    assert.match(
+      failed.stderr,
+      /the program of --decrypt-with did not decrypt: the program ended with status 1/,
+    );
     let answers = '';
     for (const name of NAMES) {
       const { status, stdout, stderr } = await open(name, request, 'yes\n', programOf(name));

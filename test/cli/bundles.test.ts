@@ -71,7 +71,7 @@ test('requests are signed together, and each party installs its bundle', async (
   assert.match(await says('bob', ...again), /^installed /);
   // What a user has written into the cluster file is kept.
   writeFileSync(at('bob', 'cluster.json'), files[1]!.replace('127.0.0.1:8002', '127.0.0.1:8003'));
-  assert.match(await says('bob', ...again), /^earlier one kept as cluster-until-\d{8}T\d{6}Z\.json: /);
+  assert.match(await says('bob', ...again), /^earlier file kept as cluster-until-\d{8}T\d{6}Z\.json: /);
 });
 
 test('a renewed certificate comes in a bundle, too, and the others learn of it by theirs', async () => {

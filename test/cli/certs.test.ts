@@ -74,7 +74,7 @@ test('ca, request, sign, install, check: certificates with no key leaving its ma
   assert.match(
     requested,
     new RegExp(
-      `^made certs/alice-key\\.pem\nmade certs/alice\\.csr: have it signed with .*\n  Party: {7}alice\n  Public key: {2}${SHA256}, to be compared there\n$`,
+      `^made certs/alice-key\\.pem\nmade certs/alice\\.csr: have it signed with .*\n  Party: {7}alice\n  Public key: {2}${SHA256}, which the holder of the CA's key compares\n$`,
     ),
   );
   const [, publicKey] = /Public key: {2}SHA-256 (\w+)/.exec(requested)!;
@@ -113,12 +113,12 @@ test('ca, request, sign, install, check: certificates with no key leaving its ma
   const short = await says(authority, 'sign', 'alice.csr', '--days', '10');
   assert.match(
     short,
-    /^earlier one kept as certs\/alice-cert-until-\d{8}T\d{6}Z\.pem\nmade certs\/alice-cert\.pem, /,
+    /^earlier certificate kept as certs\/alice-cert-until-\d{8}T\d{6}Z\.pem\nmade certs\/alice-cert\.pem, /,
   );
   cpSync(join(authority, 'certs', 'alice-cert.pem'), join(alice, 'new.pem'));
   assert.match(
     await says(alice, 'install', 'new.pem', '--self', 'alice'),
-    /^earlier one kept as certs\/alice-cert-until-.*: delete it .*\nearlier one kept as certs\/alice-key-until-.*\ninstalled /,
+    /^earlier file kept as certs\/alice-cert-until-.*: delete it .*\nearlier file kept as certs\/alice-key-until-.*\ninstalled /,
   );
   const { status, stdout, stderr } = await command(['certs', 'check', '--self', 'alice', '--within', '30d'], {
     cwd: alice,

@@ -22,8 +22,8 @@ test('a first party gets a cluster file, a TLS key, a state folder and settings,
   const parties = 'zoe=mpc-z.example.org:8001, yan=[2001:db8::4]:8001,xia=192.0.2.33:8001';
   for (const [list, message] of [
     ['yan=mpc-y.example.org:8001', /zoe is not among the parties yan/],
-    ['zoe', /"zoe=" is no party with its address/],
-    ['Zoe=mpc-z.example.org:8001', /is no party with its address/],
+    ['zoe', /"zoe=" is not a party with its address/],
+    ['Zoe=mpc-z.example.org:8001', /is not a party with its address/],
   ] as const)
     assert.match((await run('init', '--self=zoe', `--parties=${list}`)).stderr, message);
   assert.ok(!existsSync(join(cwd, 'cluster.json')));

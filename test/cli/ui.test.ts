@@ -159,7 +159,7 @@ const TRANSCRIPT: readonly (readonly [event: PartyEvent | DoneEvent, lines: stri
   ],
   [
     { event: 'recovered', party, epoch, skipped: true },
-    ['✓ Recovery left out: whoever holds the backup key can do it'],
+    ['✓ Recovery left out: only the holder of the recovery key can open the backup'],
   ],
   [
     { event: 'refreshed', party, epoch: 1, publicKey: '04abc' },
@@ -244,7 +244,7 @@ const COMMANDS: readonly (readonly (readonly [event: PartyEvent, lines: string[]
     [
       { event: 'key', party, ...FACTS, completed: true },
       [
-        '✓ Key completed, whose generation had been cut off; no other key was made',
+        '✓ Key completed after an interrupted key generation; no other key was made',
         '  Public Key: 04abc',
         `  Key ID: ${KEY_ID}`,
       ],
@@ -259,7 +259,7 @@ const COMMANDS: readonly (readonly (readonly [event: PartyEvent, lines: string[]
         `  Key: P-256, epoch 0, ${START.policy}`,
       ],
     ],
-    [{ event: 'settled', party, keyId: KEY_ID, epoch: 1 }, ['✓ All hold a share of epoch 1']],
+    [{ event: 'settled', party, keyId: KEY_ID, epoch: 1 }, ['✓ All parties hold a share of epoch 1']],
   ],
 ];
 
@@ -300,7 +300,7 @@ const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
       console: 'http://localhost:9001',
     },
     [
-      'Serving (version 1.2.3); requests of peers are decided on by: manual',
+      'Serving (version 1.2.3); approval mode: manual',
       '  Control socket: state/alice/control.sock',
       '  Health and metrics: http://127.0.0.1:9464',
       '  API: 127.0.0.1:8443',
@@ -332,7 +332,7 @@ const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
   ],
   [
     { event: 'reloaded', party, approval: 'auto' },
-    ['✓ Settings and cluster file read again; requests of peers are decided on by: auto'],
+    ['✓ Settings and cluster file read again; approval mode: auto'],
   ],
   [
     { event: 'reloaded', party, approval: 'auto', reason: 'settings.json is not JSON' },

@@ -168,7 +168,7 @@ test('unknown fields are named', () => {
   refused(
     { ...valid(), polcy: 1 },
     'polcy is not a known field',
-    /remove it, .*; the fields here are .*policy/,
+    /remove the field, .*; the fields here are .*policy/,
   );
   refused(
     withAlice({ port: 1 }),
@@ -181,13 +181,13 @@ test('unknown fields are named', () => {
     /chain, address, symbol, decimals/,
   );
   const text = JSON.stringify(valid());
-  refused(`{"__proto__": {}, ${text.slice(1)}`, '__proto__ is not a known field', /remove it/);
+  refused(`{"__proto__": {}, ${text.slice(1)}`, '__proto__ is not a known field', /remove the field/);
 });
 
 test('missing, mistyped and unsupported values are named', () => {
   const { ca_cert, ...noCa } = valid();
-  refused(noCa, 'ca_cert is missing', /add it/);
-  refused({ ca_cert }, 'parties is missing', /add it/);
+  refused(noCa, 'ca_cert is missing', /add the field/);
+  refused({ ca_cert }, 'parties is missing', /add the field/);
   refused([], 'the file is []', /object/);
   refused('null', 'the file is null', /object/);
   refused({ ...valid(), parties: {} }, 'parties is {}', /array/);

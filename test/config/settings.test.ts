@@ -138,9 +138,9 @@ test('approval is one of four rules', () => {
   refused({ approval: 'toString' }, 'approval "toString" is not an approval mode', hint);
   for (const approval of [true, 1, null, ['auto']])
     refused({ approval }, `approval is ${JSON.stringify(approval)}`, /JSON string/);
-  refused({ approval: {} }, 'approval.command is missing', /add it/);
+  refused({ approval: {} }, 'approval.command is missing', /add the field/);
   refused({ approval: { command: '/bin/true' } }, 'approval.command is "/bin/true"', /JSON (array|tuple)/);
-  refused({ approval: { command: [] } }, 'approval.command[0] is missing', /add it/);
+  refused({ approval: { command: [] } }, 'approval.command[0] is missing', /add the field/);
   refused({ approval: { command: [''] } }, 'approval.command[0] is empty', /name one/);
   refused({ approval: { command: ['/bin/true', 1] } }, 'approval.command[1] is 1', /JSON string/);
   refused(
@@ -208,7 +208,7 @@ test('a monitor elsewhere than on this machine needs a token', () => {
       /127\.0\.0\.1:9561/,
     );
   refused({ monitor: 9464 }, 'monitor is 9464', /JSON object/);
-  refused({ monitor: { port: 1 } }, 'monitor.address is missing', /add it/);
+  refused({ monitor: { port: 1 } }, 'monitor.address is missing', /add the field/);
 });
 
 test('applications are served without TLS on loopback addresses only', () => {

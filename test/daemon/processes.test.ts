@@ -90,7 +90,7 @@ describe('without daemons', () => {
     assert.deepEqual([event, running, found.status], ['status', false, exitStatus('UNREACHABLE')]);
     const { status, stderr } = await daemons.run('alice', 'requests');
     assert.equal(status, exitStatus('UNREACHABLE'));
-    assert.match(stderr, /no daemon of alice is up\nhint: start it: ecdsa-mpc serve --self alice\n$/);
+    assert.match(stderr, /no daemon of alice is up\nhint: start the daemon: ecdsa-mpc serve --self alice\n$/);
   });
 });
 
@@ -156,8 +156,11 @@ describe('requests', () => {
     const signings = [sign('alice', 'one')];
     await daemons.waiting('bob');
     const unanswered = await approve();
-    assert.match(unanswered.stdout, /"one"(.*\n)+nothing was decided; to refuse it, use `reject`\n$/);
-    assert.match((await approve('--json')).stderr, /give its id/);
+    assert.match(
+      unanswered.stdout,
+      /"one"(.*\n)+nothing was decided; to refuse the request, use `reject`\n$/,
+    );
+    assert.match((await approve('--json')).stderr, /needs the id of a request/);
     signings.push(sign('alice', 'two'));
     await until(async () => (await daemons.requests('bob')).length === 2, 'bob has two requests');
     assert.match((await approve()).stderr, /2 requests wait for bob\n/);

@@ -30,7 +30,7 @@ export async function write(file: string, options: SharedOptions, context: Comma
   printLine(`made ${file}`);
   for (const { person, fingerprint, offeredAt, confirmedAt } of confirmed)
     printLine(`new: ${person}, passkey ${fingerprint}, used at ${[offeredAt, ...confirmedAt].join(', ')}`);
-  printLine(`change it, and then run: ecdsa-mpc approvals check ${file}`);
+  printLine(`change the draft, and then run: ecdsa-mpc approvals check ${file}`);
 }
 
 export async function installFile(

@@ -24,7 +24,7 @@ export async function checkFile(file: string, options: SharedOptions): Promise<v
   for (const warning of warnings) printFolded(warning, 'warning: ');
 }
 
-/** Who signs by the cluster file. A file can be checked without one. */
+/** The signing policy of the cluster file, if there is one: the check also works without a cluster file. */
 function signersOf({ config }: SharedOptions): Policy | undefined {
   try {
     return loadCluster(config).policy;
@@ -40,8 +40,8 @@ export function soundFile(file: string): ApprovalPolicy {
 }
 
 /**
- * Names white space that a copy has probably gained or lost on its way. It cannot be taken out: it counts for the hash, and
- * the file may be in force with it at other parties.
+ * Names white space that a copy has probably gained or lost on its way. The white space must stay: it counts for the hash,
+ * and the same file may be in force at other parties.
  */
 export function tellStraySpace(file: string, { text }: ApprovalPolicy): void {
   const lines = text.replace(/\n$/, '').split('\n');
@@ -52,6 +52,6 @@ export function tellStraySpace(file: string, { text }: ApprovalPolicy): void {
     lines.length > 1 && !text.endsWith('\n') && 'no newline at its end',
   ].filter((cause) => cause !== false);
   if (causes.length === 0) return;
-  const note = `note: ${file} has ${causes.join(', and ')}. White space counts for the hash: all parties need the same`;
+  const note = `note: ${file} has ${causes.join(', and ')}. White space counts for the hash: all parties need the same file`;
   process.stderr.write(`${terminalSafe(note)}\n`);
 }

@@ -14,7 +14,7 @@ export async function showFile(options: SharedOptions, context: CommandContext):
   const found = await askDaemon('approval-policy', {}, options, context);
   if (options.json) return printJson(found);
   const { party, hash, text = '', peers, people } = found;
-  // As it is, so that a copy has the same hash. It is ASCII without control characters.
+  // The text is printed unchanged, so that a copy has the same hash. The text is ASCII without control characters.
   process.stdout.write(text);
   if (text !== '' && !text.endsWith('\n')) process.stderr.write('\n');
   const tell = (line: string) => process.stderr.write(`${terminalSafe(line)}\n`);
@@ -55,7 +55,7 @@ export async function explainRequest(
   if (options.json) return printJson(found);
   printLine(found.decision);
   for (const { person, console, decision, until } of found.given)
-    printLine(`${person} has ${decision} it at the console of ${console}, until ${until}`);
+    printLine(`${person} has ${decision} the request at the console of ${console}, until ${until}`);
   for (const { rule, state, reasons } of found.verdicts) {
     printFolded(`"${rule}" ${state}`);
     for (const reason of reasons) printFolded(`  ${reason}`);

@@ -94,7 +94,9 @@ const factsOf = ({
   ...(head === undefined ? [] : [['Head', `${head.n} ${head.hash}`]]),
   ...(unfinishedBytes === 0
     ? []
-    : [['Unfinished', `${unfinishedBytes} bytes of a record that is being written, or was at a crash`]]),
+    : [
+        ['Unfinished', `${unfinishedBytes} bytes of a record that is being written, or that a crash cut off`],
+      ]),
 ];
 
 export async function show(

@@ -54,7 +54,7 @@ export async function exportKey(
   printLine(`✓ The key ${keyId} is in ${out}`);
 }
 
-/** The share in the backup, opened with its own one of `keys`, or by its trustees. */
+/** The share in the backup, opened with the matching key of `keys`, or by its trustees. */
 async function openBackup(
   file: string,
   backup: Backup,
@@ -65,7 +65,7 @@ async function openBackup(
   const wanted = fingerprint(backup.recipient);
   const key = keys.find(({ recipient }) => fingerprint(recipient) === wanted);
   if (key !== undefined) return recoverShare(backup, key);
-  throw new MpcError('BACKUP', `its recovery key is missing: SHA-256 ${wanted}`, {
+  throw new MpcError('BACKUP', `the recovery key of this backup is missing: SHA-256 ${wanted}`, {
     hint: 'name the recovery keys of all backups with --recovery-key',
   });
 }
@@ -73,8 +73,8 @@ async function openBackup(
 /** Throws `USAGE` unless the user types how the key id begins. */
 async function confirm(keyId: string, out: string, answers: Answers): Promise<void> {
   process.stderr.write(
-    `This puts the whole key ${keyId} into ${out}.\n` +
-      'After this, whoever has this file signs alone, for ever. No refresh and no resharing takes it back.\n',
+    `This command puts the whole key ${keyId} into ${out}.\n` +
+      'Whoever has this file can sign alone, for ever. No refresh and no resharing changes that.\n',
   );
   const answer = await answers.ask('To go on, type the first eight digits of the key id: ');
   if (answer === keyId.slice(0, 8)) return;

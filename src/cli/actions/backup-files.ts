@@ -18,7 +18,7 @@ export function readBackup(file: string): Backup {
   return parseBackup(readText(file));
 }
 
-/** What a backup has been found to be. */
+/** Prints the result of verifying or opening a backup. */
 export function printOutcome(backup: Backup, { json }: SharedOptions, outcome: object, note: string): void {
   const { party, publicKey, epoch, label } = backup.subject;
   const hex = Buffer.from(publicKey.toUncompressed()).toString('hex');
@@ -40,7 +40,7 @@ export async function inFile<T>(file: string, action: () => T | Promise<T>): Pro
   }
 }
 
-/** The private recovery key in a PEM file; or the public one there, if a program uses the private one. */
+/** The private recovery key in a PEM file; with a `program`, the file holds the public key, and the program decrypts. */
 export function readRecoveryKey(file: string, program?: string): RecipientPrivateKey {
   if (program !== undefined)
     return recoveryKeyOf(recipientFromPem(readText(file)), (input) => runWith(program, input));
@@ -52,7 +52,7 @@ export function readRecoveryKey(file: string, program?: string): RecipientPrivat
   }
 }
 
-/** What `program` prints, given `input`. It may ask its user for something on the terminal. */
+/** The output of `program` for `input`. The program may prompt its user on the terminal. */
 function runWith(program: string, input: Uint8Array): Uint8Array {
   const { status, stdout, error } = spawnSync(program, {
     input,
@@ -60,8 +60,11 @@ function runWith(program: string, input: Uint8Array): Uint8Array {
     maxBuffer: 64 * 1024,
   });
   if (status === 0) return new Uint8Array(stdout);
-  const why = status === null ? (error?.message ?? 'it was killed') : `it ended with status ${status}`;
+  const why =
+    status === null
+      ? (error?.message ?? 'the program was killed')
+      : `the program ended with status ${status}`;
   throw new MpcError('FILE', `the program of --decrypt-with did not decrypt: ${why}`, {
-    hint: 'docs/backups.md says what it is given and has to print',
+    hint: 'docs/backups.md describes the input and output of the program',
   });
 }

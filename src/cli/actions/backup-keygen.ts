@@ -27,5 +27,7 @@ export async function keygen({ type, out, json }: KeygenOptions, signal: AbortSi
   }
   if (json) return printJson({ event: 'recovery-key', type, publicKey, privateKey });
   printLine(`made ${publicKey}`);
-  printLine(`made ${privateKey}: whoever holds it can open the backups; without it they are lost`);
+  printLine(
+    `made ${privateKey}: whoever holds this key can open the backups; without it the backups are lost`,
+  );
 }

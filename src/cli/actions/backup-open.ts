@@ -30,7 +30,7 @@ export async function answer(file: string, options: OpenOptions, signal: AbortSi
   const backup = readBackup(file);
   if (!isTrusteeBackup(backup))
     throw new MpcError('USAGE', 'this backup has no trustees, but one recovery key', {
-      hint: 'open it with `ecdsa-mpc backup recover --recovery-key`',
+      hint: 'open the backup with `ecdsa-mpc backup recover --recovery-key`',
     });
   const request = requestFromText(backup, options.request);
   const key = readRecoveryKey(options.recoveryKey, options.decryptWith);
@@ -79,12 +79,12 @@ export async function openWithTrustees(
         continue;
       }
     } else if (line !== 'next') {
-      say('That is no answer to this request. Copy the whole line that the trustee was shown.');
+      say('That line is not an answer to this request. Copy the whole line that the trustee was shown.');
       continue;
     }
     if (!opening.nextRow())
       throw new MpcError('BACKUP', 'no row of the backup opens with the answers of the trustees', {
-        hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a sound one',
+        hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a sound backup',
       });
     say('Ask all trustees again, about another row.');
     showRequest(file, backup, opening.request);
@@ -106,10 +106,11 @@ async function nextAnswer(answers: Answers, opening: Opening): Promise<string | 
 
 function showRequest(file: string, { recipient }: TrusteeBackup, request: OpeningRequest): void {
   process.stderr.write(
-    `This backup opens with ${formatPolicy(recipient.policy)}. Give each of them the file, and have them run:\n` +
+    `This backup opens with ${formatPolicy(recipient.policy)}. Give each trustee the file, and have them run:\n` +
       `  ecdsa-mpc backup open ${file} --recovery-key YOUR.key.pem --request ${requestToText(request)}\n` +
-      `They are shown the one-time key SHA-256 ${fingerprint(request.to)}.\n` +
-      'Enter their answers here, one a line. Do not end this program: it holds the key that reads them.\n',
+      `Each trustee will see the one-time key SHA-256 ${fingerprint(request.to)}.\n` +
+      'Enter their answers here, one a line. Do not end this program: only this process has the key that ' +
+      'decrypts the answers.\n',
   );
 }
 
@@ -119,7 +120,7 @@ function tooFew({ recipient }: TrusteeBackup, answered: ReadonlySet<string>): Mp
     'BACKUP',
     `too few trustees have answered: ${who}, of ${formatPolicy(recipient.policy)}`,
     {
-      hint: 'run this again, and ask all trustees anew: each run has a key of its own',
+      hint: 'run the command again, and ask all trustees again: each run has a key of its own',
     },
   );
 }

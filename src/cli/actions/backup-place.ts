@@ -22,7 +22,7 @@ export function backupOf({ backupTo, backupOut }: NewShareOptions): Place | unde
   if (backupTo === undefined && backupOut === undefined) return undefined;
   if (backupTo === undefined || backupOut === undefined)
     throw new MpcError('USAGE', '--backup-to and --backup-out belong together', {
-      hint: 'say both to whom the backup is encrypted and where it is written',
+      hint: 'give both the recovery key and the file for the backup',
     });
   return backupPlace(backupTo, backupOut);
 }

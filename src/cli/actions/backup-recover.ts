@@ -25,7 +25,9 @@ interface RecoverOptions extends SharedOptions {
 export async function recover(file: string, options: RecoverOptions, context: CommandContext): Promise<void> {
   const { check, out } = options;
   if (check && out !== undefined)
-    throw new MpcError('USAGE', '--check writes nothing, and --out does', { hint: 'leave one of them out' });
+    throw new MpcError('USAGE', '--check writes nothing, and --out does', {
+      hint: 'leave out one of the two options',
+    });
   const self = check || out !== undefined ? undefined : requireSelf(options, RECOVER_ELSEWHERE);
   const backup = readBackup(file);
   if (self !== undefined) checkOwner(backup.subject, self);
@@ -45,8 +47,8 @@ async function openBackup(
 ): Promise<Secret> {
   if (isTrusteeBackup(backup)) {
     if (recoveryKey !== undefined)
-      throw new MpcError('USAGE', 'this backup has trustees, and --recovery-key opens none of these', {
-        hint: 'leave it out: each trustee uses his own key, with `ecdsa-mpc backup open`',
+      throw new MpcError('USAGE', 'this backup has trustees, so --recovery-key cannot open it', {
+        hint: 'leave --recovery-key out: each trustee uses their own key, with `ecdsa-mpc backup open`',
       });
     using answers = new Answers(signal);
     return await openWithTrustees(file, backup, answers);

@@ -51,7 +51,7 @@ const AGAINST: Readonly<Record<VerifiedAgainst, string>> = {
   'public share': 'public share of the party',
 };
 
-/** What the options say that the backup must be of. */
+/** The key, party and public share that the options expect in the backup. */
 function expectation(curve: Curve, { publicKey, shareOf, publicShare }: VerifyOptions): Expected {
   return {
     publicKey: publicKey === undefined ? undefined : readPublicKey(curve, publicKey),
@@ -69,9 +69,13 @@ function readPublicKey(curve: Curve, fileOrHex: string): Point {
 }
 
 function notAPoint(curve: Curve): never {
-  throw new MpcError('USAGE', `that is not the hex of a point of ${curve.name}, the curve of the backup`, {
-    hint: 'copy it as the parties print it: 04 and 128 hex digits, or 02 or 03 and 64',
-  });
+  throw new MpcError(
+    'USAGE',
+    `the public key or share is not the hex of a point of ${curve.name}, the curve of the backup`,
+    {
+      hint: 'copy the value as the parties print it: 04 and 128 hex digits, or 02 or 03 and 64',
+    },
+  );
 }
 
 /** The point of `hex`, SEC1 compressed or uncompressed. */

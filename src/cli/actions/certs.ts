@@ -60,14 +60,14 @@ export async function request(options: RequestOptions): Promise<void> {
   printLine(`${made.key.outcome} ${displayPath(made.key.path)}`);
   printLine(`made ${displayPath(made.request)}: have it signed with \`certs sign\` where the CA's key is`);
   printLine(`  ${'Party:'.padEnd(12)} ${self}`);
-  printLine(`${fingerprintLine('Public key', made.publicKey)}, to be compared there`);
+  printLine(`${fingerprintLine('Public key', made.publicKey)}, which the holder of the CA's key compares`);
 }
 
 /** The party --self, which the subcommand `name` needs. */
 function partyOf({ self }: SharedOptions, name: string): PartyName {
   if (self !== undefined) return self;
-  throw new MpcError('USAGE', 'which party is this? --self is missing', {
-    hint: `say for example ecdsa-mpc certs ${name} --self alice`,
+  throw new MpcError('USAGE', '--self is missing', {
+    hint: `name this party, for example ecdsa-mpc certs ${name} --self alice`,
   });
 }
 
@@ -81,7 +81,7 @@ export async function sign(files: readonly string[], options: SignOptions): Prom
   const { out, days, publicKey } = options;
   if (files.length > 1 && (out ?? publicKey) !== undefined)
     throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single request`, {
-      hint: 'sign the requests one by one, or leave it out',
+      hint: 'sign the requests one by one, or leave the option out',
     });
   const cluster = loadCluster(options.config);
   const signed = await signRequests(cluster, files, { out, days, publicKey });
@@ -93,7 +93,7 @@ export async function sign(files: readonly string[], options: SignOptions): Prom
     return;
   }
   for (const each of signed) {
-    if (each.kept !== undefined) printLine(`earlier one kept as ${displayPath(each.kept)}`);
+    if (each.kept !== undefined) printLine(`earlier certificate kept as ${displayPath(each.kept)}`);
     printLine(`${each.outcome} ${displayPath(each.certificate)}, ${until(each.validTo)}`);
     if (bundles.length === 0)
       printLine(
@@ -114,7 +114,7 @@ export async function install(file: string, options: SharedOptions): Promise<voi
     bundle ?? installCertificate(loadCluster(options.config), partyOf(options, `install ${file}`), file);
   if (options.json) return printJson({ event: 'certs-install', ...installed });
   for (const kept of installed.kept)
-    printLine(`earlier one kept as ${displayPath(kept)}: delete it when the new one has been used`);
+    printLine(`earlier file kept as ${displayPath(kept)}: delete it once the new file works`);
   printLine(`installed ${displayPath(installed.certificate)}, ${until(installed.validTo)}`);
   if (bundle !== undefined)
     return printLine(`${fingerprintLine('Cluster', bundle.clusterHash)}, which every party compares`);

@@ -99,9 +99,9 @@ export interface Failure {
   readonly message: string;
   readonly hint?: string | undefined;
   readonly culprits: readonly PartyName[];
-  /** When it was learnt, by `performance.now()`. */
+  /** The time at which the failure became known, by `performance.now()`. */
   readonly at: number;
-  /** Whether it was interrupted because another had failed. */
+  /** Whether the party was interrupted because another party had failed. */
   readonly stopped: boolean;
 }
 

@@ -27,7 +27,7 @@ export async function importKey(
   const self = requireSelf(options);
   const { name, policy, kinds } = options;
   await asParty(self, options, async (emit) => {
-    // Before the user is asked for a passphrase.
+    // The daemon is looked for before the user is asked for a passphrase.
     await requireDaemon(options, self);
     using read = await inFile(file, () => readPrivateKey(file, terminalPrompt(context.signal)));
     const { privateKey, chainCode, warning } = read;

@@ -25,7 +25,7 @@ interface InitOptions extends SharedOptions {
   readonly parties?: string;
 }
 
-/** Without --parties. */
+/** The default of --parties. */
 const ON_THIS_MACHINE = 'alice=127.0.0.1:8001,bob=127.0.0.1:8002,charlie=127.0.0.1:8003,dave=127.0.0.1:8004';
 
 export async function init(options: InitOptions, context: CommandContext): Promise<void> {
@@ -60,7 +60,7 @@ export async function init(options: InitOptions, context: CommandContext): Promi
       ? []
       : [
           ['certs sign certs/*.csr', "where the CA's key is, with the requests of all parties"],
-          [`certs install ${self}.bundle`, 'here, with what that has made'],
+          [`certs install ${self}.bundle`, 'here, with the bundle that `certs sign` has made'],
         ]),
     [`serve --self ${self}`, 'the daemon'],
     [`console --self ${self}`, 'for a link to its web page'],
@@ -69,7 +69,7 @@ export async function init(options: InitOptions, context: CommandContext): Promi
   for (const [command = '', what] of next) tell(`  ecdsa-mpc ${command.padEnd(width)}   ${what}`);
 }
 
-/** Tells of a new file. */
+/** Reports a new file. */
 type Made = (path: string) => void;
 
 /** Writes a new cluster file. Returns its path. Throws `USAGE` when --parties does not fit. */
@@ -82,7 +82,7 @@ function makeCluster(
     if (!isPartyName(name) || parseAddress(address) === undefined)
       throw new MpcError(
         'USAGE',
-        `--parties: ${JSON.stringify(`${name}=${address}`)} is no party with its address`,
+        `--parties: ${JSON.stringify(`${name}=${address}`)} is not a party with its address`,
         {
           hint: 'write for example alice=mpc-a.example.org:8001',
         },

@@ -25,12 +25,12 @@ export async function changeTerms(
 ): Promise<void> {
   const { name, kinds } = options;
   if (name === undefined && kinds === undefined)
-    throw new MpcError('USAGE', 'what is to change?', { hint: 'give --name or --kinds' });
+    throw new MpcError('USAGE', 'keys terms has nothing to change', { hint: 'give --name or --kinds' });
   await perform('terms', { key, name, kinds: kinds && [...kinds] }, '✓ Terms changed', options, context);
 }
 
 export async function deleteKey(key: string, options: DeleteOptions, context: CommandContext): Promise<void> {
-  const done = `✓ To be deleted: \`ecdsa-mpc keys\` says when, and \`ecdsa-mpc keys enable ${key}\` cancels it`;
+  const done = `✓ To be deleted: \`ecdsa-mpc keys\` shows the date, and \`ecdsa-mpc keys enable ${key}\` cancels the deletion`;
   await perform('delete', { key, days: options.days }, done, options, context);
 }
 

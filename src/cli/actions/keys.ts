@@ -18,7 +18,7 @@ interface ListOptions extends SharedOptions {
   readonly all?: boolean;
 }
 
-/** Lists the keys, or shows one if --key or --derive names it. */
+/** Lists the keys, or shows one if --key or --derive is given. */
 export async function keys(options: ListOptions, context: CommandContext): Promise<void> {
   if (options.key !== undefined || options.derive !== undefined) return await showKey(options, context);
   const self = requireSelf(options);
@@ -71,7 +71,8 @@ function printKeys(keys: readonly KeyDescription[]): void {
 
 const SHARES: Readonly<Record<KeyDescription['share'], string | undefined>> = {
   complete: undefined,
-  pending: 'pending: not all parties have confirmed it; run `keygen` or `import` again to complete it',
+  pending:
+    'pending: not all parties have confirmed their shares; run `keygen` or `import` again to complete the key',
   recovered: 'recovered from a backup; run `ecdsa-mpc refresh` at all parties',
 };
 
@@ -97,14 +98,14 @@ function keyLines(key: KeyDescription): string[] {
 
 function stateText({ state, deletedAt, name, keyId }: KeyDescription): string | undefined {
   if (state === 'enabled') return undefined;
-  const what = deletedAt === undefined ? `${state}: it signs nothing` : `to be deleted on ${deletedAt}`;
-  return `${what}; \`ecdsa-mpc keys enable ${name ?? keyId}\` ${deletedAt === undefined ? 'has it sign again' : 'cancels that'}`;
+  const what = deletedAt === undefined ? `${state}: the key signs nothing` : `to be deleted on ${deletedAt}`;
+  return `${what}; \`ecdsa-mpc keys enable ${name ?? keyId}\` ${deletedAt === undefined ? 'lets the key sign again' : 'cancels the deletion'}`;
 }
 
 const epochText = ({ epoch, unfinished }: KeyDescription): string =>
   unfinished === undefined
     ? String(epoch)
-    : `${epoch}; a refresh to epoch ${unfinished} was cut off, and the next command will find which is in force`;
+    : `${epoch}; a refresh to epoch ${unfinished} was cut off, and the next command will find which epoch is in force`;
 
 function backupTexts({ backups }: KeyDescription): string[] {
   if (backups.length === 0) return ['none is known here'];

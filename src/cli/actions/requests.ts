@@ -80,7 +80,9 @@ export async function approve(id: string, options: SharedOptions, context: Comma
 /** Shows the one request that waits for this party, and approves it if the user says so. */
 export async function askToApprove(options: SharedOptions, context: CommandContext): Promise<void> {
   if (options.json)
-    throw new MpcError('USAGE', 'which request? with --json nobody is asked', { hint: 'give its id' });
+    throw new MpcError('USAGE', 'approve --json needs the id of a request', {
+      hint: '`ecdsa-mpc requests` lists the ids',
+    });
   const { party, requests } = await askDaemon('requests', {}, options, context);
   const waiting = requests.filter(({ waitingFor }) => waitingFor.includes(party));
   const [request] = waiting;
@@ -92,8 +94,9 @@ export async function askToApprove(options: SharedOptions, context: CommandConte
   const { id } = request;
   await show(id, options, context);
   using answers = new Answers(context.signal);
-  const answer = await answers.ask('Approve it? Type yes or no: ');
-  if (answer?.toLowerCase() !== 'yes') return printLine('nothing was decided; to refuse it, use `reject`');
+  const answer = await answers.ask('Approve this request? Type yes or no: ');
+  if (answer?.toLowerCase() !== 'yes')
+    return printLine('nothing was decided; to refuse the request, use `reject`');
   await askDaemon('approve', { id }, options, context);
   printLine(`approved ${id}`);
 }
@@ -105,13 +108,13 @@ export async function reject(
 ): Promise<void> {
   const { from, reason } = options;
   if ((id === undefined) === (from === undefined))
-    throw new MpcError('USAGE', 'what is to be rejected? give the id of a request, or --from', {
+    throw new MpcError('USAGE', 'reject needs either the id of a request or --from', {
       hint: 'see what waits: ecdsa-mpc requests',
     });
   const order = id === undefined ? { from: from!, reason } : { id, reason };
   const rejected = await askDaemon('reject', order, options, context);
   if (options.json) return printJson(rejected);
-  if (rejected.ids.length === 0) printLine(`nothing of ${from} waits for a decision`);
+  if (rejected.ids.length === 0) printLine(`no request of ${from} waits for a decision`);
   for (const each of rejected.ids) printLine(`rejected ${each}`);
 }
 

@@ -17,7 +17,7 @@ interface SignCommandOptions extends SharedOptions, SigningOptions {
 export async function sign(options: SignCommandOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   const { out, format, json } = options;
-  /** Standard output has the finished things alone, so that the next tool can take them. */
+  /** Standard output holds only the signed messages, so that the next tool can read them. */
   const isPiped = format === 'signed' && out === undefined && !json;
   const body = async (emit: OutputSink): Promise<void> => {
     const signing = await Signing.of(options, context.signal);
@@ -33,7 +33,7 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
       return tell({}, result.receivers ? [`✓ Signature created for ${result.receivers.join(' and ')}`] : []);
     const outputs = await signing.outputsOf(signatures);
     const lines = ['✓ Signature created (I am the receiver) and verified'];
-    /** Why a file could not be written. The signatures are told all the same. */
+    /** Why a file could not be written. The signatures are printed all the same. */
     let failure: unknown;
     const made = outputs.map(({ text, bytes, recovery }, at) => {
       const file = out === undefined ? undefined : fileOf(out, at, outputs.length);

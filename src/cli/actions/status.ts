@@ -58,7 +58,7 @@ function statusLines(event: Status): string[] {
     ...event.reservations.map(({ key, request, from, since }) =>
       field(
         'Reserved',
-        `${key === undefined ? 'the making of keys' : `key ${key}`}, for the request ${request.slice(0, 16)} of ${from}, since ${since}`,
+        `${key === undefined ? 'key generation' : `key ${key}`}, for the request ${request.slice(0, 16)} of ${from}, since ${since}`,
       ),
     ),
     field(
@@ -82,11 +82,16 @@ function statusLines(event: Status): string[] {
 function policyLines({ approvalPolicy: { hash, otherAt, consolesElsewhere } }: Status): string[] {
   if (hash === undefined && otherAt.length === 0) return [];
   const differs =
-    otherAt.length === 0 ? '' : `; not that of ${otherAt.join(', ')}: see \`ecdsa-mpc approvals show\``;
+    otherAt.length === 0
+      ? ''
+      : `; differs from the policy of ${otherAt.join(', ')}: see \`ecdsa-mpc approvals show\``;
   return [
     field('Policy', `${hash ?? 'no approval policy'}${differs}`),
     ...consolesElsewhere.map((party) =>
-      field('Console', `that of ${party} is not where the approval policy says: nobody can approve there`),
+      field(
+        'Console',
+        `the console of ${party} is not where the approval policy says: nobody can approve there`,
+      ),
     ),
   ];
 }

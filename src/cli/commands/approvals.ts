@@ -20,8 +20,9 @@ export function approvalsCommand(context: CommandContext): Command {
   const init = new Command('init')
     .summary('write a draft of the approval policy')
     .description(
-      'Write a draft of the approval policy. The first one has the consoles of all parties, and examples of rules. Later ' +
-        'ones are the file in force, with everybody who has enrolled since. Change the draft as you need it.',
+      'Write a draft of the approval policy. The first draft has the consoles of all parties, and examples ' +
+        'of rules. A later draft is the file in force, with everybody who has enrolled since. Change the draft ' +
+        'as needed.',
     )
     .argument('<file>', 'the file to write')
     .action(async (file: string, _options, self: Command) =>
@@ -29,7 +30,7 @@ export function approvalsCommand(context: CommandContext): Command {
     );
 
   const check = new Command('check')
-    .summary('check an approval policy, and say who can do what by it')
+    .summary('check an approval policy, and say who can do what')
     .description(
       'Read an approval policy, run its tests, and print its hash, what each rule allows, what each person can approve, and ' +
         'what its authors may not have meant.',
@@ -42,15 +43,15 @@ export function approvalsCommand(context: CommandContext): Command {
   const show = new Command('show')
     .summary('print the approval policy in force')
     .description(
-      'Print the approval policy in force at the daemon of --self on standard output. Its hash, and which other parties ' +
-        'have the same file, are told on standard error.',
+      'Print the approval policy in force at the daemon of --self on standard output. The hash of the ' +
+        'policy, and which other parties have the same file, go to standard error.',
     )
     .action(async (_options, self: Command) => (await actions()).showFile(self.optsWithGlobals(), context));
 
   const explain = new Command('explain')
     .summary('say what each rule says of a request')
     .description('Say for each rule whether it allows an open request, what it waits for, or why it refuses.')
-    .argument('<id>', 'id of the request, all of it', requestOption)
+    .argument('<id>', 'the whole id of the request', requestOption)
     .action(async (id: string, _options, self: Command) =>
       (await actions()).explainRequest(id, self.optsWithGlobals(), context),
     );
@@ -58,9 +59,10 @@ export function approvalsCommand(context: CommandContext): Command {
   const install = new Command('install')
     .summary('put an approval policy in force that nobody has approved')
     .description(
-      'Put an approval policy in force at the daemon of --self, without approvals: the first one, or when too few people are ' +
-        'left to approve a change. The operator of every party does this with the same file, and compares its hash with the ' +
-        'others. The audit log and the peers learn of it.',
+      'Put an approval policy in force at the daemon of --self, without approvals: the first policy, or a ' +
+        'later policy when too few people are left to approve a change. The operator of every party installs ' +
+        'the same file, and compares its hash with the others. The daemon records the new policy in its audit ' +
+        'log, and tells its peers.',
     )
     .argument('<file>', 'the approval policy')
     .action(async (file: string, _options, self: Command) =>
@@ -70,8 +72,8 @@ export function approvalsCommand(context: CommandContext): Command {
   const propose = new Command('propose')
     .summary('ask for another approval policy')
     .description(
-      'Ask all parties for another approval policy. The rules in force say who must approve it. Its `previous` is the hash ' +
-        'of the file in force, as `approvals init` writes it.',
+      'Ask all parties for another approval policy. The rules in force say who must approve the change. ' +
+        '`previous` in the new file is the hash of the file in force, as `approvals init` writes it.',
     )
     .argument('<file>', 'the new approval policy')
     .action(async (file: string, _options, self: Command) =>
@@ -79,13 +81,13 @@ export function approvalsCommand(context: CommandContext): Command {
     );
 
   const suspend = new Command('suspend')
-    .summary('let no approval of a person count for now')
+    .summary('stop counting the approvals of a person')
     .description(
-      'Let no approval of a person count at any party: after the loss of a phone, or when somebody leaves. That lasts until ' +
-        'an approval policy without the person is in force, or until it is lifted. --off lifts the suspension by this party ' +
-        'everywhere, and those by other parties here.',
+      'Stop counting the approvals of a person at every party: after the loss of a phone, or when somebody ' +
+        'leaves. The suspension lasts until an approval policy without the person is in force, or until it is ' +
+        'lifted. --off lifts the suspension by this party everywhere, and those by other parties here.',
     )
-    .argument('<person>', 'as the approval policy names the person')
+    .argument('<person>', "the person's name in the approval policy")
     .option('--off', 'lift the suspension by this party at all parties, and those by other parties here')
     .option(
       '--ignore <parties>',
@@ -99,8 +101,9 @@ export function approvalsCommand(context: CommandContext): Command {
   const command = new Command('approvals')
     .summary('say which people must approve what')
     .description(
-      'Write, check and change the approval policy: the file approvals.json, in which every party has the same rules. ' +
-        'Where the settings say `"approval": "policy"`, nothing happens that it does not allow; see docs/approvals.md.',
+      'Write, check and change the approval policy: the file approvals.json, in which every party has the ' +
+        'same rules. Where the settings say `"approval": "policy"`, nothing happens that the policy does not ' +
+        'allow; see docs/approvals.md.',
     )
     .addCommand(init)
     .addCommand(check)

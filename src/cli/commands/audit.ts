@@ -30,9 +30,9 @@ export function auditCommand(context: CommandContext): Command {
   const command = new Command('audit')
     .summary('verify or show the audit log of a party')
     .description(
-      'Verify or show audit logs. A daemon records every request, decision and signature of its party ' +
-        'in audit.log in the state folder, and keeps full files as audit-DATE-N.log. Each record holds the ' +
-        'hash of the one before. Needs no passphrase, and works beside a running daemon.',
+      'Verify or show audit logs. A daemon records every request, decision and signature of its party in ' +
+        'audit.log in the state folder, and keeps full files as audit-DATE-N.log. Each record holds the hash ' +
+        'of the one before. The command needs no passphrase, and works beside a running daemon.',
     )
     .addCommand(verifyCommand(context))
     .addCommand(showCommand(context));
@@ -59,16 +59,16 @@ function verifyCommand(context: CommandContext): Command {
     .description(
       'Check audit logs: no record was changed, removed, added or moved, and each request was approved ' +
         'before it was signed, and signed at most once. Approvals that people gave with their passkeys are ' +
-        'verified again, and must be enough for the rule of the approval policy. Somebody who can write to a log can rewrite all ' +
-        'of it or cut off its end: note the head that this command prints, and give it with --contains ' +
-        'later. The logs of several parties must also agree on every request, and know those that their ' +
-        'parties took part in. The exit status is 2 if something was changed or contradicts itself, and 3 ' +
-        'if records are missing.',
+        'verified again, and must be enough for the rule of the approval policy. Somebody who can write to a ' +
+        'log can rewrite the whole log or cut off its end: note the head that this command prints, and give it ' +
+        'with --contains later. The logs of several parties must also agree on every request, and hold every ' +
+        'request in which their parties took part. The exit status is 2 if something was changed or ' +
+        'contradicts itself, and 3 if records are missing.',
     )
     .argument('[files...]', 'audit logs, those of each party from old to new (default: all of --self)')
     .option(
       '--contains <hash>',
-      'a head noted earlier, which must be in one of them; may be repeated',
+      'a head noted earlier, which must be in one of the logs; may be repeated',
       hashOption,
     )
     .option(

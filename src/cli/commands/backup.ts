@@ -8,8 +8,8 @@ export function backupCommand(context: CommandContext): Command {
   return new Command('backup')
     .summary('make recovery keys; make, inspect, verify and recover backups')
     .description(
-      'Make recovery keys, and make, inspect, verify and recover backups of key shares. All of it works ' +
-        'offline.',
+      'Make recovery keys, and make, inspect, verify and recover backups of key shares. All these commands ' +
+        'work offline.',
     )
     .addCommand(keygenCommand(context))
     .addCommand(createCommand(context))
@@ -41,7 +41,7 @@ function keygenCommand({ signal }: CommandContext): Command {
     command,
     `  $ ecdsa-mpc backup keygen --type p256 --out safe/recovery
   made safe/recovery.pub.pem
-  made safe/recovery.key.pem: whoever holds it can open the backups; without it they are lost
+  made safe/recovery.key.pem: whoever holds this key can open the backups; without it the backups are lost
   $ ecdsa-mpc backup create --self alice --to safe/recovery.pub.pem --out alice.backup`,
   );
 }
@@ -51,7 +51,7 @@ function createCommand(context: CommandContext): Command {
     .summary('back up the share of a stored key')
     .description(
       'Encrypt the share of a stored key to a public recovery key, or to trustees, verify the backup, and ' +
-        'write it. The next refresh makes it void.',
+        'write it. The next refresh makes the backup void.',
     )
     .addOption(keyOption())
     .requiredOption('--to <file>', 'PEM public recovery key, or JSON list of trustees')
@@ -73,7 +73,7 @@ function inspectCommand(): Command {
   const command = new Command('inspect')
     .summary('print what a backup says, without any key')
     .description(
-      'Print everything that a backup says about itself. This proves nothing: see `backup verify`.',
+      'Print everything that a backup says about itself. The output proves nothing: see `backup verify`.',
     )
     .argument('<file>', 'backup file')
     .action(async (file: string, _options, self: Command) =>
@@ -92,15 +92,15 @@ function verifyCommand(): Command {
   const command = new Command('verify')
     .summary('prove that backups can be opened to shares, without any secret')
     .description(
-      'Check, without any secret, that the holder of the recovery key can open this backup to the share ' +
-        'that it claims. Compare it with what you know from elsewhere: the public key of the cluster, the ' +
-        "party, and the party's public share, which `backup inspect` shows in every other party's backup " +
-        'of the same epoch. Of several files this also says whether they rebuild the whole key together, or ' +
-        'what is missing. It does not rebuild it.',
+      'Check, without any secret, that the holder of the recovery key can open this backup to the share that ' +
+        'it claims. Compare the backup with what you know from elsewhere: the public key of the cluster, the ' +
+        "party, and the party's public share, which `backup inspect` shows in every other party's backup of " +
+        'the same epoch. With several files, the command also says whether they suffice to rebuild the whole ' +
+        'key, or what is missing. The command does not rebuild the key.',
     )
     .argument('<files...>', 'backup files')
     .option('--public-key <key>', "the cluster's public key: a PEM file, or hex as the parties print it")
-    .option('--share-of <name>', 'the party whose share it must be')
+    .option('--share-of <name>', 'the party whose share the backup must hold')
     .option('--public-share <hex>', 'the public share of that party')
     .action(async (files: string[], _options, self: Command) =>
       (await import('../actions/backup-verify.js')).verify(files, self.optsWithGlobals()),
@@ -120,17 +120,17 @@ function recoverCommand(context: CommandContext): Command {
   const command = new Command('recover')
     .summary('open a backup with its recovery key, and store the share')
     .description(
-      'Open a backup with the private recovery key, check the share in it, and store it in the state ' +
-        'folder of --self, which is made if there is none. The share is never shown. With --check nothing ' +
-        'is written. With --out the share is written as 64 hex digits to a new file that only its owner ' +
-        'can read, and not stored. If the backup has trustees, this shows what they have to do, and asks ' +
-        'for their answers.',
+      'Open a backup with the private recovery key, check the share, and store the share in the state folder ' +
+        'of --self, which is made if there is none. The share is never shown. With --check nothing is written. ' +
+        'With --out the share is written as 64 hex digits to a new file that only its owner can read, and not ' +
+        'stored. If the backup has trustees, the command shows what they have to do, and asks for their ' +
+        'answers.',
     )
     .argument('<file>', 'backup file')
     .option('--recovery-key <file>', 'PEM private recovery key, without passphrase; not for trustees')
     .addOption(decryptWithOption())
     .option('--check', 'only say whether the backup opens')
-    .option('--out <file>', 'write the share there instead')
+    .option('--out <file>', 'write the share to this file instead')
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/backup-recover.js')).recover(file, self.optsWithGlobals(), context),
     );
@@ -149,9 +149,9 @@ function openCommand({ signal }: CommandContext): Command {
   const command = new Command('open')
     .summary('as a trustee, help to open a backup')
     .description(
-      'Decrypt your part of a backup that is encrypted to trustees, for the machine that recovers the ' +
-        'share. That machine runs `backup recover`, and shows the request. You see what the backup is of, ' +
-        'and confirm it. Your answer is encrypted: only that machine can read it.',
+      'Decrypt your part of a backup that is encrypted to trustees, for the machine that recovers the share. ' +
+        'That machine runs `backup recover`, and shows the request. You see which share the backup holds, and ' +
+        'confirm. Your answer is encrypted: only that machine can read it.',
     )
     .argument('<file>', 'backup file')
     .requiredOption('--recovery-key <file>', 'your PEM private recovery key, without passphrase')
@@ -175,9 +175,9 @@ function exportCommand({ signal }: CommandContext): Command {
     .summary('put the whole key into one file: the last resort')
     .description(
       'Rebuild the private key from the backups of parties that satisfy its policy, and write it to a new ' +
-        'file that only its owner can read, as PKCS #8 in PEM without a passphrase. Works offline. Whoever ' +
-        'has that file signs alone, for ever: no refresh takes it back. You confirm it with the first eight ' +
-        'digits of the key id.',
+        'file that only its owner can read, as PKCS #8 in PEM without a passphrase. The command works offline. ' +
+        'Whoever has that file can sign alone, for ever: no refresh changes that. You confirm the export with ' +
+        'the first eight digits of the key id.',
     )
     .argument('<files...>', 'backup files, one of each party')
     .option('--recovery-key <files...>', 'PEM private recovery keys of these backups, in any order', [])
@@ -188,8 +188,8 @@ function exportCommand({ signal }: CommandContext): Command {
   return addExamples(
     command,
     `  $ ecdsa-mpc backup export alice.backup bob.backup --out whole.pem --recovery-key alice.key.pem bob.key.pem
-  This puts the whole key 480f84ca050608d7a17899736cf248c0 into whole.pem.
-  After this, whoever has this file signs alone, for ever. No refresh and no resharing takes it back.
+  This command puts the whole key 480f84ca050608d7a17899736cf248c0 into whole.pem.
+  Whoever has this file can sign alone, for ever. No refresh and no resharing changes that.
   To go on, type the first eight digits of the key id: 480f84ca
   ✓ The key 480f84ca050608d7a17899736cf248c0 is in whole.pem`,
   );

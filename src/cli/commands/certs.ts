@@ -7,7 +7,7 @@ import { daysOption } from '../options.js';
 
 const actions = () => import('../actions/certs.js');
 
-const EXAMPLES = `  $ ecdsa-mpc certs                      all of a cluster, on one machine, to try it out
+const EXAMPLES = `  $ ecdsa-mpc certs                      all certificates on one machine, for a trial
   made certs/rootCA.pem, valid until 2035-11-20
   made certs/rootCA-key.pem
   made certs/alice-cert.pem, valid until 2028-02-25
@@ -25,17 +25,17 @@ export function certsCommand(): Command {
   const command = new Command('certs')
     .summary('make a CA and one certificate per party; or request, sign, install them')
     .description(
-      'Make a certificate authority (CA) and a P-256 certificate for each party of the cluster file. ' +
-        'Only the owner can read the private keys. Existing files are checked and kept, never replaced. ' +
-        "Give each party its own certificate and key, and the CA's certificate. Keep the CA's key to " +
-        'yourself: its holder can admit parties to the cluster. With the subcommands no key leaves its ' +
-        'machine; they also renew certificates.',
+      'Make a certificate authority (CA) and a P-256 certificate for each party of the cluster file. Only ' +
+        'the owner can read the private keys. Existing files are checked and kept, never replaced. Give each ' +
+        "party its own certificate and key, and the CA's certificate. Keep the CA's key to yourself: its " +
+        'holder can admit parties to the cluster. With the subcommands no key leaves its machine. The ' +
+        'subcommands also renew certificates.',
     )
     .option('--if-none', "without a subcommand: do nothing when the CA's certificate exists already")
     .hook('preSubcommand', (parent) => {
       if (parent.opts().ifNone)
         throw new MpcError('USAGE', '--if-none does not go with a subcommand of certs', {
-          hint: 'leave it out: the subcommands never replace a file',
+          hint: 'leave --if-none out: the subcommands never replace a file',
         });
     })
     .addCommand(caCommand())
@@ -69,14 +69,14 @@ function requestCommand(): Command {
   const command = new Command('request')
     .summary("make the key of the party --self, and a request for its certificate, on the party's machine")
     .description(
-      'Make the private key of the party --self (mode 0600), unless it exists, and a certificate ' +
-        "request (PKCS#10) for the holder of the CA's key. The private key stays on this machine. The " +
-        'request is not secret, but it can be exchanged on its way: tell the holder of the CA the line ' +
-        'Public key over another channel. To renew a certificate, run the command again. With --new-key ' +
-        'it makes a new key, which waits as NAME-key.pem.new until `certs install`.',
+      'Make the private key of the party --self (mode 0600), unless it exists, and a certificate request ' +
+        "(PKCS#10) for the holder of the CA's key. The private key stays on this machine. The request is not " +
+        'secret, but an attacker could replace it on its way: tell the holder of the CA the line Public key ' +
+        'over another channel. To renew a certificate, run the command again. With --new-key the command makes ' +
+        'a new key, which waits as NAME-key.pem.new until `certs install`.',
     )
     .option('--out <file>', 'where to write the request (default: NAME.csr beside the certificate)')
-    .option('--new-key', 'ask for a certificate of a new key; the one in use stays until `certs install`')
+    .option('--new-key', 'ask for a certificate of a new key; the key in use stays until `certs install`')
     .action(async (_options, self: Command) => (await actions()).request(self.optsWithGlobals()));
   return addExamples(
     command,
@@ -84,7 +84,7 @@ function requestCommand(): Command {
   made certs/alice-key.pem
   made certs/alice.csr: have it signed with \`certs sign\` where the CA's key is
     Party:       alice
-    Public key:  SHA-256 9f86…08, to be compared there
+    Public key:  SHA-256 9f86…08, which the holder of the CA's key compares
 
   Renewing, with another key:
   $ ecdsa-mpc certs request --self alice --new-key
@@ -106,23 +106,27 @@ function signCommand(): Command {
   const command = new Command('sign')
     .summary("sign the parties' certificate requests, on the machine that holds the CA's key")
     .description(
-      "Sign certificate requests with the cluster's CA. A request must name exactly one party of the " +
-        'cluster file, and be for a P-256 key. Only its name and key go into the certificate. An earlier certificate is ' +
-        'renamed, with the time in its name. One for the same key and host stays until 60 days before it expires, unless ' +
-        'you say --days. When all parties have a certificate here, the command writes a bundle ' +
-        'for each: its certificate, that of the CA, and the cluster file with the fingerprints of all certificates. ' +
-        'Nothing in it is secret. Whoever installs one compares the line Cluster with the others, over another ' +
-        'channel: then nothing was exchanged on its way. Without bundles, compare the line Public key, or ' +
-        'give it with --public-key.',
+      "Sign certificate requests with the cluster's CA. A request must name exactly one party of the cluster " +
+        'file, and be for a P-256 key. Only its name and key go into the certificate. An earlier certificate ' +
+        'is renamed, with the time in its name. A certificate for the same key and host stays until 60 days ' +
+        'before it expires, unless you say --days. When all parties have a certificate here, the command ' +
+        "writes a bundle for each: the party's certificate, the CA's certificate, and the cluster file with " +
+        'the fingerprints of all certificates. A bundle is not secret. Whoever installs a bundle compares the ' +
+        'line Cluster with the other parties, over another channel: equal lines show that nothing was replaced ' +
+        'on the way. Without bundles, compare the line Public key, or give it with --public-key.',
     )
     .argument('<files...>', 'certificate requests')
     .option('--out <file>', "where to write the certificate (default: the party's cert of the cluster file)")
     .option(
       '--days <days>',
-      "how long it is valid, at most as long as the CA's (default: 825)",
+      "how long the certificate is valid, at most as long as the CA's (default: 825)",
       daysOption(1, 3_650),
     )
-    .option('--public-key <sha256>', 'what the party says that `certs request` printed', sha256Option)
+    .option(
+      '--public-key <sha256>',
+      'the line Public key that `certs request` printed for the party',
+      sha256Option,
+    )
     .action(async (files: string[], _options, self: Command) =>
       (await actions()).sign(files, self.optsWithGlobals()),
     );
@@ -142,12 +146,12 @@ function installCommand(): Command {
   const command = new Command('install')
     .summary("put a party's bundle, or its certificate alone, into force, on the party's machine")
     .description(
-      'Install what `certs sign` has made for a party, after checking that it can run with it: the certificate must be ' +
-        'issued by the CA whose certificate is installed already, if there is one, be valid now, name this party ' +
-        'only, and fit the key in use or the one of `certs request --new-key`, which is installed with ' +
-        'it. A bundle also has the cluster file. Files that are replaced get the time into their names. A daemon ' +
-        'uses a bundle when it is told to read its cluster file, and a certificate alone within a minute. Compare the ' +
-        'last line with the other parties, over another channel. A certificate alone needs --self.',
+      'Install what `certs sign` has made for a party, after these checks: the certificate must be issued by ' +
+        'the CA whose certificate is installed already, if there is one, be valid now, name this party only, ' +
+        'and fit the key in use or the key of `certs request --new-key`, which is then installed, too. A ' +
+        'bundle also has the cluster file. Files that are replaced get the time into their names. A daemon ' +
+        'uses a bundle when it is told to read its cluster file, and a certificate alone within a minute. ' +
+        'Compare the last line with the other parties, over another channel. A certificate alone needs --self.',
     )
     .argument('<file>', 'bundle or certificate')
     .action(async (file: string, _options, self: Command) =>
@@ -169,11 +173,15 @@ function checkCommand(): Command {
   const command = new Command('check')
     .summary('say whether the party --self can run with its certificate, and until when')
     .description(
-      "Check the certificate and key of the party --self and the CA's certificate, as at the start of a " +
-        'run, and print how long they are valid. With --within the exit status is 2 so many days before ' +
-        'they expire: run it every day from cron.',
+      "Check the certificate and key of the party --self and the CA's certificate, as at the start of a run, " +
+        'and print how long they are valid. With --within the exit status is 2 if a certificate expires within ' +
+        'that many days: run the command every day from cron.',
     )
-    .option('--within <days>', 'fail when it expires sooner than this, such as 30d', daysOption(1, 3_650))
+    .option(
+      '--within <days>',
+      'fail when a certificate expires within this time, such as 30d',
+      daysOption(1, 3_650),
+    )
     .action(async (_options, self: Command) => (await actions()).check(self.optsWithGlobals()));
   return addExamples(
     command,

@@ -38,19 +38,20 @@ export function clientsCommand(context: CommandContext): Command {
   const add = new Command('add')
     .summary('let a program use the daemon, and print its secret')
     .description(
-      'Let a program use the daemon of --self over the network, and print the secret by which it proves itself. It is shown ' +
-        'this once. The other parties approve its requests like any others, and see its name.',
+      'Let a program use the daemon of --self over the network, and print its secret access key. The secret ' +
+        "is shown only once. The other parties see the program's name, and approve its requests like any " +
+        'others.',
     )
     .argument('<name>', 'a name for the program, which approvers and the audit log see')
     .addOption(
       new Option(
         '--keys <keys>',
-        'the keys that it may use, separated by commas; needed unless it may make keys',
+        'the keys that the program may use, separated by commas; needed unless the program may make keys',
       ).argParser(namesOption),
     )
     .addOption(kindsOption('all that these keys sign'))
     .addOption(
-      new Option('--may <commands>', `what it may do, separated by commas, of ${RIGHTS.join(', ')}`)
+      new Option('--may <commands>', `what the program may do, separated by commas, of ${RIGHTS.join(', ')}`)
         .argParser(rightsArgument)
         .default(['sign'], 'sign'),
     )
@@ -76,8 +77,8 @@ export function clientsCommand(context: CommandContext): Command {
   const command = new Command('clients')
     .summary('choose which programs may use the daemon over the network')
     .description(
-      'Choose which programs may use the daemon of --self over the network. `api` in its settings says where it serves them; ' +
-        'see docs/api.md.',
+      "Choose which programs may use the daemon of --self over the network. `api` in the daemon's settings " +
+        'gives the address; see docs/api.md.',
     )
     .addCommand(add)
     .addCommand(list)

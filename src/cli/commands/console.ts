@@ -8,9 +8,9 @@ export function consoleCommand(context: CommandContext): Command {
   const command = new Command('console')
     .summary('print a link to the console, the web page of this party’s daemon')
     .description(
-      'Print a link that opens the console of --self in a browser, once, within ten minutes. Whoever has it sees what the ' +
-        'daemon does and is asked for; to decide, he needs a passkey. `console` in the settings of the daemon says where it ' +
-        'serves the page.',
+      'Print a link that opens the console of --self in a browser, once, within ten minutes. Whoever has the ' +
+        "link can see the daemon's state and requests; to decide, they need a passkey. `console` in the " +
+        "daemon's settings gives the address of the page.",
     )
     .action(async (_options, self: Command) =>
       (await import('../actions/console.js')).link(self.optsWithGlobals(), context),

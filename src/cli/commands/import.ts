@@ -11,22 +11,26 @@ const EXAMPLES = `  $ ecdsa-mpc import UTC--2019-03-04.json --self alice --name 
 
 export function importCommand(context: CommandContext): Command {
   const command = new Command('import')
-    .summary('make a private key from elsewhere a key of all parties')
+    .summary('share an existing private key among the parties')
     .description(
-      'Share a private key among the parties of a policy. The file is a private key of OpenSSL (PKCS #8 or SEC 1, PEM or ' +
-        'DER) or of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a WIF key, or an extended private key (xprv). ' +
-        'A passphrase is asked for. The daemons of all parties must run, and each approves the request. The file is not ' +
-        'deleted: whoever has a copy of it signs alone, whatever the policy says.',
+      'Share a private key among the parties of a policy. The file is a private key of OpenSSL (PKCS #8 or ' +
+        'SEC 1, PEM or DER) or of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a WIF key, or an ' +
+        'extended private key (xprv). The command asks for the passphrase of an encrypted file. The daemons of ' +
+        'all parties must run, and each approves the request. The file is not deleted: whoever has a copy can ' +
+        'sign alone, whatever the policy says.',
     )
     .argument('<file>', 'the private key')
-    .option('--name <name>', 'a name for the key, to be used wherever a key id is')
+    .option('--name <name>', 'a name for the key, accepted wherever a key id is')
     .addOption(
-      new Option('--curve <curve>', 'curve of the key, where the file does not say it').choices([
+      new Option('--curve <curve>', 'curve of the key, if the file names none').choices([
         'P-256',
         'secp256k1',
       ]),
     )
-    .option('--policy <json>', 'who can sign, as in the cluster file (default: the policy there)')
+    .option(
+      '--policy <json>',
+      'who can sign, written as in the cluster file (default: the policy of that file)',
+    )
     .addOption(kindsOption('bytes'))
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/import.js')).importKey(file, self.optsWithGlobals(), context),

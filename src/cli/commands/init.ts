@@ -8,11 +8,11 @@ export function initCommand(context: CommandContext): Command {
   const command = new Command('init')
     .summary('make the files of a new party, before its daemon starts for the first time')
     .description(
-      'Make what the party --self does not have yet: the cluster file, its TLS key with a request for its certificate, ' +
-        'its state folder, encrypted under a new passphrase, and the settings of its daemon. Nothing is replaced. `serve` ' +
-        'makes no state folder: without its keys, as when a disk is not mounted, a party must not start as a new one. ' +
-        'Without daemons, `keygen` makes the folder. A new cluster file gets the fast multiplication, `ot`, unless ' +
-        '--multiplication names the other one.',
+      'Make what the party --self does not have yet: the cluster file, its TLS key with a request for its ' +
+        'certificate, its state folder, encrypted under a new passphrase, and the settings of its daemon. ' +
+        'Nothing is replaced. `serve` makes no state folder: without its keys, as when a disk is not mounted, ' +
+        'a party must not start as a new party. Without daemons, `keygen` makes the folder. A new cluster file ' +
+        'gets the fast multiplication, `ot`, unless --multiplication names `paillier`.',
     )
     .option(
       '--parties <list>',

@@ -15,21 +15,24 @@ const EXAMPLES = `  $ ecdsa-mpc keygen --self alice          the other parties r
 
 export function keygenCommand(context: CommandContext): Command {
   const command = new Command('keygen')
-    .summary('make a key of all parties and keep it')
+    .summary('make and store a key that all parties share')
     .description(
-      'Make a key with all parties of the cluster file, with its curve and policy. Each party runs this ' +
-        "command. Each party's share is kept in its state folder, which is made if there is none. If an " +
-        'earlier key generation was cut off after every party had stored its share, that key is completed ' +
-        'instead.',
+      'Make a key with all parties of the cluster file, by default with the curve and policy of that file. ' +
+        "Each party runs this command. Each party's share is kept in its state folder, which is made if there " +
+        'is none. If an earlier key generation was cut off after every party had stored its share, that key is ' +
+        'completed instead.',
     )
-    .option('--name <name>', 'a name for the key, to be used wherever a key id is')
+    .option('--name <name>', 'a name for the key, accepted wherever a key id is')
     .addOption(
-      new Option('--curve <curve>', 'curve of the key (default: that of the cluster file)').choices([
+      new Option('--curve <curve>', 'curve of the key (default: as in the cluster file)').choices([
         'P-256',
         'secp256k1',
       ]),
     )
-    .option('--policy <json>', 'who can sign, as in the cluster file (default: the policy there)')
+    .option(
+      '--policy <json>',
+      'who can sign, written as in the cluster file (default: the policy of that file)',
+    )
     .addOption(kindsOption('bytes'))
     .action(async (_options, self: Command) =>
       (await import('../actions/keygen.js')).keygen(self.optsWithGlobals(), context),

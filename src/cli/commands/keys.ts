@@ -22,10 +22,10 @@ const EXPORT_EXAMPLES = `  $ ecdsa-mpc keys export-public 1f6c --self alice --ou
 
 export function keysCommand(context: CommandContext): Command {
   const command = new Command('keys')
-    .summary('list the stored keys, export a public key, change what a key signs, or delete it')
+    .summary('list the stored keys, export a public key, change what a key signs, or delete a key')
     .description(
-      'List the stored keys of --self, public facts only. With --key or --derive, show one of them, or a key derived from ' +
-        'it, with its addresses on Ethereum and Bitcoin. Works with and without a running daemon.',
+      'List the stored keys of --self, public facts only. With --key or --derive, show one key or a derived ' +
+        'key, with its addresses on Ethereum and Bitcoin. Works with and without a running daemon.',
     )
     .addOption(keyOption())
     .option('--derive <path>', 'show the key derived at this path, such as 0/5')
@@ -51,7 +51,10 @@ function exportCommand(context: CommandContext): Command {
       '[key]',
       'name of the key, or the first digits of its id; may be left out where there is one key',
     )
-    .option('--out <file>', 'write it to a file that does not exist yet, instead of standard output')
+    .option(
+      '--out <file>',
+      'write the public key to a file that does not exist yet, instead of standard output',
+    )
     .action(async (key: string | undefined, _options, self: Command) =>
       (await actions()).exportPublic(key, self.optsWithGlobals(), context),
     );
@@ -61,10 +64,10 @@ function exportCommand(context: CommandContext): Command {
 function termsCommand(context: CommandContext): Command {
   const command = new Command('terms')
     .summary('change the name of a key, or the kinds of content that it signs')
-    .description(`Change the terms of a stored key. ${ALL_AGREE}`)
+    .description(`Change the name of a stored key, or the kinds of content that it signs. ${ALL_AGREE}`)
     .argument('<key>', 'name of the key, or the first digits of its id')
-    .option('--name <name>', 'the new name (default: as before)')
-    .addOption(kindsOption('as before'))
+    .option('--name <name>', 'the new name (default: unchanged)')
+    .addOption(kindsOption('unchanged'))
     .action(async (key: string, _options, self: Command) =>
       (await changeActions()).changeTerms(key, self.optsWithGlobals(), context),
     );
@@ -77,12 +80,12 @@ function termsCommand(context: CommandContext): Command {
 const STATE_COMMANDS = {
   disable: {
     state: 'disabled',
-    summary: 'have a key sign nothing until it is enabled again',
+    summary: 'stop a key from signing until it is enabled again',
     done: '✓ Disabled: the key signs nothing',
   },
   enable: {
     state: 'enabled',
-    summary: 'have a disabled key sign again, or cancel its deletion',
+    summary: 'let a disabled key sign again, or cancel its deletion',
     done: '✓ Enabled: the key signs',
   },
   archive: {
@@ -92,7 +95,7 @@ const STATE_COMMANDS = {
   },
 } as const;
 
-const ALL_AGREE = 'All of its parties have to agree: without daemons, they all run this command.';
+const ALL_AGREE = 'All parties of the key must agree: without daemons, they all run this command.';
 
 function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext): Command {
   const { state, summary, done } = STATE_COMMANDS[verb];
@@ -113,13 +116,14 @@ function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext
 
 function deleteCommand(context: CommandContext): Command {
   const command = new Command('delete')
-    .summary('have all parties erase their shares of a key, after some days')
+    .summary('have all parties erase their shares of a key, after a waiting period')
     .description(
-      'Delete a key. It signs nothing from now on. After the days of waiting, every daemon erases its share, or `keys erase` does; ' +
-        `until then \`keys enable\` cancels it. Backups still open. ${ALL_AGREE}`,
+      'Delete a key. The key stops signing at once. After the waiting period, every daemon erases its share, ' +
+        `or \`keys erase\` does; until then \`keys enable\` cancels the deletion. Backups can still be opened. ` +
+        ALL_AGREE,
     )
     .argument('<key>', 'name of the key, or the first digits of its id')
-    .option('--days <days>', 'how long it waits, 7 to 365 (default: 30)', daysOption(7, 365))
+    .option('--days <days>', 'the waiting period, 7 to 365 days (default: 30)', daysOption(7, 365))
     .action(async (key: string, _options, self: Command) =>
       (await changeActions()).deleteKey(key, self.optsWithGlobals(), context),
     );
@@ -130,8 +134,8 @@ function forgetCommand(context: CommandContext): Command {
   return new Command('forget')
     .summary("erase this party's share of a key that others hold now")
     .description(
-      'Erase the share of a key that got other holders while this party was away. Another party must prove that all of ' +
-        'them have their new shares. Both daemons must run.',
+      'Erase the share of a key that got other holders while this party was away. Another party must show ' +
+        'the confirmation that all new holders have their shares. Both daemons must run.',
     )
     .argument('<key>', 'name of the key, or the first digits of its id')
     .action(async (key: string, _options, self: Command) =>
@@ -141,10 +145,11 @@ function forgetCommand(context: CommandContext): Command {
 
 function eraseCommand(context: CommandContext): Command {
   return new Command('erase')
-    .summary("erase this party's share of a deleted key whose days of waiting are over")
+    .summary("erase this party's share of a deleted key whose waiting period is over")
     .description(
-      'Erase the share of a key that all parties have agreed to delete. The days of waiting must be over by the clock of ' +
-        'this machine: see that its date is right. A daemon needs this command only if its peers do not agree. Works with and without a running daemon.',
+      'Erase the share of a key that all parties have agreed to delete. The waiting period must be over by ' +
+        'the clock of this machine: check its date first. A daemon needs this command only if its peers do not ' +
+        'agree. Works with and without a running daemon.',
     )
     .argument('<key>', 'name of the key, or the first digits of its id')
     .action(async (key: string, _options, self: Command) =>

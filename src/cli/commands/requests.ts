@@ -21,11 +21,11 @@ export function requestsCommand(context: CommandContext): Command {
     .summary('list the open requests, or show one')
     .description(
       `List the open requests of this party and its peers, and which parties still have to approve them: ${LISTED_REQUESTS} of ` +
-        'each party, or with --from all of one. With an id, show everything that this request says, as this party has ' +
+        'each party, or with --from all requests of one party. With an id, show the whole request, as this party has ' +
         'read it.',
     )
-    .argument('[id]', 'id of a request, all of it', requestOption)
-    .option('--from <name>', 'only what this party asks for')
+    .argument('[id]', 'the whole id of a request', requestOption)
+    .option('--from <name>', 'only the requests of the named party')
     .action(async (id: string | undefined, _options, self: Command) => {
       const { list, show } = await actions();
       const options = self.optsWithGlobals<SharedOptions>();
@@ -38,11 +38,11 @@ export function approveCommand(context: CommandContext): Command {
   const command = new Command('approve')
     .summary('approve a request of a peer')
     .description(
-      'Approve a request of a peer: this party then takes part in it. The id stands for the whole ' +
-        'content that `requests` shows: message, key, quorum, receivers and asking party. Without an id, the command ' +
-        'shows the one request that waits for this party, and asks.',
+      'Approve a request of a peer: this party then takes part in the operation. The id stands for the whole ' +
+        'content that `requests` shows: message, key, quorum, receivers and asking party. Without an id, the ' +
+        'command shows the one request that waits for this party, and asks for a decision.',
     )
-    .argument('[id]', 'id of the request, all of it', requestOption)
+    .argument('[id]', 'the whole id of the request', requestOption)
     .action(async (id: string | undefined, _options, self: Command) => {
       const { approve, askToApprove } = await actions();
       const options = self.optsWithGlobals<SharedOptions>();
@@ -55,7 +55,7 @@ export function approveCommand(context: CommandContext): Command {
   9c41…e07b
     alice asks to sign a message (text) with the key 1f6c…
     …
-  Approve it? Type yes or no: yes
+  Approve this request? Type yes or no: yes
   approved 9c41…e07b`,
   );
 }
@@ -64,12 +64,12 @@ export function rejectCommand(context: CommandContext): Command {
   const command = new Command('reject')
     .summary('refuse requests of a peer, or take back their approval')
     .description(
-      'Refuse a request of a peer. One that this party has approved can be refused, too, as long as this party has not ' +
+      'Refuse a request of a peer. An approved request can be refused, too, as long as this party has not ' +
         'given out its share of the signature. The peer is told the reason, if you give one.',
     )
-    .argument('[id]', 'id of the request, all of it', requestOption)
-    .option('--from <name>', 'all requests of this party that wait for a decision here')
-    .option('--reason <text>', 'why, for whoever asks')
+    .argument('[id]', 'the whole id of the request', requestOption)
+    .option('--from <name>', 'all requests of the named party that wait for a decision here')
+    .option('--reason <text>', 'the reason, which the asking party sees')
     .action(async (id: string | undefined, _options, self: Command) =>
       (await actions()).reject(id, self.optsWithGlobals(), context),
     );

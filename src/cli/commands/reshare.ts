@@ -13,13 +13,13 @@ export function reshareCommand(context: CommandContext): Command {
   const command = new Command('reshare')
     .summary('give a key other holders')
     .description(
-      'Give a stored key other holders: other parties, another policy, or a new machine in the place of a ' +
-        'lost one. The public key stays the same. Enough of the present holders must be there, and all new ' +
-        'ones. Parties that leave erase their shares. The daemons of all who take part must run, and each ' +
+      'Give a stored key other holders: other parties, another policy, or a new machine in place of a lost ' +
+        'machine. The public key stays the same. Enough of the present holders must take part, and all new ' +
+        'holders. Parties that leave erase their shares. The daemons of all who take part must run, and each ' +
         'approves the request.',
     )
     .addOption(keyOption())
-    .option('--policy <json>', 'who will hold the key, as in the cluster file (default: as now)')
+    .option('--policy <json>', 'who will hold the key, as in the cluster file (default: the present policy)')
     .option('--lost <parties>', 'parties whose shares are gone for good, separated by commas')
     .action(async (_options, self: Command) =>
       (await import('../actions/reshare.js')).reshare(self.optsWithGlobals(), context),

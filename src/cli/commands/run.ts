@@ -19,10 +19,10 @@ export function runCommand(context: CommandContext): Command {
   const command = addCeremonyOptions(new Command('run'))
     .summary('run one party, --self, through the whole ceremony (default command)')
     .description(
-      'Run the party --self: generate a key with all parties of the cluster, sign, back up the share, ' +
-        'verify and recover the backup, refresh the shares, sign again. The parties may start in any order. ' +
-        'With SAVE_BACKUP=1 in the environment, the encrypted backup of the refreshed share is written to ' +
-        'backup-NAME.hex and, unless --backup-key is given, the key that opens it to backup-NAME.key.pem.',
+      'Run the party --self: generate a key with all parties of the cluster, sign, back up the share, verify ' +
+        'and recover the backup, refresh the shares, sign again. The parties may start in any order. With ' +
+        'SAVE_BACKUP=1 in the environment, the encrypted backup of the refreshed share is written to ' +
+        'backup-NAME.hex and, unless --backup-key is given, its recovery key to backup-NAME.key.pem.',
     )
     .action(async (_options, self: Command) =>
       (await import('../actions/run.js')).run(self.optsWithGlobals(), context),

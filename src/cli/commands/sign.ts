@@ -24,14 +24,15 @@ export function signCommand(context: CommandContext): Command {
   const command = new Command('sign')
     .summary('sign messages with a stored key')
     .description(
-      'Sign with a stored key. Without daemons, the parties of the quorum run this command with the same key, messages, ' +
-        'quorum and receiver. The kind of a message says how it is read and hashed; docs/content.md lists all kinds.',
+      'Sign with a stored key. Without daemons, the parties of the quorum run this command with the same ' +
+        'key, messages, quorum and receiver. The kind says how a message is read and hashed; docs/content.md ' +
+        'lists all kinds.',
     )
     .addOption(keyOption())
     .addOption(
       new Option(
         '--kind <kind>',
-        'what the messages are (default: the one kind that the key signs, or bytes)',
+        'the kind of the messages (default: the one kind that the key signs, or bytes)',
       ).choices(KIND_NAMES),
     )
     .option('--message <text>', 'the text to sign, as UTF-8; or a transaction in hex, a PSBT in base64')
@@ -47,14 +48,16 @@ export function signCommand(context: CommandContext): Command {
     .addOption(
       new Option(
         '--format <format>',
-        'DER; r and s, 64 bytes; r, s and v, 65 bytes, as Ethereum has it; or the signed transaction, PSBT, token or certificate',
+        'DER; r and s, 64 bytes; r, s and v, 65 bytes, for Ethereum; or the signed transaction, PSBT, token or ' +
+          'certificate',
       )
         .choices(FORMATS)
         .default('der'),
     )
     .option(
       '--out <file>',
-      'new file for the bytes of the signature or for the signed message, on receivers; several get -1, -2, … after its name',
+      'new file for the bytes of the signature or for the signed message, on receivers; with several ' +
+        'messages, the file names end in -1, -2, …',
     )
     .action(async (_options, self: Command) =>
       (await import('../actions/sign.js')).sign(self.optsWithGlobals(), context),

@@ -15,7 +15,8 @@ export function statusCommand(context: CommandContext): Command {
   const command = new Command('status')
     .summary('show links, operations, keys and presignatures of this party’s daemon')
     .description(
-      'Show the state of the daemon of --self. If none is up, show what is known without it, and end with status 3.',
+      "Show the state of the daemon of --self. If no daemon is up, show what the party's files say, and end " +
+        'with status 3.',
     )
     .action(async (_options, self: Command) =>
       (await import('../actions/status.js')).status(self.optsWithGlobals(), context),

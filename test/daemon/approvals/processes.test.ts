@@ -72,7 +72,7 @@ test('a file that was changed by hand is read at SIGHUP, and the difference is t
     'alice knows of it',
   );
   const { stdout } = await daemons.run('alice', 'status');
-  assert.match(stdout, /^Policy: +[0-9a-f]{64}; not that of bob: see/m);
+  assert.match(stdout, /^Policy: +[0-9a-f]{64}; differs from the policy of bob: see/m);
 });
 
 test('`audit verify` checks the approvals in the log again', async () => {
