@@ -1,7 +1,9 @@
 /** Commands that work with and without a daemon: they ask the daemon of `--self` if one is up, and else open its state folder. */
+
 import { safeEncode } from 'zod';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { requestOperation, runCommand } from '../doors/control/client.js';
+import { runCommand } from '../doors/control/client.js';
+import { requestOperation } from '../doors/control/operations.js';
 import type { EventSink } from '../party/events.js';
 import { type OperationName, type OrderOf, operationOf } from '../party/operations/table.js';
 import type { CommandOrder, CommandResult, OperationResult } from '../service/schemas.js';

@@ -7,10 +7,12 @@
  *
  * With `{ url, accessKeyId, secretAccessKey }` it goes over HTTPS, as a client with rights of its own (docs/api.md).
  */
+
 import { fromHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { Signature } from '../crypto/curve/ecdsa.js';
-import { requestOperation, runCommand } from '../doors/control/client.js';
+import { runCommand } from '../doors/control/client.js';
+import { requestOperation } from '../doors/control/operations.js';
 import { bytesOf, checkArgument, isObject } from './arguments.js';
 import type { Door, KeyFacts, SignOrder } from './door.js';
 import { HttpsDoor } from './https.js';

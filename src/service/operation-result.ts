@@ -1,9 +1,10 @@
 /** The event `result` of an operation: the fields that all results have, and those that the operation declares. */
+
 import { z } from 'zod';
 import { OPERATION_NAMES, type OperationName } from '../config/operations.js';
+import { resultHead } from '../party/operations/results.js';
 import { type FieldsOf, operationOf } from '../party/operations/table.js';
 
-export const resultHead = { event: z.literal('result'), party: z.string(), command: z.string() };
 type Head = z.output<z.ZodObject<typeof resultHead>>;
 
 type FieldName = { [N in OperationName]: keyof FieldsOf<N> }[OperationName];

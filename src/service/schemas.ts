@@ -2,18 +2,18 @@
  * What users and programs may ask a daemon for, and what it answers: one entry for each command. All doors share this
  * table. Operations on keys are commands, too; their orders and results stand in party/operations.
  */
+
 import { z } from 'zod';
 import { personalApprovalSchema } from '../approvals/assertion.js';
 import { firstUse, passkeyField, personField } from '../approvals/people.js';
-import { backupField } from '../party/backups/stored-backup.js';
+import { backupField } from '../party/backups/backup-field.js';
 import { keyField } from '../party/operations/fields.js';
-import { madeBackupField, sharingFields } from '../party/operations/results.js';
+import { madeBackupField, resultHead, sharingFields } from '../party/operations/results.js';
 import { KEY_STATES } from '../storage/keystore/terms.js';
-import { newClient } from './clients/clients.js';
-import { resultHead } from './operation-result.js';
+import { newClient } from './clients/clients-file.js';
 
 export type { DescribedSignature } from '../party/operations/sign.js';
-export { type OperationResult, operationResult } from './operation-result.js';
+export type { OperationResult } from './operation-result.js';
 
 const party = z.string();
 const parties = z.array(party);

@@ -66,3 +66,21 @@ test('a party loads no protocol before its peers can connect, and all of it whil
     party.child.kill('SIGKILL');
   }
 });
+
+test('a command that asks a daemon loads no keystore, and no protocol unless it asks for an operation', async () => {
+  const { cwd } = await clusterFolder('ask', ['alice', 'bob']);
+  const loadedBy = async (...args: string[]): Promise<string> => {
+    const { stdout, stderr } = await startTelling([...args, '--self', 'alice'], cwd).ended;
+    assert.match(stderr, /no daemon of alice is up/);
+    return stdout;
+  };
+  const status = await loadedBy('status');
+  assert.ok(!packagesIn(status).includes('@noble/curves'));
+  for (const name of ['party/operations/table', 'storage/keystore/keystore'])
+    assert.ok(!modulesIn(status).includes(name), name);
+  // `import` needs a daemon, and loads what `sign` loads to ask one.
+  const operation = modulesIn(await loadedBy('import', 'key.pem'));
+  assert.ok(operation.includes('party/operations/table'));
+  for (const name of ['party/one-shot', 'storage/keystore/keystore'])
+    assert.ok(!operation.includes(name), name);
+});

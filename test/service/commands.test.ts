@@ -1,4 +1,5 @@
 // Every command of a daemon: what it answers, and which orders it refuses.
+import { operationResult } from '#src/service/operation-result.js';
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
@@ -19,13 +20,7 @@ import { factsOf } from '#src/party/sharing-facts.js';
 import { fingerprint, recipientFromPem } from '#src/protocol/backup/recipient.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import {
-  COMMANDS,
-  type CommandName,
-  type DescribedSignature,
-  operationResult,
-  type Status,
-} from '#src/service/schemas.js';
+import { COMMANDS, type CommandName, type DescribedSignature, type Status } from '#src/service/schemas.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import {
   type Daemons,

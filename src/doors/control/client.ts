@@ -1,7 +1,6 @@
 /** A program of the daemon's user that uses its control socket; see server.ts. */
 import { connect, type Socket } from 'node:net';
 import { z } from 'zod';
-import { KINDS } from '../../content/content.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import {
   ERROR_CODES,
@@ -11,18 +10,8 @@ import {
   type PartyName,
   throwIfAborted,
 } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
-import { type OperationName, type OrderOf, operationOf } from '../../party/operations/table.js';
-import { resultSchemaOf } from '../../service/operation-result.js';
-import {
-  COMMANDS,
-  type CommandName,
-  type CommandOrder,
-  type CommandResult,
-  type limitsSchema,
-  type OperationResult,
-} from '../../service/schemas.js';
+import { COMMANDS, type CommandName, type CommandOrder, type CommandResult } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
 import { Lines } from './lines.js';
 import { isAnswered, judgeConnect, MAX_REQUEST_BYTES, socketOf } from './socket.js';
@@ -59,24 +48,8 @@ export async function runCommand<N extends CommandName>(
   return await ask(options, { do: name, ...order }, result as z.ZodType<CommandResult<N>>);
 }
 
-/** Asks for an operation on keys, which the daemon withdraws when one of the `limits` is over. */
-export async function requestOperation<N extends OperationName>(
-  options: ClientOptions,
-  name: N,
-  order: OrderOf<N>,
-  limits: z.input<typeof limitsSchema> = {},
-): Promise<OperationResult<N>> {
-  const encoded = z.safeEncode(operationOf(name).order, order);
-  if (!encoded.success) throw faultyOrder(encoded.error.issues[0]!);
-  return await ask(options, { do: name, ...(encoded.data as object), ...limits }, resultSchemaOf(name));
-}
-
-const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>
-  new MpcError('USAGE', `the command is not valid: ${printable(`${path.join('.')} ${message}`.trim())}`, {
-    hint: path.at(-1) === 'kind' ? `name one of ${Object.keys(KINDS).join(', ')}` : 'see docs/api.md',
-  });
-
-async function ask<T>(
+/** Sends a request, and returns the last event that fits the schema `result`. Throws like {@link runCommand}. */
+export async function ask<T>(
   { socket: path, emit = () => {}, signal }: ClientOptions,
   request: object,
   result: z.ZodType<T>,

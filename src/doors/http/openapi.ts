@@ -1,10 +1,12 @@
 /** The description of the HTTPS door for programs (OpenAPI 3.1), made from the schemas of its commands. */
+
 import { z } from 'zod';
 import { keyField } from '../../party/operations/fields.js';
 import { itemOrder } from '../../party/operations/sign.js';
 import { operationOf } from '../../party/operations/table.js';
 import { clientBackupField, clientBackupOrder } from '../../service/clients/backups.js';
-import { COMMANDS, type CommandName, operationResult } from '../../service/schemas.js';
+import { operationResult } from '../../service/operation-result.js';
+import { COMMANDS, type CommandName } from '../../service/schemas.js';
 
 /** `POST /v1/NAME`. Operations wait for approval and may be answered with 202. */
 const OPERATIONS = {

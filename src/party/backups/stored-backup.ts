@@ -1,6 +1,6 @@
 /** Backs up stored keys to files, and stores recovered shares. */
 
-import { z } from 'zod';
+import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
 import { equalBytes, type Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -15,6 +15,7 @@ import { checkNewFile, displayPath, PUBLIC, writeNewFile } from '../../storage/f
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { checkComplete, checkParties } from '../choose-key.js';
 import type { EventSink } from '../events.js';
+import type { backupField } from './backup-field.js';
 import { BackupMaker, backupText } from './recovery.js';
 
 /** Where a backup goes. */
@@ -23,12 +24,6 @@ export interface BackupTarget {
   /** A file that does not exist yet. */
   readonly file: string;
 }
-
-/** In orders: the recipient, as `readRecipientText` gives it, and the absolute path of a new file. */
-export const backupField = z.strictObject({
-  to: z.string().max(16_384),
-  file: z.string().startsWith('/').max(4_096),
-});
 
 /** Throws `FILE` unless `to` is a recipient and `file` can be made. */
 export function newTarget({ to, file }: z.output<typeof backupField>): BackupTarget {

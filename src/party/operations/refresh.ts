@@ -1,10 +1,12 @@
 /** Renews the shares of a stored key, under the same public key (docs/protocol.md §9). */
+
 import { z } from 'zod';
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { refreshRounds, refresh as refreshSession, type SharingState } from '../../protocol/refresh.js';
-import { backUpStored, backupField, type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
+import { backupField } from '../backups/backup-field.js';
+import { backUpStored, type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { agreedEvent, newestOf, toStore } from '../key-ring.js';
 import { openSession } from '../session.js';

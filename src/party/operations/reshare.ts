@@ -2,6 +2,7 @@
  * Gives a key other holders, under the same public key: other parties, another policy, or a new machine in the place of one that
  * is lost (docs/protocol.md §9). It is for daemons: parties that do not hold the key yet learn of it by the request.
  */
+
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
 import type { Field } from '../../content/kind.js';
@@ -20,7 +21,8 @@ import {
 import type { KnownSharing } from '../../protocol/succession.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
-import { backUpStored, backupField, type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
+import { backupField } from '../backups/backup-field.js';
+import { backUpStored, type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
 import { inForce } from '../key-ring.js';
 import { listOf, openSession } from '../session.js';

@@ -26,3 +26,6 @@ export const madeBackupField = z.strictObject({ label: z.string(), file: z.strin
 
 /** The result of an operation that reports only its key. */
 export const keyResult = resultOf(sharingFields, ({ sharing }: KeyOutcome) => factsOf(sharing));
+
+/** The fields that the results of all operations have. */
+export const resultHead = { event: z.literal('result'), party: z.string(), command: z.string() };

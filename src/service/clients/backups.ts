@@ -2,11 +2,13 @@
  * The backups that clients ask for. They go into the folder and to the recovery key that the settings name. There is one for
  * each share, so that no client can fill the disk.
  */
+
 import { z } from 'zod';
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import type { BackupFolder } from '../../daemon/keys/backups.js';
-import { backupField, confirmedOf, type MadeBackupFile } from '../../party/backups/stored-backup.js';
+import { backupField } from '../../party/backups/backup-field.js';
+import { confirmedOf, type MadeBackupFile } from '../../party/backups/stored-backup.js';
 import { keyField } from '../../party/operations/fields.js';
 import { parseBackup } from '../../protocol/backup/backup-file.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';

@@ -81,3 +81,16 @@ export function writeClients(store: Keystore, clients: readonly Client[]): void 
     });
   store.writeClients(content);
 }
+
+/** The client name under which the ssh-agent asks. */
+export const SSH_AGENT = 'ssh-agent';
+
+/** The fields of a new client. */
+export const newClient = z.strictObject({
+  name: clientNameField.refine((name) => name !== SSH_AGENT, 'is the name of the ssh-agent'),
+  /** Names of keys, or the first digits of their ids. */
+  keys: z.array(z.string().max(80)),
+  /** Default: all that these keys sign, and all that a key of its own making signs. */
+  kinds: kindsField.optional(),
+  may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
+});

@@ -5,12 +5,12 @@
  * They are stored in the state folder, sealed like shares. The daemon has to keep the secret by which a client proves itself:
  * signatures of clients of AWS are made with it.
  */
+
 import { z } from 'zod';
 import { isKindName } from '../../content/content.js';
 import { equalBytes, fromHex, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { chooseKey } from '../../party/choose-key.js';
-import { clientNameField, kindsField } from '../../party/operations/fields.js';
 import type { KeyMaker } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
@@ -20,32 +20,19 @@ import {
   MAX_CLIENTS,
   MAX_KEYS,
   MAX_MADE,
-  PERMISSIONS,
+  type newClient,
   readClients,
   SECRET_BYTES,
   writeClients,
 } from './clients-file.js';
 
-export { type Client, clientsSchema, PERMISSIONS, type Permission } from './clients-file.js';
+export { type Client, clientsSchema, PERMISSIONS, type Permission, SSH_AGENT } from './clients-file.js';
 
 /** The secret as its client has it: 40 letters, digits, `-` and `_`. */
 export const secretText = ({ secret }: Client): string => Buffer.from(secret).toString('base64url');
 
-/** As which client the ssh-agent asks. */
-export const SSH_AGENT = 'ssh-agent';
-
 /** The kinds of a client without keys: those of a key whose maker names none. */
 const DEFAULT_KINDS = ['bytes'] as const;
-
-/** What is told of a new client. */
-export const newClient = z.strictObject({
-  name: clientNameField.refine((name) => name !== SSH_AGENT, 'is the name of the ssh-agent'),
-  /** Names of keys, or the first digits of their ids. */
-  keys: z.array(z.string().max(80)),
-  /** Default: all that these keys sign, and all that a key of its own making signs. */
-  kinds: kindsField.optional(),
-  may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
-});
 
 export class Clients {
   readonly #store: Keystore;

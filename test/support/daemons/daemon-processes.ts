@@ -1,11 +1,13 @@
 /** Daemons as their users run them: a process of each party over TLS, reached through their control sockets. */
+
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import { CONTROL_SOCKET, SETTINGS_FILE } from '#src/config/settings.js';
 import type { PartyName } from '#src/core/errors.js';
-import { requestOperation, runCommand } from '#src/doors/control/client.js';
+import { runCommand } from '#src/doors/control/client.js';
+import { requestOperation } from '#src/doors/control/operations.js';
 import type { ErrorEvent, EventSink } from '#src/party/events.js';
 import type { OperationName, OrderOf } from '#src/party/operations/table.js';
 import type {
