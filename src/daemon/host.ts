@@ -8,6 +8,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { Throttle } from '../network/throttle.js';
 import type { PartyEvent } from '../party/events.js';
 import { ONE_SHOT } from '../party/one-shot.js';
+import { tellsOfShares } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import { displayPath } from '../storage/files/files.js';
@@ -73,7 +74,7 @@ export class Host implements Disposable {
       emit: (event) => {
         options.emit(event);
         // After a set-up, the party looks for the safe primes of the next one.
-        if (['key', 'refreshed', 'reshared'].includes(event.event)) party.prepareSetups(1);
+        if (tellsOfShares(event)) party.prepareSetups(1);
       },
       console: settings.console?.origin,
       signal: end.signal,

@@ -6,9 +6,10 @@ import { GRAVE, type Grave, OPERATION_NAMES, type OperationName } from '#src/con
 import { systemClock } from '#src/core/clock.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import type { PartyEvent } from '#src/party/events.js';
 import type { deletion } from '#src/party/operations/delete.js';
 import { resultOf, sharingFields } from '#src/party/operations/results.js';
-import { operationOf } from '#src/party/operations/table.js';
+import { operationOf, tellsOfShares } from '#src/party/operations/table.js';
 import { type OperationResult, resultSchemaOf } from '#src/service/operation-result.js';
 
 type Deletion = typeof deletion;
@@ -71,6 +72,12 @@ test('"auto" rejects exactly the operations that say so, and approveAlso lifts t
       await rejectedByAuto([named]),
       needPerson.filter((name) => name !== named),
     );
+});
+
+test('the events that tell of new shares are those that the operations name', () => {
+  const events = ['key', 'refreshed', 'reshared', 'backup', 'progress', 'signature'] as const;
+  const telling = events.filter((event) => tellsOfShares({ event } as PartyEvent));
+  assert.deepEqual(telling, ['key', 'refreshed', 'reshared']);
 });
 
 test('the result of an operation needs its own fields, and may have no others', () => {

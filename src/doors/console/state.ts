@@ -1,5 +1,7 @@
 /** What the console shows, but for the messages of requests. The page in ./page draws it. */
+import { OPERATION_NAMES } from '../../config/operations.js';
 import { asMpcError } from '../../core/errors.js';
+import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
 import { describeRequests } from '../../service/describe.js';
 import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
@@ -9,21 +11,25 @@ import type { AuditRecord } from '../../storage/audit/record.js';
 /** So many requests of one asker are shown, so that none can hide what others ask for. */
 const SHOWN = 5;
 
+const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
+
 export interface ShownRequest extends RequestDescription {
-  /** What the approval policy says of it, if that decides here. */
+  /** The verdict of the approval policy, if the policy decides here. */
   readonly explanation?: CommandResult<'explain'> | undefined;
 }
 
 export interface ConsoleState {
   readonly status: Status;
-  /** The oldest first, at most {@link SHOWN} of one asker. */
+  /** The requests, the oldest first, and at most {@link SHOWN} of one asker. */
   readonly requests: readonly ShownRequest[];
-  /** How many are not shown. */
+  /** How many requests are not shown. */
   readonly moreRequests: number;
   /** The approval policy, but for its text. */
   readonly approvals: Omit<CommandResult<'approval-policy'>, 'text'>;
-  /** The newest of the audit log, the oldest first. */
+  /** The newest records of the audit log, the oldest first. */
   readonly records: readonly AuditRecord[];
+  /** The words for each operation, by its name. */
+  readonly words: Readonly<Record<string, string>>;
 }
 
 export async function stateOf(service: Service): Promise<ConsoleState> {
@@ -41,6 +47,7 @@ export async function stateOf(service: Service): Promise<ConsoleState> {
     moreRequests: requests.length - shown.length,
     approvals,
     records: context.audit.newest.map(withoutText),
+    words: WORDS,
   };
 }
 

@@ -1,10 +1,10 @@
 /**
- * What a client may ask of each command and operation, and what it is told. A client's rights end at its keys. The tables
- * must name every command and operation, and a client is refused those that they mark as {@link NEVER}.
+ * The rights of clients: what a client may ask of each command and operation, and what it is told. A client's rights end at its
+ * keys. A client is refused every operation that is not listed here, and every command that is marked as {@link NEVER}.
  */
+import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
 import { printable } from '../../core/untrusted.js';
 import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
-import type { OperationName } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { isCommand } from '../commands.js';
@@ -48,17 +48,13 @@ interface CommandRight<N extends CommandName> extends Right {
   ) => CommandResult<N> | Promise<CommandResult<N>>;
 }
 
-const OPERATION_RIGHTS: Readonly<Record<OperationName, OperationRight | typeof NEVER>> = {
+const OPERATION_RIGHTS: { readonly [N in OperationName]?: OperationRight | typeof NEVER } = {
+  // The default is `NEVER`. A client can change terms only to give a key its first name: see `checkNaming`.
+  ...Object.fromEntries(OPERATION_NAMES.map((name) => [name, NEVER])),
   sign: { needs: 'sign', order: signing },
   // The new key becomes one of the client's: see `Clients.makerFor`.
   keygen: { needs: 'keygen', order: (_view, asked) => asked },
   refresh: { needs: 'refresh', order: refreshing },
-  approvals: NEVER,
-  delete: NEVER,
-  import: NEVER,
-  reshare: NEVER,
-  // But for the first name of a key: see `checkNaming`.
-  terms: NEVER,
 };
 
 const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NEVER } = {

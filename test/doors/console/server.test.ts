@@ -73,6 +73,7 @@ test('nothing of the daemon is shown without a session, and a session decides no
     assert.equal((await ask('/state?seen=0', { headers })).status, 403);
   const headers = await newSession();
   const { status, body } = await ask('/state?seen=0', { headers });
+  assert.match(body, /"keygen":"make a key"/);
   assert.equal(status, 200);
   assert.equal(JSON.parse(body).state.status.party, 'alice');
   for (const command of ['sign', 'keygen', 'approve', 'reject', 'add-client', 'console', 'session2'])

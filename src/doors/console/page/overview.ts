@@ -1,9 +1,10 @@
 /** What the daemon has and does: operations, keys, links, and the newest records of its audit log. */
 import type { ConsoleState } from '../state.js';
 import { element, type Part } from './elements.js';
-import { capital, count, doing, fact, list, shortId, time } from './words.js';
+import { capital, count, fact, list, shortId, time } from './words.js';
 
 type Status = ConsoleState['status'];
+type Words = ConsoleState['words'];
 type Key = Status['keys'][number];
 type AuditRecord = ConsoleState['records'][number];
 
@@ -19,8 +20,12 @@ const coverage = ({ keys, complete, missing }: Status['backups']): HTMLElement =
     ),
   );
 
-export const overview = ({ status, records }: ConsoleState): readonly HTMLElement[] => [
-  section('Running now', status.operations.map(operation), 'Nothing.'),
+export const overview = ({ status, records, words }: ConsoleState): readonly HTMLElement[] => [
+  section(
+    'Running now',
+    status.operations.map((each) => operation(each, words)),
+    'Nothing.',
+  ),
   section(
     'Keys',
     [
@@ -34,7 +39,11 @@ export const overview = ({ status, records }: ConsoleState): readonly HTMLElemen
     'No keys yet.',
   ),
   section('Links to the other parties', status.links.map(link), 'There are no other parties.'),
-  section('Audit log', records.toReversed().map(record), 'Empty.'),
+  section(
+    'Audit log',
+    records.toReversed().map((each) => record(each, words)),
+    'Empty.',
+  ),
 ];
 
 /** A list under a heading. `none` stands for an empty one. */
@@ -48,14 +57,17 @@ const section = (title: string, items: readonly HTMLElement[], none: string): HT
   );
 };
 
-const operation = ({ id, operation, stage, done, total }: Status['operations'][number]): HTMLElement =>
+const operation = (
+  { id, operation, stage, done, total }: Status['operations'][number],
+  words: Words,
+): HTMLElement =>
   element(
     'li',
     { id: `running-${id}` },
     element(
       'label',
       {},
-      `${capital(doing(operation))}: ${stage}`,
+      `${capital(words[operation] ?? operation)}: ${stage}`,
       element('progress', { max: String(total), value: String(done) }),
     ),
   );
@@ -123,14 +135,14 @@ const link = ({ peer, up, version, certificateExpires, problem }: Status['links'
     certificateExpires === undefined ? undefined : [', certificate until ', time(certificateExpires)],
   );
 
-const record = (each: AuditRecord): HTMLElement =>
+const record = (each: AuditRecord, words: Words): HTMLElement =>
   element(
     'li',
     { id: `record-${each.n}` },
     time(each.time),
     ' ',
     'id' in each ? [shortId(each.id), ' '] : undefined,
-    sentence(each),
+    sentence(each, words),
   );
 
 const DECIDERS = {
@@ -141,14 +153,14 @@ const DECIDERS = {
   policy: 'the approval policy',
 };
 
-function sentence(record: AuditRecord): string {
+function sentence(record: AuditRecord, words: Words): string {
   switch (record.event) {
     case 'opened':
       return `the daemon started, version ${record.version}`;
     case 'closed':
       return 'the daemon stopped';
     case 'requested':
-      return `${record.from} asked to ${doing(record.operation)}`;
+      return `${record.from} asked to ${words[record.operation] ?? record.operation}`;
     case 'decided':
       return `${record.decision} here by ${record.rule === undefined ? DECIDERS[record.by] : `the rule ${record.rule}`}${because(record)}`;
     case 'approval':

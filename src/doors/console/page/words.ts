@@ -22,17 +22,3 @@ export const shortId = (id: string): HTMLElement => element('code', { title: id 
 
 /** Name and value for a list of facts, `dl`. */
 export const fact = (name: string, value: Part): Part => [element('dt', {}, name), element('dd', {}, value)];
-
-const OPERATIONS: Readonly<Record<string, string>> = {
-  sign: 'sign',
-  keygen: 'make a key',
-  import: 'import a private key',
-  refresh: 'refresh the shares of a key',
-  reshare: 'give a key other holders',
-  terms: 'change what a key may be used for',
-  delete: 'delete a key',
-  approvals: 'change the approval policy',
-};
-
-/** What somebody asks to do. */
-export const doing = (operation: string): string => OPERATIONS[operation] ?? operation;
