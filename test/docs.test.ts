@@ -316,3 +316,8 @@ test('tests and sources that docs/security.md names for known pitfalls exist', (
     for (const path of matches(defence, /`(src\/[^`]+)`/g)) assert.ok(existsSync(join(root, path)), path);
   }
 });
+
+test('the sources say "they" or the role for a person', () => {
+  for (const { name, text } of sources)
+    assert.deepEqual(matches(text, /\b(he|his|him|himself|she|her|hers|herself)\b/gi), [], name);
+});
