@@ -65,7 +65,8 @@ export const LOADED: readonly Setting[] = [OF_FOUR, OF_THREE].map((each) => ({
 
 /** Node.js goes on compiling the program for some thousands of signatures. */
 const WARM_UP_MILLIS = QUICK ? 1_000 : 15_000;
-const SUSTAINED_MILLIS = QUICK ? 1_000 : 4_000;
+/** Signatures of a sustained load: whole pools, so that about as many presignatures are ready at its end as at its start. */
+const SUSTAINED = (QUICK ? 1 : 3) * MANY;
 
 /** Makes the key, and the signatures that are not measured. */
 export async function warmUp(daemons: Daemons, { curve }: Setting): Promise<void> {
@@ -91,7 +92,7 @@ export const CASES: readonly Case[] = [
     async load(daemons: Daemons): Promise<Load> {
       // Uses up the pool, whose presignatures were paid for earlier.
       await daemons.sign(MANY, MANY);
-      return await daemons.signFor(SUSTAINED_MILLIS, atATime);
+      return await daemons.sign(SUSTAINED, atATime);
     },
   })),
 ];
