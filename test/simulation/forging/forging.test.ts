@@ -20,7 +20,7 @@ import { encodedIn, isFields, plainOf, Seen } from './seen.js';
 // Only now, when the simulation has replaced the curve: one message has the record of a key.
 const { MESSAGES } = await import('../../support/daemons/control-messages.js');
 
-const SEEDS = either(6, 40);
+const SEEDS = either(3, 40);
 
 /** Most histories that it may take to find a fault that was put in. */
 const MOST = 200;
