@@ -14,7 +14,7 @@ import { programVersion } from '../version.js';
  * The heap may grow to three times its size between two full garbage collections. V8 would choose a factor of 1.1 to 4, by how fast
  * objects are made. It overlooks the megabytes of messages, and then collects three times a second under load.
  * Measured with and without the flag in turns (Node.js 20, `ot`): it saves 8 to 10 % of the CPU of a signature with 64 requests at a
- * time, and 5 % with one. A daemon under load holds 30 to 50 MB more.
+ * time; with one at a time, no gain is clear. A daemon under load holds 30 to 50 MB more.
  */
 const HEAP_GROWTH = '--heap-growing-percent=200';
 
