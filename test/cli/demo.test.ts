@@ -10,6 +10,7 @@ import { STEPS } from '#src/party/events.js';
 import { HOST } from '../network/node.js';
 import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
 import { command, LAUNCHER, start, startCommand, unfolded } from '../support/processes/command.js';
+import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { isSigned } from '../support/protocol/signatures.js';
 import { either } from '../support/torture.js';
@@ -49,7 +50,7 @@ test('a demo goes through every step with every party, and its backups can be ve
   const message = `it's "this" — $5\n`;
   const { status, stdout, stderr } = await command(
     ['demo', '--json', '--timeout=10m', `--message=${message}`, '--quorum=charlie,bob', '--receiver=all'],
-    { cwd, env: { ...process.env, SAVE_BACKUP: '1' } },
+    { cwd, env: { ...process.env, ...OPEN_TRANSFERS, SAVE_BACKUP: '1' } },
   );
   assert.deepEqual([status, stderr], [0, '']);
   const all = eventsIn(stdout);

@@ -5,7 +5,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { LAUNCHER, REPOSITORY } from '../support/processes/command.js';
+import { CONTROL_SOCKET } from '#src/config/settings.js';
+import { runCommand } from '#src/doors/control/client.js';
+import { LAUNCHER, REPOSITORY, withoutMachineCas } from '../support/processes/command.js';
+import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { until } from '../support/until.js';
 
@@ -34,8 +37,8 @@ const here = (text: string): string =>
   text.replace(/mpc-([a-d])\.example\.org/g, (_, letter: string) => `127.0.43.${letter.charCodeAt(0) - 96}`);
 
 /** Starts what a user types on the machine of `party`. */
-function start(party: string, line: string): ChildProcess {
-  const env = { ...process.env, PATH: `${bin}:${process.env.PATH}` };
+function start(party: string, line: string, more: NodeJS.ProcessEnv = {}): ChildProcess {
+  const env = { ...withoutMachineCas(), ...more, PATH: `${bin}:${process.env.PATH}` };
   return spawn('bash', ['-c', `exec 2>&1; ${here(line)}`], { cwd: folderOf(party), env });
 }
 
@@ -51,6 +54,12 @@ async function run(party: string, line: string, answer = ''): Promise<string> {
   assert.equal(status, 0, `${line}\n${text}`);
   return text;
 }
+
+/** The status of the daemon of `party`, if that is up. To ask its socket costs far less than a command. */
+const statusOf = (party: string) =>
+  runCommand({ socket: join(folderOf(party), 'state', party, CONTROL_SOCKET) }, 'status', {}).catch(
+    () => undefined,
+  );
 
 /** The text without what is another one each time, and without what the user types. */
 const lasting = (text: string): string =>
@@ -104,28 +113,29 @@ test('docs/getting-started.md leads from nothing to a signature, and the program
     const settings = join(folderOf(party), 'state', party, 'settings.json');
     const text = readFileSync(settings, 'utf8').replace(/127\.0\.0\.1:\d+/, `127.0.0.1:${9431 + index}`);
     writeFileSync(settings, text);
-    const daemon = start(party, `exec ecdsa-mpc serve --self ${party} --passphrase-file passphrase`);
+    const daemon = start(
+      party,
+      `exec ecdsa-mpc serve --self ${party} --passphrase-file passphrase`,
+      OPEN_TRANSFERS,
+    );
     daemon.stdout?.resume();
     daemons.push(daemon);
   }
-  const status = (party: string): Promise<string> =>
-    run(party, `ecdsa-mpc status --self ${party}`).catch(() => '');
   for (const party of PARTIES)
-    await until(
-      async () => ((await status(party)).match(/ is up/g) ?? []).length === others.length,
-      `links of ${party}`,
-    );
+    await until(async () => (await statusOf(party))?.links.every(({ up }) => up), `links of ${party}`);
+  assert.equal(
+    (await run(alice, `ecdsa-mpc status --self ${alice}`)).match(/ is up/g)?.length,
+    others.length,
+  );
 
   /** One party asks, and others approve as the page says. */
   const ask = async (question: string, approve: string, approvers: readonly string[]): Promise<string[]> => {
     const answered = run(alice, question);
     const texts: string[] = [];
     for (const party of approvers) {
-      const waits = `ecdsa-mpc requests --self ${party}`;
-      await until(
-        async () => (await run(party, waits)).includes(`waits for ${party}`),
-        `a request at ${party}`,
-      );
+      await until(async () => (await statusOf(party))?.waitingHere, `a request at ${party}`);
+      if (question === keygen && party === 'bob')
+        assert.match(await run(party, 'ecdsa-mpc requests --self bob'), /waits for bob/);
       texts.push(await run(party, approve.replace('bob', party), 'yes\n'));
     }
     return [await answered, ...texts];

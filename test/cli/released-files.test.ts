@@ -15,6 +15,9 @@ import { everythingIn, PARTIES, recordRelease, restoreState, TRUSTEES } from '..
 import { FIXTURES, IS_RECORDING, RELEASE } from '../support/released/released-formats.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
 
+// The files of a release come from the whole protocol.
+if (!IS_RECORDING) await import('../support/shortcuts.js');
+
 const makeFolder = clusterFolders();
 const isFixture = (name: string): boolean => name.startsWith('release-');
 

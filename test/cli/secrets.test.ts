@@ -9,7 +9,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { after, before, test } from 'node:test';
-import { pathToFileURL } from 'node:url';
 import type { DoneEvent } from '#src/cli/ui.js';
 import { bigintToBytes, bytesToBigint, concatBytes } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -22,7 +21,7 @@ import { decodeDer } from '../support/protocol/signatures.js';
 import { Searched, soughtOf } from '../support/secrets/secret-search.js';
 
 const PARTIES = ['alice', 'bob'];
-const RECORDER = pathToFileURL(join(import.meta.dirname, '..', 'support', 'secret-recorder.js')).href;
+const RECORDER = import.meta.resolve('../support/secrets/secret-recorder.js');
 
 const makeFolder = clusterFolders();
 const records = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-secrets-'));

@@ -3,13 +3,19 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, test } from 'node:test';
+import { after, before, describe, test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
 import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders, type PrintedResult } from '../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { isSigned, recoveredKey } from '../support/protocol/signatures.js';
+import { either } from '../support/torture.js';
+import '../support/shortcuts.js';
+
+reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
+const CURVES = ['P-256', 'secp256k1'];
 const FORMATS = ['der', 'compact', 'ethereum'] as const;
 type Format = (typeof FORMATS)[number];
 
@@ -29,38 +35,54 @@ function assertSignature(key: PrintedResult, format: Format, signature: string, 
   if (found !== undefined) assert.equal(recoveredKey(key.curve, MESSAGE, compact, found), key.publicKey);
 }
 
-for (const curve of ['P-256', 'secp256k1'])
-  describe(`sign --format, ${curve}`, () => {
-    let daemons: DaemonProcesses;
-    let key: PrintedResult;
+let daemons: DaemonProcesses;
+const keys = new Map<string, PrintedResult>();
+let files = 0;
 
-    /** Signs at `self` in this form, once with `--json` and `--out` and once for people. */
-    const sign = async (self: PartyName, format: Format, ...args: readonly string[]): Promise<void> => {
-      const all = ['sign', `--message=${MESSAGE}`, `--format=${format}`, ...args];
-      const file = `${self}-${format}-${++files}`;
-      const printed = resultIn(await daemons.run(self, ...all, '--json', `--out=${file}`));
-      assertSignature(key, format, printed.signature!, printed.recovery);
-      assert.deepEqual([printed.out, printed.receivers?.includes(self)], [file, true]);
-      assert.equal(readFileSync(join(daemons.cwd, file), 'hex'), printed.signature);
-      const { status, stdout, stderr } = await daemons.run(self, ...all);
-      assert.equal(status, 0, stderr);
-      const [, signature = ''] = /^\[\w+\] {3}Signature: ([0-9a-f]+)$/m.exec(stdout) ?? [];
-      assertSignature(key, format, signature);
-    };
-    let files = 0;
+before(async () => {
+  const { cwd } = await makeFolder('sign', PARTIES, { multiplication: 'ot' });
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'auto', presignatures: 0 }));
+  for (const curve of CURVES) {
+    const made = await Promise.all(
+      PARTIES.map((self) => daemons.run(self, 'keygen', `--curve=${curve}`, '--json')),
+    );
+    keys.set(curve, resultIn(made[0]!));
+    assert.equal(keys.get(curve)?.curve, curve);
+  }
+});
 
-    test('without daemons, where each receiver chooses its own form', async () => {
-      const fields = { curve, multiplication: 'ot' };
-      const { cwd } = await makeFolder(curve, PARTIES, fields);
-      daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'auto', presignatures: 0 }));
-      const made = await Promise.all(PARTIES.map((self) => daemons.run(self, 'keygen', '--json')));
-      key = resultIn(made[0]!);
-      await Promise.all(PARTIES.map((self, at) => sign(self, FORMATS[at]!, '--receiver=all')));
+/** Signs at `self` in this form, once with `--json` and `--out` and once for people. */
+async function sign(
+  curve: string,
+  self: PartyName,
+  format: Format,
+  ...args: readonly string[]
+): Promise<void> {
+  const key = keys.get(curve)!;
+  const all = ['sign', `--key=${key.keyId}`, `--message=${MESSAGE}`, `--format=${format}`, ...args];
+  const file = `${self}-${format}-${++files}`;
+  const printed = resultIn(await daemons.run(self, ...all, '--json', `--out=${file}`));
+  assertSignature(key, format, printed.signature!, printed.recovery);
+  assert.deepEqual([printed.out, printed.receivers?.includes(self)], [file, true]);
+  assert.equal(readFileSync(join(daemons.cwd, file), 'hex'), printed.signature);
+  const { status, stdout, stderr } = await daemons.run(self, ...all);
+  assert.equal(status, 0, stderr);
+  const [, signature = ''] = /^\[\w+\] {3}Signature: ([0-9a-f]+)$/m.exec(stdout) ?? [];
+  assertSignature(key, format, signature);
+}
+
+describe('sign --format without daemons, where each receiver chooses its own form', () => {
+  for (const curve of CURVES)
+    test(curve, async () => {
+      await Promise.all(PARTIES.map((self, at) => sign(curve, self, FORMATS[at]!, '--receiver=all')));
     });
+});
 
-    test('through a daemon', async () => {
-      await daemons.startAll();
-      await Promise.all(FORMATS.map((format) => sign('alice', format)));
-      await daemons.stopAll();
+describe('sign --format through a daemon', () => {
+  before(() => daemons.startAll());
+  after(() => daemons.stopAll());
+  for (const curve of either(['secp256k1'], CURVES))
+    test(curve, async () => {
+      for (const format of FORMATS) await sign(curve, 'alice', format);
     });
-  });
+});
