@@ -19,7 +19,7 @@ import { looksLikeWif, wifKey } from './wif-key.js';
 export interface PrivateKeyFile extends Disposable {
   /** 32 bytes. Wiped when the whole is disposed. */
   readonly privateKey: Secret;
-  /** Missing where the file does not say it. */
+  /** The curve, if the file names one. */
   readonly curve?: CurveName;
   /** 32 bytes, hex: of a key from which others are derived. */
   readonly chainCode?: string;
@@ -74,8 +74,8 @@ function hintFor(word: string): string {
   const digits = /^(?:0x)?([0-9a-f]+)$/i.exec(word)?.[1];
   if (digits !== undefined) return `the file has ${digits.length} hex digits, and a private key has 64`;
   if (/^(?:ssh-|ecdsa-sha2-|[xyztuv]pub|-----BEGINPUBLICKEY)/.test(word))
-    return 'the file has a public key: give the private one';
-  if (/^[yztuv]prv/.test(word)) return 'of extended private keys only the form xprv is read: export that one';
+    return 'the file has a public key: give the private key';
+  if (/^[yztuv]prv/.test(word)) return 'an extended private key must be an xprv: export the key in that form';
   if (/^6P\w{56}$/.test(word)) return 'the key is encrypted by BIP-38: have its wallet export it as WIF';
   return FORMS;
 }
@@ -124,9 +124,9 @@ async function opensslKey(
       const opened = openKey(bytes, isPem, passphrase);
       return opened === 'encrypted' ? undefined : opened;
     });
-  if (key === undefined) throw unreadable('this is no private key', hint);
+  if (key === undefined) throw unreadable('the file holds no private key', hint);
   const { asymmetricKeyType: type = 'unknown', asymmetricKeyDetails } = key;
-  if (type !== 'ec') throw unreadable(`this is a key for ${type.toUpperCase()}, not for ECDSA`);
+  if (type !== 'ec') throw unreadable(`the key is for ${type.toUpperCase()}, not for ECDSA`);
   const { namedCurve = 'a curve without a name' } = asymmetricKeyDetails ?? {};
   const curve = CURVES[namedCurve];
   if (curve === undefined)
@@ -141,7 +141,7 @@ async function opensslKey(
 /** Codes of the errors for encrypted keys, PKCS #8 and SEC 1. */
 const NO_PASSPHRASE = ['ERR_MISSING_PASSPHRASE', 'ERR_OSSL_CRYPTO_INTERRUPTED_OR_CANCELLED'];
 
-/** The key, if it can be read so. */
+/** The key in `bytes`; `encrypted` if a passphrase is missing, undefined if the key is unreadable. */
 function openKey(
   bytes: Uint8Array,
   isPem: boolean,
@@ -170,7 +170,7 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
     key.wipePrivateData();
     return found(privateKey, { curve: 'secp256k1', chainCode: toHex(key.chainCode!) });
   } catch {
-    throw unreadable('this is no sound extended private key', 'copy the whole text that begins with xprv');
+    throw unreadable('the extended private key is damaged', 'copy the whole text that begins with xprv');
   }
 }
 
@@ -195,14 +195,14 @@ function keystoreIn(text: string, path: string): unknown {
   const json = jsonIn(joined, path);
   if (json !== undefined) return json;
   throw unreadable(
-    `this is no Ethereum keystore of version 3: ${jsonSlip(text) ?? 'its JSON is damaged or not whole'}`,
+    `the file is not an Ethereum keystore of version 3: ${jsonSlip(text) ?? 'its JSON is damaged or not whole'}`,
     'copy the whole file as the wallet has written it',
   );
 }
 
 async function ethereumKey(json: unknown, ask: Prompt): Promise<PrivateKeyFile> {
   const store = json as { readonly version?: unknown };
-  if (store.version !== 3) throw unreadable('this is no Ethereum keystore of version 3');
+  if (store.version !== 3) throw unreadable('the file is not an Ethereum keystore of version 3');
   const { privFromLegacyKeystore } = await import('micro-eth-signer/keystore.js');
   const privateKey = await unlocked(ask, 'the Ethereum keystore', async ({ bytes }) => {
     try {

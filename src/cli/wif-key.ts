@@ -29,7 +29,7 @@ export function wifKey(word: string): WifKey {
     throw mistyped('has a wrong checksum');
   const isCompressed = payload.length === 34 && payload[33] === 1;
   if (!NETWORKS.includes(payload[0]!) || !(isCompressed || payload.length === 33))
-    throw new MpcError('FILE', 'the WIF key is not one of Bitcoin or its test networks', {
+    throw new MpcError('FILE', 'the WIF key is not for Bitcoin or its test networks', {
       hint: 'give the key as 64 hex digits',
     });
   return { privateKey: Secret.own(payload.slice(1, 33)), isCompressed };

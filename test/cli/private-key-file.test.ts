@@ -141,7 +141,10 @@ test('Ethereum keystores of version 3: those of the definition, and one of ether
   assert.equal(`0x${(await read(text)).privateKey}`, wallet.privateKey);
   assert.match(await refusal(text, 'another'), /^FILE: the passphrase is wrong/);
   for (const other of [{ ...VECTOR.scrypt, version: 4 }, {}])
-    assert.match(await refusal(JSON.stringify(other)), /^FILE: this is no Ethereum keystore of version 3/);
+    assert.match(
+      await refusal(JSON.stringify(other)),
+      /^FILE: the file is not an Ethereum keystore of version 3/,
+    );
 });
 
 test('an extended private key, with its chain code', async () => {
@@ -152,18 +155,18 @@ test('an extended private key, with its chain code', async () => {
     chainCode: toHex(key.chainCode!),
   });
   const changed = key.privateExtendedKey.replace(/.$/, (last) => (last === 'a' ? 'b' : 'a'));
-  assert.match(await refusal(changed), /^FILE: this is no sound extended private key/);
+  assert.match(await refusal(changed), /^FILE: the extended private key is damaged/);
 });
 
 test('what is no private key, or none that can be imported, is refused by name', async () => {
   const rsa = openssl('genpkey', '-algorithm', 'RSA', '-pkeyopt', 'rsa_keygen_bits:2048');
-  assert.match(await refusal(rsa), /^FILE: this is a key for RSA, not for ECDSA$/);
+  assert.match(await refusal(rsa), /^FILE: the key is for RSA, not for ECDSA$/);
   const other = openssl('ecparam', '-name', 'secp384r1', '-genkey', '-noout');
   assert.match(await refusal(other), /^FILE: the key is on secp384r1$/);
   const own = openssl('ecparam', '-name', 'prime256v1', '-genkey', '-noout');
   const publicKey = createPublicKey(createPrivateKey(own)).export({ type: 'spki', format: 'pem' });
   for (const none of [publicKey, '', '0f'.repeat(31), new Uint8Array(100)])
-    assert.match(await refusal(none), /^FILE: this is no private key$/);
+    assert.match(await refusal(none), /^FILE: the file holds no private key$/);
 });
 
 test('without a terminal, an encrypted key is refused', async () => {
@@ -209,7 +212,7 @@ test('WIF keys: compressed, of a test network, and uncompressed with a warning',
     assert.equal(await refusal(slip), 'FILE: the WIF key has a wrong checksum');
   assert.match(await refusal(WIF.compressed.replace('1', 'l')), /has 0, O, I or l/);
   const other = wifOf({ ...TEST_NETWORK, wif: 0x81 }).encode(Buffer.from(WIF.privateKey, 'hex'));
-  assert.match(await refusal(other), /not one of Bitcoin/);
+  assert.match(await refusal(other), /not for Bitcoin/);
 });
 
 /** A new key of ssh-keygen, with these options. */
