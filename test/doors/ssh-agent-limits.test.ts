@@ -59,7 +59,7 @@ test('what waits to be signed has a limit in bytes', async (context) => {
   const ended = new Promise<never>((_resolve, reject) => {
     end = () => reject(new MpcError('REJECTED', 'no'));
   });
-  const { mock } = context.mock.method(commands.daemon, 'ask', () => ended);
+  const { mock } = context.mock.method(commands.daemon, 'read', () => ended);
   const sockets = [];
   for (let count = 1; count <= 64; count += 1) {
     sockets.push(askLarge());

@@ -185,7 +185,7 @@ test('the keyboard is enough, the focus stays, and every control has a name', {
   await page.getByRole('heading', { name: 'second' }).waitFor();
   assert.ok(await isFocused(approve.first()));
   await page.keyboard.press('Enter');
-  const dialogue = page.getByRole('dialog', { name: 'Approve this?' });
+  const dialogue = page.getByRole('dialog', { name: 'Approve this request?' });
   await dialogue.waitFor();
   assert.deepEqual(await namelessControls(page), []);
   await page.keyboard.press('Escape');

@@ -58,7 +58,7 @@ export class Approver {
     const { page } = this;
     const request = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: title }) });
     await request.getByRole('button', { name: verb }).click();
-    const dialogue = page.getByRole('dialog', { name: `${verb} this?` });
+    const dialogue = page.getByRole('dialog', { name: `${verb} this request?` });
     await dialogue.getByRole('heading', { name: title }).waitFor();
     await dialogue.getByRole('button', { name: `${verb} with passkey` }).click();
     await dialogue.waitFor({ state: 'detached' });
