@@ -143,7 +143,12 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
 ];
 const IMPURE: readonly (readonly [what: string, word: RegExp, ...owners: string[]])[] = [
   ['a log', /\bconsole\b|'pino'/],
-  ['a clock or timer', /\bDate\b|\bperformance\b|\bset(Timeout|Interval)\b|'node:(timers|perf_hooks)/],
+  [
+    'a clock or timer',
+    /\bDate\b|\bperformance\b|\bset(Timeout|Interval)\b|'node:(timers|perf_hooks)/,
+    'core/clock.ts',
+  ],
+  ['the system’s clock', /\bsystemClock\b/, 'core/clock.ts'],
   ['the process', /\bprocess\.|'node:process'/],
   [
     'the system’s generator',
@@ -158,6 +163,9 @@ const IMPURE: readonly (readonly [what: string, word: RegExp, ...owners: string[
 const withoutComments = (source: string): string =>
   source.replace(/\/\*[\s\S]*?\*\//g, '').replace(/(^|\s)\/\/.*$/gm, '');
 
+const importsOf = (code: string): string[] =>
+  [...code.matchAll(/\b(?:from|import)\s*\(?\s*'([^'\s]+)'/g)].map(([, module = '']) => module);
+
 const owns = (path: string, owners: readonly string[]): boolean =>
   owners.some((owner) => path === owner || path.startsWith(`${owner}/`));
 
@@ -171,7 +179,7 @@ function faults(path: string, source: string, dependencies: readonly string[]): 
   if (basename(path) === 'index.ts') found.push('is a barrel');
   if (path.split('/').includes('utils')) found.push('stands in a folder named utils');
 
-  for (const [, module = ''] of code.matchAll(/\b(?:from|import)\s*\(?\s*'([^'\s]+)'/g)) {
+  for (const module of importsOf(code)) {
     if (module.startsWith('.')) {
       const target = folderOf(normalize(join(dirname(path), module)));
       if (target !== folder && !(floorOf(target) >= 0 && floorOf(target) < floor))
@@ -196,16 +204,55 @@ const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'p
 const judge = (path: string, source: string): string[] =>
   faults(path, source, Object.keys({ ...dependencies, ...peerDependencies }));
 
+/** The text of each source file, by its path below src. */
+const SOURCES: ReadonlyMap<string, string> = new Map(
+  readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.ts'))
+    .map((path) => [path, readFileSync(join(root, 'src', path), 'utf8')]),
+);
+
 test('every source file keeps to the layout', () => {
-  const src = join(root, 'src');
-  const files = readdirSync(src, { recursive: true, encoding: 'utf8' }).filter((name) =>
-    name.endsWith('.ts'),
-  );
-  assert.ok(files.length > 10);
-  const all = files.flatMap((path) =>
-    judge(path, readFileSync(join(src, path), 'utf8')).map((fault) => `src/${path} ${fault}`),
+  assert.ok(SOURCES.size > 10);
+  const all = [...SOURCES].flatMap(([path, text]) =>
+    judge(path, text).map((fault) => `src/${path} ${fault}`),
   );
   assert.deepEqual(all, []);
+});
+
+/** The circles among the imports of `sources`. Imports of types count, too. */
+function circlesOf(sources: ReadonlyMap<string, string>): string[] {
+  const circles: string[] = [];
+  const seen = new Set<string>();
+  const visit = (path: string, way: readonly string[]): void => {
+    if (way.includes(path)) circles.push([...way.slice(way.indexOf(path)), path].join(' → '));
+    if (seen.has(path)) return;
+    seen.add(path);
+    for (const module of importsOf(withoutComments(sources.get(path) ?? '')))
+      if (module.startsWith('.')) visit(join(dirname(path), module.replace(/\.js$/, '.ts')), [...way, path]);
+  };
+  for (const path of sources.keys()) visit(path, []);
+  return circles;
+}
+
+test('imports form no circle', () => {
+  assert.deepEqual(circlesOf(SOURCES), []);
+  const circle = new Map([
+    ['a.ts', "import { b } from './b/b.js';"],
+    ['b/b.ts', "import type { A } from '../a.js';"],
+  ]);
+  assert.deepEqual(circlesOf(circle), ['a.ts → b/b.ts → a.ts']);
+});
+
+test('no source file has more than 500 lines, and the way of a request has at most 60', () => {
+  const linesOf = (text: string): number => text.trimEnd().split('\n').length;
+  assert.deepEqual(
+    [...SOURCES].filter(([, text]) => linesOf(text) > 500).map(([path]) => path),
+    [],
+  );
+  const way = /^export async function wayOfRequest[\s\S]*?^\}/m.exec(
+    SOURCES.get('service/way-of-request.ts') ?? '',
+  );
+  assert.ok(way !== null && linesOf(way[0]) <= 60);
 });
 
 // Scripts are plain JavaScript: the compiler does not check what they import.
@@ -297,6 +344,7 @@ test('each rule is tripped by what it forbids, and by nothing else', () => {
     ['crypto/zk/a.ts', 'const A = listField(item, 128).readonly();', 'uses a schema that freezes its value'],
     ['crypto/zk/a.ts', "console.log('x');", 'uses a log'],
     ['protocol/backup/a.ts', 'const now = Date.now();', 'uses a clock or timer'],
+    ['protocol/a.ts', 'const now = systemClock.now();', 'uses the system’s clock'],
     ['protocol/a.ts', 'const now = performance.now();', 'uses a clock or timer'],
     ['protocol/compute/a.ts', 'setTimeout(f, 10);', 'uses a clock or timer'],
     ['protocol/compute/a.ts', "process.stdout.write('x');", 'uses the process'],

@@ -8,7 +8,8 @@ import { asMpcError, type PartyName } from '../core/errors.js';
 import type { AuditRecord } from '../storage/audit/record.js';
 import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
 import { guardedNames } from './key-names.js';
-import { type ApprovalPolicy, parseAcceptedPolicy, type Rule } from './policy.js';
+import { parseAcceptedPolicy } from './parse.js';
+import type { ApprovalPolicy, Rule } from './policy.js';
 import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 
 /** One approval that was checked again. */

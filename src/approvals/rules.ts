@@ -10,7 +10,8 @@ import { isKeyName } from '../storage/keystore/terms.js';
 import { approversOf, checksumFaults, consolesOf } from './checks.js';
 import { amountOf, CONTENT_ROWS, type Judged, REQUEST_ROWS, type ReadRequest } from './conditions.js';
 import { guardedNames, namesOf } from './key-names.js';
-import { type ApprovalPolicy, type PolicyTest, parseAcceptedPolicy, type Rule } from './policy.js';
+import { parseAcceptedPolicy } from './parse.js';
+import type { ApprovalPolicy, PolicyTest, Rule } from './policy.js';
 
 /** What rules see of a request. An `ApprovalRequest` with the names of its key is one. */
 export interface JudgedRequest extends ReadRequest {

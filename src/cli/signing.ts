@@ -8,8 +8,8 @@ import { Signature } from '../crypto/curve/ecdsa.js';
 import { kindOf } from '../party/operations/sign.js';
 import type { OrderOf } from '../party/operations/table.js';
 import type { DescribedSignature } from '../service/schemas.js';
-import type { FindKey } from './daemon-or-store.js';
 import { type MessageOptions, messagesOf } from './messages.js';
+import type { FindKey } from './party-keys.js';
 
 /** Signatures alone, in hex. */
 const ENCODINGS = {

@@ -9,8 +9,8 @@ import { createBackup } from '../service/create-backup.js';
 import { describeKeys, describeOutcome, describePublicKey } from '../service/describe.js';
 import type { CommandOrder, CommandResult } from '../service/schemas.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
-import type { KeyCommand, PartyAccess, PartyKeys } from './daemon-or-store.js';
 import { partyOptions } from './party-command.js';
+import type { KeyCommand, PartyAccess, PartyKeys } from './party-keys.js';
 import { withStore } from './store.js';
 import { programVersion } from './version.js';
 

@@ -8,34 +8,21 @@ import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
 import type { KeyKind, SessionContext } from '../party/session.js';
 import type { Compute } from '../protocol/session/run.js';
-import type { AuditLog } from '../storage/audit/log.js';
-import type { AuditEvent } from '../storage/audit/record.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import type { ControlBody, Subject } from './control-messages.js';
 import type { Backups } from './keys/backups.js';
 import type { PresignaturePool } from './presignatures/pool.js';
-import type { Recorder } from './recorder.js';
+import type { Recording } from './recorder.js';
 import type { KeyLocks } from './requests/key-lock.js';
 import type { RunningOperations } from './requests/running-operations.js';
 
-export interface DaemonContext {
+export interface DaemonContext extends Recording {
   readonly self: PartyName;
   readonly cluster: ClusterConfig;
   readonly settings: Pick<Settings, 'requestTimeoutMillis' | 'presignatures'>;
   readonly store: Keystore;
   readonly keys: KeyRing;
-  /** The audit log, to read. It is written by {@link record}. */
-  readonly audit: Pick<AuditLog, 'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy'>;
-  /**
-   * Writes to the audit log. The record is on the disk before a control message leaves. If it cannot be written, this throws and
-   * ends the daemon: what is not recorded must not be done.
-   */
-  readonly record: (event: AuditEvent) => void;
-  /** As {@link Recorder.synced}: before a share of a signature or an answer to a user leaves. */
-  readonly synced: Recorder['synced'];
-  /** As {@link Recorder.sync}: for rare records, before a file is written or erased. */
-  readonly sync: Recorder['sync'];
   readonly locks: KeyLocks;
   readonly pool: PresignaturePool;
   readonly running: RunningOperations;

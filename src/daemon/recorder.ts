@@ -6,6 +6,21 @@ import { asMpcError, type MpcError } from '../core/errors.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEvent } from '../storage/audit/record.js';
 
+/** The audit log, as the parts of a daemon use it. */
+export interface Recording {
+  /** The log, to read. */
+  readonly audit: Pick<AuditLog, 'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy'>;
+  /**
+   * Writes to the log. The record is on the disk before a control message leaves. If the record cannot be written, this throws
+   * and ends the daemon: what is not recorded must not be done.
+   */
+  readonly record: Recorder['record'];
+  /** As {@link Recorder.synced}: before a share of a signature or an answer to a user leaves. */
+  readonly synced: Recorder['synced'];
+  /** As {@link Recorder.sync}: for rare records, before a file is written or erased. */
+  readonly sync: Recorder['sync'];
+}
+
 export interface RecorderOptions {
   readonly log: Pick<AuditLog, 'append' | 'sync' | 'syncInBackground'>;
   /** Told of an error that ends the daemon: what is not recorded must not be done. */

@@ -14,25 +14,16 @@ import { Signature } from '../crypto/curve/ecdsa.js';
 import { runCommand } from '../doors/control/client.js';
 import { requestOperation } from '../doors/control/operations.js';
 import { bytesOf, checkArgument, isObject } from './arguments.js';
-import type { Door, KeyFacts, SignOrder } from './door.js';
+import type { Door, HttpsAddress, KeyFacts, SignOrder } from './door.js';
 import { HttpsDoor } from './https.js';
 
 export { MpcError } from '../core/errors.js';
 export { Signature } from '../crypto/curve/ecdsa.js';
+export type { HttpsAddress } from './door.js';
 
 /** The control socket of a daemon on this machine. Its user can do everything. */
 export interface SocketAddress {
   readonly socket: string;
-}
-
-/** The address where a daemon serves applications, and the secrets of a client. */
-export interface HttpsAddress {
-  /** The daemon's URL, such as `https://localhost:8443`, or `https://gateway.example/mpc` behind a proxy. */
-  readonly url: string;
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  /** PEM of the authority that issued the daemon's certificate. Default: those that Node.js trusts. */
-  readonly ca?: string | undefined;
 }
 
 /** A message to sign. `kind` is one of docs/content.md, by default the only one of the key. A text is taken as UTF-8. */

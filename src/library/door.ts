@@ -5,6 +5,16 @@ export interface Door {
   sign(order: SignOrder, signal: AbortSignal | undefined): Promise<Signed>;
 }
 
+/** The address where a daemon serves applications, and the secrets of a client. */
+export interface HttpsAddress {
+  /** The daemon's URL, such as `https://localhost:8443`, or `https://gateway.example/mpc` behind a proxy. */
+  readonly url: string;
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  /** PEM of the authority that issued the daemon's certificate. Default: those that Node.js trusts. */
+  readonly ca?: string | undefined;
+}
+
 export interface KeyFacts {
   readonly keyId: string;
   readonly curve: string;

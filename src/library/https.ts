@@ -8,8 +8,7 @@ import { ERROR_CODES, type ErrorCode, MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import { printable } from '../core/untrusted.js';
 import { checkArgument } from './arguments.js';
-import type { HttpsAddress } from './connect.js';
-import type { Door, KeyFacts, Signed, SignOrder } from './door.js';
+import type { Door, HttpsAddress, KeyFacts, Signed, SignOrder } from './door.js';
 
 /** Longest answer that is read. That with 64 signatures has 30 KiB. */
 const MAX_ANSWER_BYTES = 1024 * 1024;

@@ -7,8 +7,8 @@
  * - on the command of its operator.
  */
 import { invariant, type PartyName } from '../core/errors.js';
+import type { Confirmation } from '../protocol/key-share.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
-import type { Confirmation } from '../protocol/share-proof.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import type { ConfirmedSharing, Keystore, SharingInfo } from '../storage/keystore/keystore.js';
 import type { KeyLog } from './key-log.js';

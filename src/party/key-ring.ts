@@ -15,6 +15,7 @@ import {
   agreeOnSharingRounds,
   type StoredSharing,
 } from '../protocol/agree-on-sharing.js';
+import type { Confirmation } from '../protocol/key-share.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import { type IdleWork, SETUP_FORMS } from '../protocol/multiplication/multiplication.js';
 import { type SharingState, sharingState } from '../protocol/refresh.js';
@@ -25,7 +26,6 @@ import {
   type PairwiseSetup,
   pairwiseSetup,
 } from '../protocol/setup.js';
-import type { Confirmation } from '../protocol/share-proof.js';
 import type {
   ConfirmedSharing,
   Keystore,

@@ -9,10 +9,10 @@ import { bytesField } from '../core/codec.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import type { Curve } from '../crypto/curve/curve.js';
-import type { KeyShare } from './key-share.js';
+import type { Confirmation, KeyShare } from './key-share.js';
 import type { AnyRound, HeldSharing, Run } from './session/run.js';
 import { broadcastRound } from './session/run.js';
-import { type Confirmation, confirmShare, shareProofRound } from './share-proof.js';
+import { confirmShare, shareProofRound } from './share-proof.js';
 
 /** A sharing that this party has stored. */
 export interface StoredSharing extends HeldSharing {

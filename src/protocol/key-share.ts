@@ -12,8 +12,24 @@ import type { Policy } from '../crypto/access/policy.js';
 import { leaves, policyBytes } from '../crypto/access/policy.js';
 import type { Curve, Point } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
-import type { Confirmation } from './share-proof.js';
-import type { SharingHistory } from './stored-sharing.js';
+
+/** How a sharing and its key came about. */
+export interface SharingHistory {
+  /** The session that made the sharing. */
+  readonly sid: Uint8Array;
+  /** 32 bytes from which derived keys are computed. Every sharing of a key has the same. */
+  readonly chainCode: Uint8Array;
+  /** Whether the private key has ever existed in one piece: then a copy of it may still sign alone. */
+  readonly onceWhole: boolean;
+}
+
+/** Proofs of all parties of a sharing, made in one session, that each has stored its share. */
+export type Confirmation = {
+  /** The session. */
+  readonly sid: Uint8Array;
+  /** In the order of the sharing's parties: A and z of Π^dlog, 65 bytes. */
+  readonly proofs: Uint8Array[];
+};
 
 /** The public data of a sharing, the same at every party: its record (docs/protocol.md §9). */
 export interface Sharing {

@@ -8,10 +8,10 @@ import { equalBytes, sortedUnique } from '../core/bytes.js';
 import { bytesField } from '../core/codec.js';
 import { memoized } from '../core/memoized.js';
 import type { Curve } from '../crypto/curve/curve.js';
-import type { KeyShare } from './key-share.js';
+import type { Confirmation, KeyShare } from './key-share.js';
 import type { AnyRound, Run } from './session/run.js';
 import { broadcastRound } from './session/run.js';
-import { type Confirmation, confirmShare, shareProofRound } from './share-proof.js';
+import { confirmShare, shareProofRound } from './share-proof.js';
 
 /** Maximum number of sharings that a party lists in each round. */
 const MAX_PENDING = 16;

@@ -13,10 +13,10 @@ import { coefficients, isConsistent, publicSummands } from '../crypto/access/sha
 import type { Curve } from '../crypto/curve/curve.js';
 import { chainCodeOf } from '../crypto/curve/derivation.js';
 import { deal, dealingRounds } from './dealing.js';
-import { type KeyShare, makeKeyShare, makeSharing, type Sharing } from './key-share.js';
+import { type Confirmation, type KeyShare, makeKeyShare, makeSharing, type Sharing } from './key-share.js';
 import type { AnyRound, Run } from './session/run.js';
 import { broadcastRound, confirmRound, ofPeer, peerMap } from './session/run.js';
-import { type Confirmation, confirmShare, shareProofRound } from './share-proof.js';
+import { confirmShare, shareProofRound } from './share-proof.js';
 import { RECORD_MAX_BYTES, recordField } from './stored-sharing.js';
 import { checkSuccession, type KnownSharing, nextEpoch, type Succession } from './succession.js';
 

@@ -15,22 +15,17 @@ import { MAX_PARTIES } from '../crypto/access/policy.js';
 import { type Curve, POINT_BYTES, SCALAR_BYTES } from '../crypto/curve/curve.js';
 import { proofContext } from '../crypto/zk/context.js';
 import * as dlog from '../crypto/zk/dlog.js';
-import type { KeyShare, Sharing } from './key-share.js';
+import type { Confirmation, KeyShare, Sharing } from './key-share.js';
 import type { Run } from './session/run.js';
 import { DIGEST_BYTES, directRound, ofPeer, toEach } from './session/run.js';
 
 /** What a party confirms with its proof: that it holds the sharing, or that it holds a new set-up of it. */
 export type Confirmed = 'holding' | 'setup';
 
-/** Proofs of all parties of a sharing, made in one session, that each has stored its share. */
 export const confirmationSchema = z.strictObject({
-  /** The session. */
   sid: bytesField(32),
-  /** In the order of the sharing's parties: A and z of Π^dlog, 65 bytes. */
   proofs: z.array(bytesField(POINT_BYTES + SCALAR_BYTES)).max(MAX_PARTIES),
-});
-
-export type Confirmation = Readonly<z.output<typeof confirmationSchema>>;
+}) satisfies z.ZodType<Confirmation>;
 
 /**
  * The round `confirm` of a step, for {@link confirmShare}: H("holding"; shid), and Π^dlog for the sender's public share

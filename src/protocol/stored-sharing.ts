@@ -9,19 +9,13 @@ import { isConsistent } from '../crypto/access/sharing.js';
 import { type Curve, curveByName, POINT_BYTES, type Point } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
 import { CURVE_NAMES } from '../crypto/curve/parameters.js';
-import { makeSharing, type Sharing } from './key-share.js';
+import { makeSharing, type Sharing, type SharingHistory } from './key-share.js';
 
-/** How a sharing and its key came about. */
 export const historySchema = z.strictObject({
-  /** The session that made the sharing. */
   sid: bytesField(32),
-  /** 32 bytes from which derived keys are computed. Every sharing of a key has the same. */
   chainCode: bytesField(32),
-  /** Whether the private key has ever existed in one piece: then a copy of it may still sign alone. */
   onceWhole: z.boolean(),
-});
-
-export type SharingHistory = Readonly<z.output<typeof historySchema>>;
+}) satisfies z.ZodType<SharingHistory>;
 
 /** A field whose bytes `decode` reads and `encode` writes. What `decode` refuses fits no schema. */
 const decodedField = <T>(decode: (bytes: Uint8Array) => T, encode: (value: T) => Uint8Array) =>

@@ -1,7 +1,7 @@
 /** Files refuse an address with a wrong checksum, and say where it stands. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseAcceptedPolicy, parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseAcceptedPolicy, parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { parseCluster } from '#src/config/cluster.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';

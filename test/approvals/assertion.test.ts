@@ -6,7 +6,7 @@ import {
   type PersonalApproval,
   personalApprovalSchema,
 } from '#src/approvals/assertion.js';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import {
   Authenticator,
   type Ceremony,

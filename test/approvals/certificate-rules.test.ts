@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { Attributes, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { readContent } from '#src/content/content.js';
 import { bytesToBigint } from '#src/core/bytes.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { changesOf, newWarnings } from '#src/approvals/changes.js';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
 const policyWith = (change: (file: PolicyFile) => void) => {

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CONTENT_ROWS, REQUEST_ROWS } from '#src/approvals/conditions.js';
-import { parseApprovalPolicy, ruleSchema } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { ruleSchema } from '#src/approvals/policy.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { policyFile } from '../support/approvals/approvals.js';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { firstDraft, nextDraft } from '#src/approvals/draft.js';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { readApprovalPolicy } from '#src/approvals/rules.js';
 import { Authenticator, policyFile } from '../support/approvals/approvals.js';
 

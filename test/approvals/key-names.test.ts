@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { namesOf } from '#src/approvals/key-names.js';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../support/approvals/named-keys.js';

@@ -1,8 +1,8 @@
 // What a daemon keeps of the first uses of new passkeys, and what it tells of suspensions.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { enrolmentId, type FirstUse, People } from '#src/approvals/people.js';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
 import { MAX_SUSPENDED, Suspensions } from '#src/approvals/suspensions.js';
 import { Authenticator, CONSOLES, policyFile } from '../support/approvals/approvals.js';
 

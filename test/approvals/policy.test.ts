@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { createPublicKey, ECDH, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { parseApprovalPolicy, ruleSchema } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { ruleSchema } from '#src/approvals/policy.js';
 import { requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, PEOPLE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { auditFiles } from '#src/storage/audit/log.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import {
   type Circumstances,
   type Given,

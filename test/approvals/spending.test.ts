@@ -3,7 +3,8 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { type ApprovalPolicy, parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { SPENDING_FILE, Spending } from '#src/approvals/spending.js';
 import { MpcError } from '#src/core/errors.js';
 import { folderInMemory, folderOnDisk } from '#src/storage/files/folder.js';

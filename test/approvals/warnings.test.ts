@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { Authenticator, type PolicyFile, policyFile } from '../support/approvals/approvals.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { checkPersonalApproval, personalApprovalSchema } from '#src/approvals/assertion.js';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
 import { summaryOf } from '#src/approvals/summary.js';
 import { warningsOf } from '#src/approvals/warnings.js';

@@ -4,9 +4,9 @@ import { after, test } from 'node:test';
 import type { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { type KeyShare, makeSharing } from '#src/protocol/key-share.js';
+import { type Confirmation, type KeyShare, makeSharing } from '#src/protocol/key-share.js';
 import { type ReshareSteps, reshare, reshareRounds } from '#src/protocol/reshare.js';
-import { type Confirmation, verifyConfirmation } from '#src/protocol/share-proof.js';
+import { verifyConfirmation } from '#src/protocol/share-proof.js';
 import { isSameSharing, recordOf, sharingOfRecord } from '#src/protocol/stored-sharing.js';
 import { checkSuccession, type KnownSharing, nextEpoch } from '#src/protocol/succession.js';
 import {

@@ -34,12 +34,8 @@ test('an order that is not authorised reaches neither the log nor a peer', async
 test('the order that is carried out is the one that the authorisation returns', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll();
-  const asker: Asker = { ...nobody(), authorise: (order) => ({ ...order, receivers: ['alice'] }) };
-  const { outcome } = await serviceOf(daemons.at('alice')).ask(
-    'sign',
-    { ...ORDER, receivers: ['bob'] },
-    asker,
-  );
+  const asker: Asker = { ...nobody(), authorise: (order) => ({ ...order, receiver: 'alice' }) };
+  const { outcome } = await serviceOf(daemons.at('alice')).ask('sign', { ...ORDER, receiver: 'bob' }, asker);
   assert.deepEqual((await outcome).receivers, ['alice']);
 });
 

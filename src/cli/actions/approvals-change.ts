@@ -1,7 +1,7 @@
 /** `ecdsa-mpc approvals init`, `install` and `propose`: how a new approval policy is drafted and comes into force. */
 
 import { firstDraft, nextDraft } from '../../approvals/draft.js';
-import { parseAcceptedPolicy } from '../../approvals/policy.js';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { usualConsole } from '../../config/settings.js';
 import { PUBLIC, writeNewFile } from '../../storage/files/files.js';

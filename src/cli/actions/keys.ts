@@ -3,9 +3,10 @@
 import type { PartyName } from '../../core/errors.js';
 import type { CommandOrder, CommandResult, KeyDescription } from '../../service/schemas.js';
 import { displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
-import { type PartyKeys, withDaemonOrStore } from '../daemon-or-store.js';
+import { withDaemonOrStore } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
+import type { PartyKeys } from '../party-keys.js';
 import { printJson, printLine } from '../ui.js';
 
 interface ExportOptions extends SharedOptions {

@@ -22,6 +22,9 @@ export const securityLevel = (bits: SecurityBits): SecurityLevel => LEVELS[bits]
 /** Parallel repetitions of Π^prm and Π^mod. A cheating prover passes each with probability 1/2. */
 export const REPETITIONS = 128;
 
+/** The number of N-th roots in Π^mod: (2^16)^8 = 2^128. */
+export const ROOTS = 8;
+
 /** ℓ: secret scalars are in ±2^ℓ, because both curves have a group order of 256 bits. */
 export const ELL = 256;
 

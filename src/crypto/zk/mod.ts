@@ -17,7 +17,7 @@
 import { bitLength, bytesToBigint, type Random } from '../../core/bytes.js';
 import { hashStream } from '../../core/transcript.js';
 import { jacobi, mod, modInverse } from '../math/modular.js';
-import { REPETITIONS, type SecurityLevel } from '../math/params.js';
+import { REPETITIONS, ROOTS, type SecurityLevel } from '../math/params.js';
 import { hasSmallFactor, isPrime } from '../math/prime.js';
 import { publicPower } from '../math/public-power.js';
 import { EighthRoots } from '../math/roots.js';
@@ -26,9 +26,6 @@ import type { PaillierKey } from '../paillier/keys.js';
 import { contextFields, type ProofContext } from './context.js';
 import { inGroup } from './ranges.js';
 import type { ModProof } from './schemas.js';
-
-/** The number of N-th roots: (2^16)^8 = 2^128. */
-export const ROOTS = 8;
 
 export interface Statement {
   readonly level: SecurityLevel;

@@ -4,8 +4,7 @@
  */
 import { z } from 'zod';
 import { integerField, listField, naturalField } from '../../core/codec.js';
-import { ELL, ELL_PRIME, EPSILON, REPETITIONS, type SecurityLevel } from '../math/params.js';
-import { ROOTS } from './mod.js';
+import { ELL, ELL_PRIME, EPSILON, REPETITIONS, ROOTS, type SecurityLevel } from '../math/params.js';
 
 /** Π^aff. */
 export const affProof = ({ modulusBits }: SecurityLevel) =>

@@ -12,21 +12,22 @@ import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { type Judgement, judge } from '../../approvals/rules.js';
 import { type Counted, NOTHING_COUNTED, Spending } from '../../approvals/spending.js';
 import type { Followed } from '../../approvals/suspensions.js';
-import { partiesOf } from '../../config/cluster.js';
+import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import type { Field, Token } from '../../content/kind.js';
 import { fromHex } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
 import { decodeAs } from '../../core/codec.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { printable, quoted } from '../../core/untrusted.js';
 import { refused, timeOf } from '../../party/operations/fields.js';
 import { requestSchema } from '../../party/operations/table.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import type { DaemonContext } from '../context.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
 import { encodeRequest, MAX_APPROVALS, requestId } from '../control-messages.js';
 import type { ValidRequest } from '../requests/validate-request.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
-import { INSTALL, type PolicyChange, PolicyFile } from './policy-file.js';
+import { INSTALL, type PolicyChange, PolicyFile, type PolicyFileContext } from './policy-file.js';
 
 /** How often waiting requests are judged again, since rules know the time of day and what was signed in 24 hours. */
 const JUDGE_MILLIS = 60_000;
@@ -36,10 +37,11 @@ const MAX_APPROVAL_MILLIS = 31 * 24 * 3_600_000;
 
 const MAX_REASON = 300;
 
-type PolicyContext = Pick<
-  DaemonContext,
-  'self' | 'cluster' | 'store' | 'audit' | 'record' | 'sync' | 'emit' | 'clock'
->;
+interface PolicyContext extends PolicyFileContext {
+  readonly cluster: ClusterConfig;
+  readonly store: Keystore;
+  readonly clock: Clock;
+}
 
 export type StateFolder = Pick<SecretFolder, 'path' | 'read' | 'replace'>;
 

@@ -9,21 +9,18 @@
  * an earlier version may have accepted it, and no upgrade may stop a daemon.
  */
 import { z } from 'zod';
-import {
-  APPROVALS_FILE,
-  type ApprovalPolicy,
-  MAX_POLICY_BYTES,
-  parseAcceptedPolicy,
-} from '../../approvals/policy.js';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/rules.js';
 import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
-import { MpcError } from '../../core/errors.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import { printable } from '../../core/untrusted.js';
+import type { EventSink } from '../../party/events.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import type { DaemonContext } from '../context.js';
 import { CONTROL_SCHEMAS, type ControlBody } from '../control-messages.js';
+import type { Recording } from '../recorder.js';
 
 const MAX_CHANGE_BYTES = 1024 * 1024;
 
@@ -42,8 +39,13 @@ const NEW = 'the new approval policy';
 
 const changeFile = (previous: string): string => `approvals-${previous}.change`;
 
+export interface PolicyFileContext extends Pick<Recording, 'audit' | 'record' | 'sync'> {
+  readonly self: PartyName;
+  readonly emit: EventSink;
+}
+
 export class PolicyFile {
-  readonly #context: Pick<DaemonContext, 'self' | 'record' | 'sync' | 'emit'>;
+  readonly #context: PolicyFileContext;
   readonly #folder: Pick<SecretFolder, 'read' | 'replace'>;
   /** Hash of the last file that is in the audit log. */
   #recorded: string | undefined;
@@ -55,10 +57,7 @@ export class PolicyFile {
   #proposed: ApprovalPolicy | undefined;
 
   /** Reads the file in the state folder, if there is one. Throws `CONFIG` or `FILE` when it cannot be used. */
-  constructor(
-    context: Pick<DaemonContext, 'self' | 'audit' | 'record' | 'sync' | 'emit'>,
-    folder: Pick<SecretFolder, 'read' | 'replace'>,
-  ) {
+  constructor(context: PolicyFileContext, folder: Pick<SecretFolder, 'read' | 'replace'>) {
     this.#context = context;
     this.#folder = folder;
     this.#recorded = context.audit.approvalPolicy;

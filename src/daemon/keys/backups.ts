@@ -10,7 +10,7 @@ import { fingerprint, type Recipient } from '../../protocol/backup/recipient.js'
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { checkNewFile } from '../../storage/files/files.js';
-import type { DaemonContext } from '../context.js';
+import type { Recording } from '../recorder.js';
 
 /** The folder for backups that the settings name. */
 export interface BackupFolder {
@@ -25,7 +25,7 @@ export interface BackupFolder {
 }
 
 export class Backups {
-  readonly #log: Pick<DaemonContext, 'record' | 'sync'>;
+  readonly #log: Pick<Recording, 'record' | 'sync'>;
   /** The fingerprint of the recovery key in the settings. */
   readonly #named: string | undefined;
   /**
@@ -36,7 +36,7 @@ export class Backups {
   readonly folder: BackupFolder | undefined;
 
   /** Throws `FILE` or `BACKUP` if there is no such recovery key or folder. */
-  constructor(place: BackupPlace | undefined, self: PartyName, log: Pick<DaemonContext, 'record' | 'sync'>) {
+  constructor(place: BackupPlace | undefined, self: PartyName, log: Pick<Recording, 'record' | 'sync'>) {
     this.#log = log;
     if (place === undefined) return;
     const to = readRecipientText(place.to);

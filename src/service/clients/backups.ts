@@ -20,8 +20,7 @@ import { describeBackup } from '../describe.js';
 import { parse } from '../parse.js';
 import type { CommandResult } from '../schemas.js';
 import type { Order } from './clients.js';
-import type { Run } from './rights.js';
-import type { ClientView } from './view.js';
+import type { ClientView, Run } from './view.js';
 
 /** `backup` in the order of a client. With `to` a client makes sure of the recovery key. */
 export const clientBackupField = backupField.pick({ to: true }).partial().optional();

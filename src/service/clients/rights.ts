@@ -20,7 +20,7 @@ import {
   type Order,
   type Permission,
 } from './clients.js';
-import type { ClientView } from './view.js';
+import type { ClientView, Run } from './view.js';
 
 /** Only the user of the daemon may do this. */
 const NEVER = undefined;
@@ -35,8 +35,6 @@ interface OperationRight extends Right {
   readonly order: (view: ClientView, asked: Order) => Order;
 }
 
-/** Carries out an order of one command, in the name of the client. */
-export type Run<N extends CommandName> = (order: object) => Promise<CommandResult<N>>;
 type RunAny = <N extends CommandName>(name: N, order: object) => Promise<CommandResult<N>>;
 
 interface CommandRight<N extends CommandName> extends Right {

@@ -5,11 +5,14 @@ import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 import { describeBackups, describeKeys, describeRequests } from '../describe.js';
 import type { ServiceParts } from '../parts.js';
-import type { RequestDescription, Status } from '../schemas.js';
+import type { CommandName, CommandResult, RequestDescription, Status } from '../schemas.js';
 import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 
 /** The most keys that are named in an error. */
 const MAX_TOLD = 20;
+
+/** Carries out an order of one command, in the name of the client. */
+export type Run<N extends CommandName> = (order: object) => Promise<CommandResult<N>>;
 
 export class ClientView {
   constructor(

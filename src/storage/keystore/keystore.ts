@@ -16,9 +16,9 @@
 import { concatBytes, equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { MAX_PARTIES } from '../../crypto/access/policy.js';
+import type { Confirmation } from '../../protocol/key-share.js';
 import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import type { PeerMap } from '../../protocol/session/run.js';
-import type { Confirmation } from '../../protocol/share-proof.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../files/files.js';
 import { folderInMemory, folderOnDisk } from '../files/folder.js';

@@ -19,8 +19,8 @@ import { isConsistent } from '../../crypto/access/sharing.js';
 import { type Curve, curveByName, POINT_BYTES, type Point } from '../../crypto/curve/curve.js';
 import { keyIdOf } from '../../crypto/curve/key-id.js';
 import { CURVE_NAMES } from '../../crypto/curve/parameters.js';
-import type { Sharing } from '../../protocol/key-share.js';
-import { type Confirmation, confirmationSchema } from '../../protocol/share-proof.js';
+import type { Confirmation, Sharing } from '../../protocol/key-share.js';
+import { confirmationSchema } from '../../protocol/share-proof.js';
 import {
   epochField,
   historySchema,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { PersonalApproval } from '#src/approvals/assertion.js';
-import { parseApprovalPolicy } from '#src/approvals/policy.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import type { AuditEvent, AuditEventOf } from '#src/storage/audit/record.js';
 import { CONSOLES, PEOPLE, policyFile } from '../../support/approvals/approvals.js';

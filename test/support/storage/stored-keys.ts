@@ -7,8 +7,8 @@ import type { PartyName } from '#src/core/errors.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { publicShares, share } from '#src/crypto/access/sharing.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
+import type { SharingHistory } from '#src/protocol/key-share.js';
 import { type KeyShare, makeKeyShare, makeSharing } from '#src/protocol/key-share.js';
-import type { SharingHistory } from '#src/protocol/stored-sharing.js';
 import {
   type BackupRecord,
   Keystore,

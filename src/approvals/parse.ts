@@ -1,0 +1,89 @@
+/** Reads the text of an approval policy: first by its schema, then by the checks that a schema cannot make. */
+import { type FileWords, faultyFile, parseFields, parseJson, within } from '../config/json-file.js';
+import { tokenSchema } from '../config/token-list.js';
+import { readObject } from '../content/json.js';
+import { toHex } from '../core/bytes.js';
+import { MpcError } from '../core/errors.js';
+import { hash } from '../core/transcript.js';
+import { printable } from '../core/untrusted.js';
+import { checksumFaults, faultsOf } from './checks.js';
+import { hoursSchema } from './fields.js';
+import {
+  type ApprovalPolicy,
+  approvalPolicySchema,
+  MAX_POLICY_BYTES,
+  passkeySchema,
+  personSchema,
+  ruleSchema,
+  testRequestSchema,
+  testSchema,
+} from './policy.js';
+
+const words: FileWords = {
+  fieldsAt: ([field, , part, passkey]) => {
+    if (field === undefined) return Object.keys(approvalPolicySchema.shape);
+    if (field === 'people') return Object.keys((passkey === undefined ? personSchema : passkeySchema).shape);
+    if (field === 'tokens') return Object.keys(tokenSchema.shape);
+    if (field === 'tests') return Object.keys((part === undefined ? testSchema : testRequestSchema).shape);
+    return Object.keys((part === undefined ? ruleSchema : hoursSchema).shape);
+  },
+  size: (field, issue) =>
+    issue.code === 'too_small'
+      ? { what: `${field} is empty`, hint: 'name something, or remove the field if it can be left out' }
+      : { what: `${field} is too long`, hint: `use at most ${issue.maximum}` },
+  documentation: 'docs/approvals.md',
+};
+
+/**
+ * The approval policy that `content` is. Errors call the file `shown`. Throws `CONFIG`, one line that names the field and
+ * the fix. Does not run the tests of the file: see `readApprovalPolicy` in rules.ts.
+ */
+export function parseApprovalPolicy(content: string, shown: string): ApprovalPolicy {
+  const policy = parseAcceptedPolicy(content, shown);
+  for (const fault of checksumFaults(policy)) throw faultyFile(shown, fault);
+  return policy;
+}
+
+/**
+ * Parses a file that is or was in force. An earlier version may have accepted it, so its addresses may have wrong
+ * checksums.
+ */
+export function parseAcceptedPolicy(content: string, shown: string): ApprovalPolicy {
+  const file = parseFields(approvalPolicySchema, readJson(content, shown), shown, words);
+  const policy = {
+    text: content,
+    hash: toHex(hash('approval policy', [content])),
+    previous: file.previous,
+    rpId: file.rpId,
+    consoles: new Map(Object.entries(file.consoles)),
+    people: new Map(Object.entries(file.people)),
+    groups: new Map(Object.entries(file.groups)),
+    lists: new Map(Object.entries(file.lists)),
+    tokens: file.tokens,
+    rules: file.rules,
+    tests: file.tests,
+  };
+  for (const fault of faultsOf(policy)) throw faultyFile(shown, fault);
+  return policy;
+}
+
+/** JSON that has one meaning only, in ASCII, so that nothing in it looks like something else. */
+function readJson(content: string, shown: string): unknown {
+  const refuse = (what: string, hint: string) => faultyFile(shown, { what, hint });
+  if (content.length > MAX_POLICY_BYTES)
+    throw refuse(`the file is longer than ${MAX_POLICY_BYTES} bytes`, 'shorten its lists');
+  const { 0: strange, index } = /[^\t\n -~]/u.exec(content) ?? { index: 0 };
+  if (strange !== undefined)
+    throw refuse(
+      `line ${content.slice(0, index).split('\n').length} has the character ${printable(strange)}`,
+      'use ASCII, with line ends of Unix; in JSON other characters can be written as \\u and four hex digits',
+    );
+  const json = parseJson(content, shown);
+  try {
+    readObject(content, 'it');
+  } catch (error) {
+    if (!(error instanceof MpcError)) throw error;
+    throw within(shown, error);
+  }
+  return json;
+}
