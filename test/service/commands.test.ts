@@ -19,8 +19,10 @@ import { isOperation } from '#src/party/operations/table.js';
 import { factsOf } from '#src/party/sharing-facts.js';
 import { fingerprint, recipientFromPem } from '#src/protocol/backup/recipient.js';
 import type { Sharing } from '#src/protocol/key-share.js';
+import { isCommand } from '#src/service/commands.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { COMMANDS, type CommandName, type DescribedSignature, type Status } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import {
   type Daemons,
@@ -67,7 +69,11 @@ async function carryOut(
     signal: until = signal,
   }: { emit?: (event: PartyEvent) => void; signal?: AbortSignal } = {},
 ): Promise<Result> {
-  const result = await handleLine(alice, { do: name, ...order }, { emit, signal: until });
+  const user = { emit, signal: until };
+  // The control socket adds short fields to the results of some commands.
+  const result = await (isCommand(name)
+    ? new Service(alice).run(name, order, user)
+    : handleLine(alice, { do: name, ...order }, user));
   const received = JSON.parse(JSON.stringify(result));
   // The status of these tests is no whole one: it is described, and compared with its schema, elsewhere.
   if (name !== 'status') schemaOf(name).parse(received);
