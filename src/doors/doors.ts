@@ -1,11 +1,13 @@
 /** The doors of a daemon: one for each field of the settings that names a place to listen. */
+import { createSecureContext } from 'node:tls';
 import type { ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
+import { MpcError } from '../core/errors.js';
 import { needsRestart } from '../daemon/host.js';
 import type { TransportLogger } from '../network/log.js';
 import { Announcements, ClientRequests } from '../service/clients/requests.js';
 import type { Status } from '../service/schemas.js';
 import type { Service } from '../service/service.js';
-import { readPem } from '../storage/files/files.js';
+import { displayPath, readPem } from '../storage/files/files.js';
 import { checkPrivateFile } from '../storage/files/private.js';
 import type { Sessions } from './console/sessions.js';
 import { handleOrder, mayWait } from './control/orders.js';
@@ -33,7 +35,7 @@ export interface DoorContext {
 export interface Door {
   /** Uses the party's new certificate. */
   renew?(): void;
-  /** Reads the door's own files again, and returns a function that puts them in force. Throws `FILE`. */
+  /** Reads the door's own files again, and returns a function that puts them in force and cannot fail. Throws `FILE`. */
   reread?(): () => void;
   close(): Promise<void>;
 }
@@ -141,11 +143,21 @@ const failedAt =
   ({ message, stack }: Error): void =>
     logger.error({ reason: message, detail: stack }, door);
 
-/** Certificate and key of the console, if it has some. Throws `FILE` when they cannot be read, or others can read the key. */
+/** Certificate and key of the console, if it has some. Throws `FILE` when TLS cannot use them, or others can read the key. */
 function consoleIdentity({ tls }: ConsoleAddress): TlsIdentity | undefined {
   if (tls === undefined) return undefined;
   checkPrivateFile(tls.key, 'name another key as `console.key`');
-  return { cert: readPem(tls.cert), key: readPem(tls.key) };
+  const identity = { cert: readPem(tls.cert), key: readPem(tls.key) };
+  try {
+    createSecureContext(identity);
+  } catch (cause) {
+    const what = `${displayPath(tls.cert)} and ${displayPath(tls.key)} are not a certificate and its key`;
+    throw new MpcError('FILE', what, {
+      hint: 'correct `console.cert` and `console.key` in the settings',
+      cause,
+    });
+  }
+  return identity;
 }
 
 const tokenOf = ({ token }: MonitorAddress): TokenHash | undefined =>

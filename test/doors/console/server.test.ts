@@ -195,6 +195,14 @@ test('other machines get HTTPS, with a certificate that is read again when the u
   const second = certify('bob');
   daemons.at('bob').child.kill('SIGHUP');
   await until(async () => (await certificate()) === second, 'the new certificate is in use');
+
+  // A certificate of another key stops the whole reload, the approval mode too.
+  writeFileSync(join(state, 'console-cert.pem'), readFileSync(join(cwd, 'certs', 'alice-cert.pem')));
+  daemons.configure('bob', { console, approval: 'auto' });
+  daemons.at('bob').child.kill('SIGHUP');
+  await daemons.at('bob').prints(/"event":"reloaded".*"reason":".*are not a certificate and its key/);
+  assert.equal((await daemons.status('bob')).approval, 'manual');
+  assert.equal(await certificate(), second);
 });
 
 test('a page that is closed while it waits for news is no fault of the daemon', async () => {
