@@ -73,7 +73,12 @@ export class Daemon implements Disposable {
 
   /** Asks the participants: see {@link Initiator.open}. */
   open(request: ValidRequest, caller: Caller): RequestSeries {
-    return this.initiator.open(request, caller);
+    try {
+      return this.initiator.open(request, caller);
+    } catch (error) {
+      this.#ended(request.content, false);
+      throw error;
+    }
   }
 
   /** Carries out the request that {@link open} has made: see {@link Initiator.run}. */

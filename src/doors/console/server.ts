@@ -157,7 +157,10 @@ const refuse = (message: string): never => {
 
 async function orderIn(call: Call): Promise<Readonly<Record<string, unknown>>> {
   const order = jsonOf(await call.req.text().catch(() => ''), 'the body', 'USAGE');
-  return typeof order === 'object' && order !== null ? { ...order } : refuse('the body is no JSON object');
+  if (typeof order !== 'object' || order === null) return refuse('the body is no JSON object');
+  // The path names the command.
+  const { do: _, ...fields }: Readonly<Record<string, unknown>> = { ...order };
+  return fields;
 }
 
 /** What needs no session, by path. */

@@ -283,7 +283,9 @@ function orderIn(call: Call): Order {
   if (marks > MAX_MARKS) fail(400, 'the request has too many parts');
   const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
   if (value === undefined) throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/api.md' });
-  return parse(orderSchema, value);
+  // The path names the command, also where the body is a line of the control socket.
+  const { do: _, ...order } = parse(orderSchema, value);
+  return order;
 }
 
 /** 200 with the result, or 202 with the id by which the client can ask again. */
