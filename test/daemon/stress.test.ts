@@ -87,11 +87,12 @@ async function storm(context: TestContext, requests: number): Promise<void> {
     await until(isAtRest, `the end of all requests at ${self}`);
     assert.deepEqual([self, audit.unfinished().size, faults], [self, 0, []]);
   }
-  // Each request is in the log of its initiator.
+  // Each request is in the log of its initiator, unless a kill came before the record was on the disk.
   const own = PARTIES.flatMap((self) =>
     recordsOf(daemons, self, 'requested').filter((line) => line.includes(`"from":"${self}"`)),
   );
-  assert.equal(own.length, requests);
+  const killed = ends.filter((end) => end === 'killed').length;
+  assert.ok(own.length >= requests - killed && own.length <= requests, `${own.length} of ${requests}`);
   await assertAgreement(daemons);
   const last = signContent(sharing);
   assert.equal(await outcomeAt(daemons.at('alice'), last, sharing), 'done');
