@@ -23,7 +23,7 @@ OPTIONS = --config="$$CONFIG" $${MESSAGE:+--message="$$MESSAGE"} $(ARGS)
 ALONE := node scripts/alone.js
 
 .DEFAULT_GOAL := help
-.PHONY: help demo trial test fuzz simulate forge mutate torture timing check bench bench-against reference package certs build clean
+.PHONY: help demo trial test test-slow fuzz simulate forge mutate torture timing check bench bench-against reference package certs build clean
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
@@ -31,6 +31,7 @@ help:
 	@echo 'make run-alice     run one party; likewise run-bob, run-charlie, run-dave'
 	@echo 'make certs         make the certificates of CONFIG that are missing'
 	@echo 'make test          run the tests'
+	@echo 'make test-slow     run the tests of installs, of the browser, and of faults of processes'
 	@echo 'make fuzz          try 10,000 faulty inputs on everything that reads what others wrote'
 	@echo 'make simulate      try 100,000 histories of daemons with faults of every kind; SEEDS=1000 for fewer'
 	@echo 'make forge         try 10,000 histories in which one party forges messages; SEEDS=1000 for fewer'
@@ -67,6 +68,10 @@ run-%: build
 
 test: build
 	@npm test --silent
+
+test-slow: build
+	@node_modules/.bin/tsc -b test
+	@exec node scripts/test.js --slow
 
 fuzz: build
 	@node_modules/.bin/tsc -b test

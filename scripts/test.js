@@ -1,7 +1,7 @@
 // Runs every compiled test file under dist/test with node:test, and fails when fewer files ran than exist.
 // `node scripts/test.js [substring ...]` runs only the files whose path contains one of the substrings. TEST_CONCURRENCY
 // files run at a time, and none takes longer than TEST_MINUTES (30). The output ends with the sums of what tests count, the
-// slowest files, and the failed tests.
+// slowest files, and the failed tests. Without a substring the `SLOW` files are left out, and `--slow` runs only those.
 import { readdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -9,15 +9,35 @@ import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { fileURLToPath } from 'node:url';
 
+/**
+ * Beginnings of the files that install the program, drive a browser, or run clusters of processes through faults and changes.
+ * `make test` leaves them out. CI runs them after it, and the long form (TORTURE=1) has them, too.
+ */
+const SLOW = [
+  'cli/demo',
+  'cli/getting-started',
+  'daemon/change-of-multiplication',
+  'daemon/joining',
+  'daemon/processes',
+  'daemon/starting',
+  'daemon/upgrade',
+  'doors/console/approvals',
+  'doors/console/page',
+  'faults/',
+  'scripts/install',
+  'scripts/package',
+];
 /** These files start first, in this order, so that no long file runs alone at the end. */
 const LONGEST = [
   'interface/interface',
+  'adversary/fields',
+  'daemon/processes',
   'scripts/',
   'faults/',
-  'simulation/',
   'cli/',
   'adversary/',
   'daemon/',
+  'protocol/',
   'doors/',
   'library/',
 ];
@@ -43,7 +63,13 @@ if (missing.length > 0) {
   console.error(`not compiled: ${missing.join(', ')}. Run: npx tsc -b test`);
   process.exit(1);
 }
-const chosen = sources.filter((name) => wanted.length === 0 || wanted.some((part) => name.includes(part)));
+const isLong = !['', '0'].includes(process.env.TORTURE ?? '');
+const isSlow = (name) => SLOW.some((beginning) => name.startsWith(beginning));
+const isWanted = (name) =>
+  wanted.length === 0
+    ? isLong || !isSlow(name)
+    : wanted.some((part) => (part === '--slow' ? isSlow(name) : name.includes(part)));
+const chosen = sources.filter(isWanted);
 if (chosen.length === 0) {
   console.error('no test file matches');
   process.exit(1);

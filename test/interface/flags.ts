@@ -28,9 +28,7 @@ function flagsOf(entry: string): [string, object][] {
 }
 
 export async function noteFlags(product: Product, command = ''): Promise<void> {
-  const { output, status } = product.start(`${command} --help`);
-  const code = await status;
-  const help = output.stdout;
+  const { status: code, stdout: help } = await product.output(`${command} --help`);
   const usage = help.split('\n')[0]!.replace(/ \[(options|command)\]/g, '');
   const flags = Object.fromEntries(entriesOf(help, /^Options.*:\n/).flatMap(flagsOf));
   product.note(`${command} --help`.trim(), [{ usage: unnamed(usage), flags }], code);

@@ -36,6 +36,8 @@ export const linesOf = (output: string): Answer[] =>
     .filter((line) => line !== '')
     .map((line) => (line.startsWith('{') ? JSON.parse(line) : { notJson: true }));
 
+const wordsOf = (line: string): string[] => line.split(' ').filter(Boolean);
+
 /** The ports of this process: a block of its own, beside those of other tests. */
 const FIRST_PORT = 5_000 + 100 * (process.pid % 30);
 let portsTaken = 0;
@@ -50,6 +52,12 @@ export async function freePort(): Promise<number> {
   }
 }
 
+/** Runs a command to its end. */
+export type Runner = (
+  args: readonly string[],
+  options: { readonly cwd: string; readonly env: NodeJS.ProcessEnv; readonly input: string },
+) => Promise<{ readonly status: number | null; readonly stdout: string }>;
+
 export class Product implements Disposable {
   readonly folder = realpathSync(mkdtempSync(join(tmpdir(), 'mpc-interface-')));
   readonly manifest: Answer;
@@ -58,7 +66,11 @@ export class Product implements Disposable {
   readonly #names = new Map<string, string>();
   readonly #running = new Set<ChildProcessWithoutNullStreams>();
 
-  constructor(readonly checkout: string) {
+  /** Without `runner`, each command has a process of its own. */
+  constructor(
+    readonly checkout: string,
+    private readonly runner?: Runner,
+  ) {
     this.manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
     this.name(this.folder, '<folder>');
     this.name(`"${this.manifest.version}"`, '"<version>"');
@@ -99,17 +111,25 @@ export class Product implements Disposable {
     );
   }
 
+  get #environment(): NodeJS.ProcessEnv {
+    return { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(this.folder, 'passphrase') };
+  }
+
+  /** Runs the program with the words of `line` to its end, and notes nothing. */
+  async output(line: string, input = ''): ReturnType<Runner> {
+    if (this.runner)
+      return await this.runner(wordsOf(line), { cwd: this.folder, env: this.#environment, input });
+    const { child, output, status } = this.start(line);
+    child.stdin.end(input);
+    return { status: await status, stdout: output.stdout };
+  }
+
   /** Starts the program with the words of `line`. */
   start(line: string, environment: Readonly<Record<string, string>> = {}): Started {
     const program = join(this.checkout, this.manifest.bin['ecdsa-mpc']);
-    const env = {
-      ...process.env,
-      ECDSA_MPC_PASSPHRASE_FILE: join(this.folder, 'passphrase'),
-      ...environment,
-    };
-    const child = spawn(process.execPath, [program, ...line.split(' ').filter(Boolean)], {
+    const child = spawn(process.execPath, [program, ...wordsOf(line)], {
       cwd: this.folder,
-      env,
+      env: { ...this.#environment, ...environment },
     });
     this.#running.add(child);
     const output = { stdout: '', stderr: '' };
@@ -132,10 +152,9 @@ export class Product implements Disposable {
   }
 
   /** Runs a command with --json. Long hex arguments differ from run to run, and are left out of the name of the step. */
-  run(line: string, input = ''): Promise<Answer> {
-    const started = this.start(`${line} --json`);
-    started.child.stdin.end(input);
-    return this.ended(line.replace(/\b[0-9a-f]{32,}\b/g, 'HEX'), started);
+  async run(line: string, input = ''): Promise<Answer> {
+    const { status, stdout } = await this.output(`${line} --json`, input);
+    return this.note(line.replace(/\b[0-9a-f]{32,}\b/g, 'HEX'), linesOf(stdout), status);
   }
 
   /** The answer of a control socket, which is not noted. */

@@ -2,7 +2,7 @@
 import { applications } from './applications.js';
 import { Daemons } from './daemons.js';
 import { noteFlags } from './flags.js';
-import { Product } from './product.js';
+import { Product, type Runner } from './product.js';
 import type { Transcript } from './transcript.js';
 import {
   approvalPolicy,
@@ -16,8 +16,8 @@ import {
 import { certificatesAndCeremony, storedKeysAndBackups } from './without-daemons.js';
 
 /** Runs the script against a built checkout. */
-export async function runScript(checkout: string): Promise<Transcript> {
-  using product = new Product(checkout);
+export async function runScript(checkout: string, runner?: Runner): Promise<Transcript> {
+  using product = new Product(checkout, runner);
   const parts = await Promise.allSettled([withDaemons(product), withoutDaemons(product)]);
   for (const part of parts) if (part.status === 'rejected') throw part.reason;
   return product.transcript;

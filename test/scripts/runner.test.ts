@@ -20,6 +20,7 @@ for (const [name, code] of Object.entries({
   'a/crashes': 'process.exit(3)',
   'a/fails': "test('outer', (t) => t.test('inner', () => assert.fail())); test('sound', () => {})",
   'a/good': "test('short', (t) => t.diagnostic('count: things 2'))",
+  'scripts/package': "test('packs', () => {})",
   'interface/interface': `
     import { NPM_ENVIRONMENT } from '${NPM}';
     test('long', (t) => {
@@ -47,6 +48,20 @@ test('the longest files start first, and the end has the sums and the slowest fi
   assert.equal(status, 0, stdout);
   assert.match(stdout, /long .*short /s);
   assert.match(stdout, /\nin all\n {2}things: 5\n\nslowest files\n( +\d+ s {2}test\/\S+\.test\.ts\n){2}$/);
+});
+
+test('slow files run by their name, with --slow and in the long form, and not otherwise', async () => {
+  const long = start(process.execPath, ['scripts/test.js'], { cwd: root, env: { TORTURE: '1' } }).ended;
+  const runs = await Promise.all([run(), run('package'), run('--slow'), long]);
+  assert.deepEqual(
+    runs.map(({ stdout }) => [/packs/.test(stdout), /short/.test(stdout)]),
+    [
+      [false, true],
+      [true, false],
+      [true, false],
+      [true, true],
+    ],
+  );
 });
 
 test('the very end names each failed test with its file', async () => {

@@ -270,8 +270,8 @@ test('requests, reject: a flood of one peer is short to read, and rejected at on
   const approval: Approval = (request, given) => manual.wait(request, given);
   const flooded = await (await shared.make()).daemons.start('alice', { approval });
   const command = { ...flooded, approvals: manual, status };
-  const run = async (line: object) =>
-    JSON.parse(JSON.stringify(await handleLine(command, line, { emit: () => {}, signal })));
+  const run = async (name: CommandName, order: object) =>
+    JSON.parse(JSON.stringify(await new Service(command).run(name, order, { emit: () => {}, signal })));
   const message = new Uint8Array(16 * 1024);
   for (let count = 0; count < 15; count++)
     void flooded.daemon.receive(
@@ -282,15 +282,15 @@ test('requests, reject: a flood of one peer is short to read, and rejected at on
       }),
     );
   await until(() => manual.waiting.length === 15, 'all wait');
-  const { requests } = await run({ do: 'requests', from: 'bob' });
+  const { requests } = await run('requests', { from: 'bob' });
   assert.equal(requests.length, 15);
   assert.ok(JSON.stringify(requests).length < 20_000);
   assert.deepEqual([requests[0].contents.length, requests[0].more], [3, 57]);
-  assert.deepEqual((await run({ do: 'requests', from: 'charlie' })).requests, []);
+  assert.deepEqual((await run('requests', { from: 'charlie' })).requests, []);
   const { id } = requests[3];
-  const { request } = await run({ do: 'approve', id });
+  const { request } = await run('approve', { id });
   assert.deepEqual([request.id, request.from, request.contents], [id, 'bob', requests[3].contents]);
-  const { ids } = await run({ do: 'reject', from: 'bob' });
+  const { ids } = await run('reject', { from: 'bob' });
   assert.deepEqual(new Set([id, ...ids]), new Set(requests.map((each: { readonly id: string }) => each.id)));
   assert.deepEqual(manual.waiting, []);
 });

@@ -1,4 +1,5 @@
 /** The way of a request, as the service gives it to the doors. */
+import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';

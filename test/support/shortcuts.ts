@@ -5,6 +5,7 @@
 import crypto, { createHash, type ScryptOptions } from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
+import { DEFAULT_COST } from '#src/storage/keystore/header.js';
 import { useOpenTransfers } from './protocol/open-transfers.js';
 import { TORTURE } from './torture.js';
 
@@ -36,6 +37,8 @@ function rememberScrypt(): void {
 
 if (!TORTURE) {
   rememberScrypt();
+  // The lowest cost that a state folder may have.
+  Object.assign(DEFAULT_COST, { N: 2 ** 14 });
   // Each worker thread loads and compiles the program anew.
   Object.assign(os, { availableParallelism: () => 1 });
   syncBuiltinESMExports();
