@@ -31,7 +31,7 @@ help:
 	@echo 'make run-alice     run one party; likewise run-bob, run-charlie, run-dave'
 	@echo 'make certs         make the certificates of CONFIG that are missing'
 	@echo 'make test          run the tests'
-	@echo 'make test-slow     run the tests of installs, of the browser, and of faults of processes'
+	@echo 'make test-slow     run the rest: installs, fuzzing, browser, chain node, clusters of processes'
 	@echo 'make fuzz          try 10,000 faulty inputs on everything that reads what others wrote'
 	@echo 'make simulate      try 100,000 histories of daemons with faults of every kind; SEEDS=1000 for fewer'
 	@echo 'make forge         try 10,000 histories in which one party forges messages; SEEDS=1000 for fewer'

@@ -10,12 +10,14 @@ import { spec } from 'node:test/reporters';
 import { fileURLToPath } from 'node:url';
 
 /**
- * Beginnings of the files that install the program, drive a browser, or run clusters of processes through faults and changes.
+ * Beginnings of the files that install the program, fuzz it, need a browser or a chain node, or run clusters of processes.
  * `make test` leaves them out. CI runs them after it, and the long form (TORTURE=1) has them, too.
  */
 const SLOW = [
   'cli/demo',
   'cli/getting-started',
+  'cli/one-message',
+  'daemon/approvals/processes',
   'daemon/change-of-multiplication',
   'daemon/joining',
   'daemon/processes',
@@ -24,6 +26,8 @@ const SLOW = [
   'doors/console/approvals',
   'doors/console/page',
   'faults/',
+  'fuzz/',
+  'library/ethereum',
   'scripts/install',
   'scripts/package',
 ];

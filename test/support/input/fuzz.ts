@@ -2,7 +2,7 @@
  * What the fuzz tests have in common: how many cases they try, spoiled copies of honest bytes and of honest data,
  * and a measure of what a decoder allocates.
  *
- * `make test` tries a few hundred cases of everything, always from the same seed. `make fuzz` tries 10,000 from a new
+ * `make test-slow` tries a few hundred cases of everything, always from the same seed. `make fuzz` tries 10,000 from a new
  * seed. A failure prints the seed and the path with which fast-check tries the same case again.
  */
 import assert from 'node:assert/strict';
@@ -13,7 +13,7 @@ import { concatBytes } from '#src/core/bytes.js';
 import type { Plain } from '#src/core/codec.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';
 
-/** Parameters of a fuzz test: FUZZ_RUNS cases, but not fewer than the `brief` ones of `make test`. */
+/** Parameters of a fuzz test: FUZZ_RUNS cases, but not fewer than the `brief` ones of the short form. */
 export function cases(brief = 300): { readonly numRuns: number; readonly seed?: number } {
   const wanted = process.env.FUZZ_RUNS ?? '';
   assert.match(wanted, /^\d*$/, 'FUZZ_RUNS is a number of cases');
