@@ -186,3 +186,10 @@ function parse<S extends z.ZodType>(schema: S, value: Plain) {
 /** The encoding of `value` by `schema`. Throws when `value` does not fit. */
 export const encodeAs = <S extends z.ZodType>(schema: S, value: z.output<S>): Uint8Array =>
   encode(z.encode(schema, value) as Plain);
+
+/**
+ * {@link encodeAs} for a value that is plain data already, so that `schema` only checks it. zod compiles checks, and not
+ * encodings: for the frames and messages of a signature, this saves about 6 % of the daemons' CPU.
+ */
+export const encodePlain = <T extends Plain>(schema: z.ZodType<T>, value: T): Uint8Array =>
+  encode(compiled(schema).parse(value));

@@ -6,13 +6,14 @@ import { z } from 'zod';
 import { personalApprovalSchema } from '../approvals/assertion.js';
 import { firstUse, MAX_SUSPENDED, personField } from '../approvals/people.js';
 import { toHex } from '../core/bytes.js';
-import { bytesField, compiled, decodeAs, encodeAs, UndecodableError } from '../core/codec.js';
+import { bytesField, compiled, decodeAs, encodeAs, encodePlain, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { keyIdField, partiesField } from '../party/operations/fields.js';
+import { sign } from '../party/operations/sign.js';
 import { operationOf, type Request, requestSchema } from '../party/operations/table.js';
 import { MAX_PRESIGNATURES } from '../protocol/presign.js';
 import { toldOf } from '../protocol/session/blame.js';
@@ -153,14 +154,26 @@ export type ControlMessage = {
 
 /** The body of `request` for one operation. The union of all is slow to encode, because some have codecs. */
 const requestBody = memoized((content: z.ZodType) => z.strictObject({ content }));
+const signBody = z.strictObject({ content: sign.request });
 
 export function encodeControl<S extends Subject>(subject: S, body: ControlBody<S>): Uint8Array {
   const message = { subject, body } as ControlMessage;
-  const schema =
-    message.subject === 'request'
-      ? requestBody(operationOf(message.body.content.operation).request)
-      : CONTROL_SCHEMAS[subject];
-  return encodeAs<z.ZodType>(compiled(schema), body);
+  switch (message.subject) {
+    // Every request has these messages.
+    case 'answer':
+    case 'begin':
+    case 'end':
+    case 'ended':
+      return encodePlain<typeof message.body>(CONTROL_SCHEMAS[message.subject], message.body);
+    case 'request': {
+      const { content } = message.body;
+      return content.operation === 'sign'
+        ? encodePlain(signBody, { content })
+        : encodeAs(requestBody(operationOf(content.operation).request), { content });
+    }
+    default:
+      return encodeAs<z.ZodType>(CONTROL_SCHEMAS[subject], body);
+  }
 }
 
 /** The control message in `bytes`. Throws {@link UndecodableError}. */
@@ -179,7 +192,9 @@ export const requestId = (from: PartyName, encoded: Uint8Array): string =>
   toHex(hash('request', [from, encoded]));
 
 export const encodeRequest = (content: Request): Uint8Array =>
-  encodeAs(compiled(operationOf(content.operation).request), content);
+  content.operation === 'sign'
+    ? encodePlain(sign.request, content)
+    : encodeAs(operationOf(content.operation).request, content);
 
 /** What a peer is told of a failure here. */
 export function failureToTell(cause: unknown): Pick<ControlBody<'failed'>, 'code' | 'reason'> {

@@ -11,6 +11,7 @@ import {
   decodeAs,
   encode,
   encodeAs,
+  encodePlain,
   integerField,
   listField,
   naturalField,
@@ -405,4 +406,11 @@ test('encoding converts a field wherever it stands, and checks also where nothin
       assert.deepEqual(encodeAs(made(z.int()), dataOf(4)), encode(dataOf(4)));
       for (const field of [doubled, z.int()]) assert.throws(() => encodeAs(made(field), dataOf('four')));
     }
+});
+
+test('plain data is checked before it is encoded, and gives the same bytes as by `encodeAs`', () => {
+  const schema = z.strictObject({ id: bytesField(2), done: z.boolean() });
+  const value = { id: Uint8Array.of(1, 2), done: true };
+  assert.deepEqual(encodePlain(schema, value), encodeAs(schema, value));
+  assert.throws(() => encodePlain(schema, { ...value, id: Uint8Array.of(1) }));
 });

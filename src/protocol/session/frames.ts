@@ -10,7 +10,7 @@
  */
 import { z } from 'zod';
 import { concatBytes } from '../../core/bytes.js';
-import { bytesField, compiled, decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
+import { bytesField, compiled, decodeAs, encodePlain, UndecodableError } from '../../core/codec.js';
 import { invariant } from '../../core/errors.js';
 import { DIGEST_BYTES } from './run.js';
 
@@ -166,7 +166,7 @@ export function encodeFrame(frame: SentFrame | ControlFrame): Uint8Array {
 }
 
 function withHeader(fields: z.output<typeof header>, parts: readonly Uint8Array[]): Uint8Array {
-  const head = encodeAs(compiled(header), fields);
+  const head = encodePlain(header, fields);
   const { length } = head;
   invariant(length <= HEADER_MAX_BYTES, `a header of ${length} bytes`);
   return concatBytes(Uint8Array.of(length >> 24, length >> 16, length >> 8, length), head, ...parts);
