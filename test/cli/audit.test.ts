@@ -107,6 +107,12 @@ test('verify: what is wrong is told by file and line, and the exit status is 2',
   ]);
 });
 
+test('verify: a folder without a log is not sound', async () => {
+  mkdirSync(path('empty'), { mode: 0o700 });
+  const { out, err } = await ends(run('verify', '--state', 'empty'), 2);
+  assert.deepEqual([out, err[0]], [[], 'ecdsa-mpc: the state folder has no audit log']);
+});
+
 test('show: the records, in lines or as JSON, of all or of one request', async () => {
   const { out } = await ends(run('show', '--self=bob'), 0);
   const lines = linesIn(stateOf('bob'));

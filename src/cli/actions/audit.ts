@@ -39,7 +39,12 @@ export async function verify(
 ): Promise<void> {
   const { contains: heads, lost } = options;
   const peopleChecker = () => new RecordedApprovals();
-  const verdict = await verifyLogs(logFiles(files, options), { heads, lost, signal, peopleChecker });
+  const paths = logFiles(files, options);
+  if (paths.length === 0)
+    throw new MpcError('FILE', 'the state folder has no audit log', {
+      hint: 'a daemon begins the log at its first start; if one has run here, find out who has removed the log',
+    });
+  const verdict = await verifyLogs(paths, { heads, lost, signal, peopleChecker });
   if (options.json) printJson({ event: 'audit-verify', ...verdict });
   else tellVerdict(verdict);
   const { faults, missing } = verdict;

@@ -24,7 +24,7 @@ const SHOW_EXAMPLES = `  $ ecdsa-mpc audit show --self bob --request 3fa9
   7 2026-11-22T10:02:03.456Z requested id=3fa9… from=alice operation=sign key=1f6c… quorum=alice,bob …
   8 2026-11-22T10:02:09.012Z decided id=3fa9… decision=approved by=user
   9 2026-11-22T10:02:09.340Z signing id=3fa9… key=1f6c… epoch=1 quorum=alice,bob receivers=alice …
-  10 2026-11-22T10:02:09.377Z signed id=3fa9…`;
+  10 2026-11-22T10:02:09.377Z done id=3fa9… key=1f6c… epoch=1 …`;
 
 export function auditCommand(context: CommandContext): Command {
   const command = new Command('audit')

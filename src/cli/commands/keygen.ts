@@ -18,7 +18,8 @@ export function keygenCommand(context: CommandContext): Command {
     .summary('make and store a key that all parties share')
     .description(
       'Make a key with all parties of the cluster file, by default with the curve and policy of that file. ' +
-        "Each party runs this command. Each party's share is kept in its state folder, which is made if there " +
+        'Without daemons, each party runs this command. ' +
+        "Each party's share is kept in its state folder, which is made if there " +
         'is none. If an earlier key generation was cut off after every party had stored its share, that key is ' +
         'completed instead.',
     )

@@ -15,8 +15,8 @@ export function refreshCommand(context: CommandContext): Command {
   const command = new Command('refresh')
     .summary('renew the shares of a stored key')
     .description(
-      'Renew the shares of a stored key. All parties of the key run this command. The public key stays the ' +
-        'same. Old shares are erased once every party has its new share, and backups of the old shares become ' +
+      'Renew the shares of a stored key. Without daemons, all parties of the key run this command. ' +
+        'The public key stays the same. Old shares are erased once every party has its new share, and backups of the old shares become ' +
         'void. With --backup-to and --backup-out the new share is backed up, and the backup verified, before ' +
         'the old share is erased.',
     )
