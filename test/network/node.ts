@@ -1,6 +1,5 @@
 /** Parties' transports for tests: real TLS on loopback, everything they hear recorded. */
 import { once } from 'node:events';
-import { createServer } from 'node:net';
 import { after } from 'node:test';
 import { connect } from 'node:tls';
 import { randomBytes } from '#src/core/bytes.js';
@@ -12,6 +11,7 @@ import type { TransportLimits } from '#src/network/limits.js';
 import type { LogFields, TransportLogger } from '#src/network/log.js';
 import { TlsTransport, type TransportParty } from '#src/network/tls-transport.js';
 import { type Credentials, TestAuthority } from '../support/network/certs.js';
+import { freePort } from '../support/network/ports.js';
 import { until } from '../support/until.js';
 
 export const HOST = '127.0.0.1';
@@ -22,26 +22,7 @@ after(async () => {
   await closeAll(...started);
 });
 
-/** Each process takes ports of a block of its own, in turn, so that tests that run side by side do not meet. */
-const PORTS = 100;
-const FIRST_PORT = 10_000 + PORTS * (process.pid % 220);
-let taken = 0;
-
-/** A port that was free a moment ago, below those that systems give to outgoing connections. */
-export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = FIRST_PORT + (taken++ % PORTS);
-    const server = createServer();
-    try {
-      await once(server.listen(port, HOST), 'listening');
-    } catch {
-      continue;
-    }
-    server.close();
-    await once(server, 'close');
-    return port;
-  }
-}
+export { freePort };
 
 /** An authority and parties with a certificate and an address each. */
 export class TestCluster {
