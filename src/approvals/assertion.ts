@@ -10,7 +10,7 @@ import { concatBytes, equalBytes, fromHex } from '../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { quoted } from '../core/untrusted.js';
-import { personalApproval } from '../storage/audit/record.js';
+import { personalApproval, personalDecision } from '../storage/audit/record.js';
 import type { ApprovalPolicy } from './policy.js';
 
 /** An approval as it travels and is stored. Texts without another description are base64url. */
@@ -26,19 +26,25 @@ export interface PersonalApproval {
   readonly authenticatorData: string;
   readonly clientData: string;
   readonly signature: string;
+  /** Why the person rejects the request, in their own words. */
+  readonly reason?: string | undefined;
 }
 
 /** As the audit log has it, so that whatever is accepted can be recorded. */
 export const personalApprovalSchema: z.ZodType<PersonalApproval> = z.strictObject(personalApproval);
 
+/** An approval, or a rejection with its reason. */
+export const personalDecisionSchema: z.ZodType<PersonalApproval> = z.strictObject(personalDecision);
+
 /** What the passkey signs: 32 bytes. `id` is that of the request, 64 hex digits. */
 export function approvalChallenge(
   id: string,
-  { decision, until, policy }: Pick<PersonalApproval, 'decision' | 'until' | 'policy'>,
+  { decision, until, policy, reason }: Pick<PersonalApproval, 'decision' | 'until' | 'policy' | 'reason'>,
 ): Uint8Array {
   const [request, file] = [fromHex(id), fromHex(policy)];
   invariant(request?.length === 32 && file?.length === 32, 'an approval names no request or no file');
-  return hash('approval', [request, decision, BigInt(until), file]);
+  const fields = [request, decision, BigInt(until), file];
+  return reason === undefined ? hash('approval', fields) : hash('approval with reason', [...fields, reason]);
 }
 
 /**
@@ -55,6 +61,8 @@ export function checkPersonalApproval(
   if (!people.has(person)) throw refused(person, 'is not named in the approval policy');
   if (passkey === undefined) throw refused(person, 'has no such passkey in the approval policy');
   if (policy !== inForce) throw refused(person, 'has decided under another approval policy');
+  if (approval.reason !== undefined && approval.decision !== 'rejected')
+    throw refused(person, 'has given a reason, which only a rejection can have');
   const clientData = bytesOf(approval, 'clientData');
   const authenticatorData = bytesOf(approval, 'authenticatorData');
   const party = checkClientData(approval, id, clientData, consoles);

@@ -3,13 +3,11 @@
  * and when it begins. What is done is agreed on once more, and checked, by the sessions of the operation.
  */
 import { z } from 'zod';
-import { personalApprovalSchema } from '../approvals/assertion.js';
+import { personalApprovalSchema, personalDecisionSchema } from '../approvals/assertion.js';
 import { firstUse, MAX_SUSPENDED, personField } from '../approvals/people.js';
-import { toHex } from '../core/bytes.js';
 import { bytesField, compiled, decodeAs, encodeAs, encodePlain, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
-import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { keyIdField, partiesField } from '../party/operations/fields.js';
@@ -85,7 +83,7 @@ export const CONTROL_SCHEMAS = {
   /** Whether the sender takes part in a request of the receiver. */
   answer: z.strictObject({ id, approved: z.boolean(), reason }),
   /** Decisions of people on a request: of the receiver, given at the sender's console, or of the sender, given anywhere. */
-  approvals: z.strictObject({ id, approvals: z.array(personalApprovalSchema).min(1).max(MAX_APPROVALS) }),
+  approvals: z.strictObject({ id, approvals: z.array(personalDecisionSchema).min(1).max(MAX_APPROVALS) }),
   /** The change of the approval policy that follows the one in the receiver's greeting, with what proves it. */
   'policy-change': z.strictObject({
     /** The party that has asked for the change. */
@@ -183,13 +181,6 @@ export function decodeControl(subject: string, bytes: Uint8Array): ControlMessag
   const body = decodeAs<z.ZodType>(compiled(CONTROL_SCHEMAS[subject as Subject]), bytes, MAX_CONTROL_BYTES);
   return { subject, body } as ControlMessage;
 }
-
-/**
- * Name of a request, hex: H("request"; initiator, encoded content), 32 bytes. To approve it is to approve this content,
- * asked for by this party. A changed message is another request.
- */
-export const requestId = (from: PartyName, encoded: Uint8Array): string =>
-  toHex(hash('request', [from, encoded]));
 
 export const encodeRequest = (content: Request): Uint8Array =>
   content.operation === 'sign'

@@ -248,6 +248,8 @@ export type DaemonEvent =
       readonly from: PartyName;
       /** The client in whose name `from` asks, as it tells. */
       readonly client?: string | undefined;
+      /** The asker's own word. */
+      readonly note?: string | undefined;
       readonly operation: string;
       readonly summary: string;
       /** Id of a stored key. */
@@ -255,6 +257,8 @@ export type DaemonEvent =
       /** Of a signature. */
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
+      /** Set when any quorum may sign: one party, or `all`. Then `quorum` is the first proposal. */
+      readonly receiver?: string | undefined;
       /** Of each message to sign: kind, SHA-256 in hex, length in bytes, and the path of a derived key. */
       readonly items?: readonly string[] | undefined;
       /** Of a plain request: SHA-256 of its message in hex, and its length. */

@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { personalApprovalSchema } from '../approvals/assertion.js';
+import { personalDecisionSchema } from '../approvals/assertion.js';
 import { firstUse, passkeyField, personField } from '../approvals/people.js';
 import { backupField } from '../party/backups/backup-field.js';
 import { keyField } from '../party/operations/fields.js';
@@ -382,7 +382,7 @@ export const COMMANDS = {
   },
   /** Hands in what a person has decided with a passkey. */
   'give-approval': {
-    order: z.strictObject({ id, approval: personalApprovalSchema }),
+    order: z.strictObject({ id, approval: personalDecisionSchema }),
     result: z.strictObject({
       event: z.literal('approval-given'),
       party,

@@ -10,15 +10,15 @@ import {
   encodeRequest,
   MAX_BACKED_UP,
   MAX_REQUEST_BYTES,
-  requestId,
 } from '#src/daemon/control-messages.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { Item } from '#src/party/operations/sign.js';
 import type { Request } from '#src/party/operations/table.js';
 import { MESSAGES, REQUESTS } from '../support/daemons/control-messages.js';
 
 const { sign: content, keygen: keygenRequest } = REQUESTS;
 const [item] = content.items as [Item];
-const idOf = (from: string, request: Request): string => requestId(from, encodeRequest(request));
+const idOf = (from: string, request: Request): string => describeRequest(from, request).id;
 
 test('the message with the most values can be decoded', () => {
   const shares = new Array(MAX_BACKED_UP).fill({ key: randomBytes(16), shid: randomBytes(32) });

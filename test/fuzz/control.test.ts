@@ -9,10 +9,9 @@ import {
   type ControlBody,
   decodeControl,
   encodeControl,
-  encodeRequest,
-  requestId,
   type Subject,
 } from '#src/daemon/control-messages.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { BODIES, MESSAGES, SUBJECTS } from '../support/daemons/control-messages.js';
 import { DaemonsWithKey, nobody, refreshContent, signContent } from '../support/daemons/daemons.js';
@@ -60,12 +59,12 @@ test('whatever a party sends, and in whatever order, the daemon lives, and forge
   });
   const property = fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
     const contents = [signContent(sharing), signContent(sharing), refreshContent(sharing)];
-    const ids = contents.map((content) => fromHex(requestId('alice', encodeRequest(content)))!);
+    const ids = contents.map((content) => fromHex(describeRequest('alice', content).id)!);
     // The last one is a request of bob's own.
     const caller = new AbortController();
     const own = signContent(sharing, { receivers: ['bob'] });
     const asked = bob.daemon.ask(own, nobody(caller.signal)).catch(() => {});
-    ids.push(fromHex(requestId('bob', encodeRequest(own)))!);
+    ids.push(fromHex(describeRequest('bob', own).id)!);
     for (const { subject, about, number, flag, millis } of steps) {
       const changes = {
         id: ids[about]!,

@@ -9,6 +9,8 @@ export interface ApprovalRequest {
   readonly from: PartyName;
   /** The client in whose name `from` asks, as it tells. */
   readonly client?: string | undefined;
+  /** The asker's own word. Nobody has checked what it says. */
+  readonly note?: string | undefined;
   readonly operation: OperationName;
   /** One line that says what is asked for. */
   readonly summary: string;

@@ -23,9 +23,10 @@ import { refused, timeOf } from '../../party/operations/fields.js';
 import { requestSchema } from '../../party/operations/table.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import { encodeRequest, MAX_APPROVALS, requestId } from '../control-messages.js';
+import { encodeRequest, MAX_APPROVALS } from '../control-messages.js';
 import type { ValidRequest } from '../requests/validate-request.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
+import { idOfChange } from './change-id.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { INSTALL, type PolicyChange, PolicyFile, type PolicyFileContext } from './policy-file.js';
 
@@ -263,7 +264,7 @@ export class PolicyApprovals {
   takeMissed(sender: PartyName, change: PolicyChange): void {
     const content = decodeAs(requestSchema, change.request, change.request.length);
     if (content.operation !== 'approvals') throw refused('this request changes no approval policy');
-    const id = requestId(change.from, change.request);
+    const id = idOfChange(this.#policy(), change, content);
     const inForce = this.#policy();
     if (inForce.text === content.text || this.file.hasMade(id)) return;
     const given = change.approvals

@@ -1,4 +1,5 @@
 /** A request as each participant understands it, and whether this party can take part in it. */
+import { toHex } from '../../core/bytes.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { PartyEvent } from '../../party/events.js';
@@ -13,13 +14,14 @@ import type {
   RequestFacts,
 } from '../../party/operations/operation.js';
 import { operationOf, type Request } from '../../party/operations/table.js';
-import type { AuditEvent } from '../../storage/audit/record.js';
+import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
+import { hashOfContent, type Identity, requestId } from '../../storage/audit/request-id.js';
 import type { ApprovalRequest } from '../approvals/approval-request.js';
-import { encodeRequest, MAX_REASON, requestId } from '../control-messages.js';
+import { encodeRequest, MAX_REASON } from '../control-messages.js';
 
 /** A request as it came. */
 export interface AnyRequest {
-  /** The hash of the initiator's name and the whole content. */
+  /** The hash of the initiator's name and the content, but for a proposed quorum. */
   readonly id: string;
   readonly from: PartyName;
   /** When the initiator made the request, milliseconds since 1970. */
@@ -40,10 +42,33 @@ export interface ValidRequest extends AnyRequest {
 
 export function describeRequest(from: PartyName, content: Request): AnyRequest {
   const operation = operationOf(content.operation);
-  const facts = { client: content.client ?? undefined, ...operation.facts(content) };
-  const encoded = encodeRequest(content);
-  const id = requestId(from, encoded);
-  return { id, from, made: timeOf(content.nonce), content, operation, facts, bytes: encoded.length };
+  const facts = { client: content.client ?? undefined, note: content.note, ...operation.facts(content) };
+  const id = requestId(identityOf({ from, content, operation, facts }));
+  const { length: bytes } = encodeRequest(content);
+  return { id, from, made: timeOf(content.nonce), content, operation, facts, bytes };
+}
+
+/** The fields of a request that the audit log records, and from which its id is computed. */
+export function identityOf({
+  from,
+  content,
+  operation,
+  facts: { client, note, key, quorum, receivers, receiver, items },
+}: Pick<AnyRequest, 'from' | 'content' | 'operation' | 'facts'>): Identity &
+  Omit<AuditEventOf<'requested'>, 'event' | 'id'> {
+  return {
+    from,
+    operation: operation.name,
+    nonce: toHex(content.nonce),
+    client,
+    key,
+    quorum,
+    receivers,
+    receiver,
+    items,
+    noteHash: note === undefined ? undefined : hashOfContent(note),
+    details: operation.isToldByFacts ? undefined : hashOfContent(encodeRequest(content)),
+  };
 }
 
 /**
@@ -74,11 +99,12 @@ export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers }
 /** The request as an approver gets it. */
 export function approvalRequest(request: ValidRequest): ApprovalRequest {
   const { id, from, content, operation, facts, participants, messages } = request;
-  const { summary, client, key, quorum, receivers } = facts;
+  const { summary, client, note, key, quorum, receivers } = facts;
   return {
     id,
     from,
     client,
+    note,
     operation: operation.name,
     summary,
     key,
@@ -91,21 +117,12 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
 }
 
 /** The audit record of a new request. */
-export function requestedRecord({ id, from, made, operation, facts }: AnyRequest): AuditEvent {
-  const { client, key, quorum, receivers, items } = facts;
-  return {
-    event: 'requested',
-    id,
-    from,
-    operation: operation.name,
-    made,
-    client,
-    key,
-    quorum,
-    receivers,
-    items,
-  };
-}
+export const requestedRecord = (request: AnyRequest): AuditEvent => ({
+  event: 'requested',
+  id: request.id,
+  made: request.made,
+  ...identityOf(request),
+});
 
 /** The audit record of a request that ends without a result here. */
 export const failureRecord = (id: string, { code, message }: MpcError): AuditEvent => {

@@ -47,14 +47,14 @@ export const approvals: OrderedOperation<
   result,
   exclusive: true,
 
-  requestOf({ text }, { cluster, store, clock, random, client, isUp = () => true }) {
+  requestOf({ text }, { cluster, store, clock, random, client, note, isUp = () => true }) {
     const all = partiesOf(cluster);
     const parties = all.filter((name) => name === store.party || isUp(name));
     if (!isMajority(parties, all))
       throw new MpcError('UNREACHABLE', `only ${parties.join(', ')} can be reached, which is no majority`, {
         hint: 'see why: ecdsa-mpc status',
       });
-    return { operation: 'approvals', ...askedBy({ clock, random, client }), parties, text };
+    return { operation: 'approvals', ...askedBy({ clock, random, client, note }), parties, text };
   },
 
   participants({ parties, text }, party) {
@@ -68,6 +68,9 @@ export const approvals: OrderedOperation<
   },
 
   nameAfter: () => undefined,
+
+  // Any majority may make the change, so `parties` is outside the id.
+  isToldByFacts: true,
 
   facts: ({ text }) => ({
     summary: 'change the approval policy',

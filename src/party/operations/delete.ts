@@ -39,11 +39,17 @@ export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest, t
   result: keyResult,
   exclusive: true,
 
-  requestOf({ key, days = DEFAULT_DAYS }, { cluster, store, clock, random, client }) {
+  requestOf({ key, days = DEFAULT_DAYS }, { cluster, store, clock, random, client, note }) {
     const stored = chooseKey(store, key);
     checkParties(cluster, newestOf(stored).sharing);
     const number = numberOf(stored.terms, clock) + 1;
-    return { operation: 'delete', ...askedBy({ clock, random, client }), key: stored.keyId, number, days };
+    return {
+      operation: 'delete',
+      ...askedBy({ clock, random, client, note }),
+      key: stored.keyId,
+      number,
+      days,
+    };
   },
 
   participants: (change, party) => holdersOf(change, party, ({ state }) => state === 'pending-deletion'),

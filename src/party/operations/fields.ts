@@ -26,21 +26,30 @@ export const clientNameField = z
     'cannot be used: take up to 40 lower-case letters, digits and hyphens, a letter first',
   );
 
+/** The asker's own word on a request. Nobody has checked what it says. */
+export const noteField = z
+  .string()
+  .max(500, 'has more than 500 characters')
+  .refine((text) => !/\p{Surrogate}/u.test(text), 'has half of a character');
+
 /** What every request has. */
 export const askedFields = {
   nonce: bytesField(16),
   /** The client that asks, as its own party tells; null: a user of that party. */
   client: clientNameField.nullable(),
+  note: noteField.min(1).exactOptional(),
 };
 
 /** The values of {@link askedFields} in a new request. */
-export const askedBy = ({ clock, random, client }: Pick<Requester, 'clock' | 'random' | 'client'>) => ({
-  nonce: newNonce({ clock, random }),
-  client: client ?? null,
+export const askedBy = (asker: Pick<Requester, 'clock' | 'random' | 'client' | 'note'>) => ({
+  nonce: newNonce(asker),
+  client: asker.client ?? null,
+  ...(asker.note ? { note: asker.note } : {}),
 });
+
 export const keyIdField = bytesField(16);
 
-const partyField = z.string().refine(isPartyName, 'is not the name of a party');
+export const partyField = z.string().refine(isPartyName, 'is not the name of a party');
 /** No party, or several, each once. */
 export const anyPartiesField = z
   .array(partyField)

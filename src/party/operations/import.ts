@@ -84,7 +84,7 @@ export const importKey: OrderedOperation<
   privateKey: (ordered) => ordered.privateKey,
 
   requestOf({ privateKey, curve: name, policy, kinds = [...DEFAULT_KINDS], ...asked }, party) {
-    const { cluster, store, clock, random, client, fingerprintOf } = party;
+    const { cluster, store, clock, random, client, note, fingerprintOf } = party;
     if (fingerprintOf === undefined) throw needsDaemon(store.party, 'import a key');
     const curve = curveByName(name);
     const x = privateKey.toBigint();
@@ -92,7 +92,7 @@ export const importKey: OrderedOperation<
       throw new MpcError('USAGE', `the private key is not valid on ${name}`, { hint: 'name its curve' });
     return {
       operation: 'import',
-      ...askedBy({ clock, random, client }),
+      ...askedBy({ clock, random, client, note }),
       importer: store.party,
       curve: name,
       publicKey: curve.multiplyBase(x).toBytes(),

@@ -55,12 +55,15 @@ export const keygen: OrderedOperation<
   result: keyResult,
   exclusive: true,
 
-  requestOf({ name = null, curve, policy, kinds = [...DEFAULT_KINDS] }, { cluster, clock, random, client }) {
+  requestOf(
+    { name = null, curve, policy, kinds = [...DEFAULT_KINDS] },
+    { cluster, clock, random, client, note },
+  ) {
     const wanted = curve ?? cluster.curve;
     checkKinds(kinds, wanted);
     return {
       operation: 'keygen',
-      ...askedBy({ clock, random, client }),
+      ...askedBy({ clock, random, client, note }),
       name,
       curve: wanted,
       policy: policy === undefined ? cluster.policy : parsePolicy(policy, partiesOf(cluster), true),

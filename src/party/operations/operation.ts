@@ -56,6 +56,8 @@ export interface Operation<
   /** Throws `DISAGREEMENT` or `CONFIG` for a request that does not fit this party's cluster file and keys. */
   participants(request: Request, party: KeyHolder): Participants;
   facts(request: Request): RequestFacts;
+  /** Whether `facts` tell all of a request's own fields. Otherwise its id has a hash of the whole request, too. */
+  readonly isToldByFacts?: true;
   /** The name that the request gives its key. `null`: no name. `undefined`: the request leaves names as they are. */
   nameAfter(request: Request): NameAfter[RowOf<Request['operation']>['keyName']];
   /** Reads the messages of the request, for the approver. Throws `CONTENT` unless every part of them is understood. */
@@ -116,6 +118,8 @@ export interface Requester extends KeyHolder, Partial<PeerState> {
   readonly random: Random;
   /** The client for which this party asks. */
   readonly client?: string | undefined;
+  /** The asker's own word on the request. */
+  readonly note?: string | undefined;
 }
 
 export interface Participants extends KeyKind {
@@ -133,10 +137,14 @@ export interface RequestFacts {
   readonly summary: string;
   /** The client that asks, as its own party tells. */
   readonly client?: string | undefined;
+  /** The asker's own word on the request. */
+  readonly note?: string | undefined;
   /** Id of the stored key, hex. */
   readonly key?: string | undefined;
   readonly quorum?: PartyName[] | undefined;
   readonly receivers?: PartyName[] | undefined;
+  /** Set when any quorum may sign: the party that gets the signature, or `all`. Then `quorum` is a proposal. */
+  readonly receiver?: string | undefined;
   /** One line for each message to sign: kind, SHA-256 in hex, length in bytes, and the path of a derived key. */
   readonly items?: string[] | undefined;
 }

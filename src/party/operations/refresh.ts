@@ -63,11 +63,11 @@ export const refresh: OrderedOperation<
   result,
   exclusive: true,
 
-  requestOf({ key }, { cluster, store, clock, random, client }) {
+  requestOf({ key }, { cluster, store, clock, random, client, note }) {
     const { sharing } = newestOf(chooseKey(store, key));
     checkParties(cluster, sharing);
     const { keyId, epoch } = sharing;
-    return { operation: 'refresh', ...askedBy({ clock, random, client }), key: keyId, epoch };
+    return { operation: 'refresh', ...askedBy({ clock, random, client, note }), key: keyId, epoch };
   },
 
   backupTarget: ({ backup }) => backup && newTarget(backup),

@@ -90,7 +90,7 @@ export const reshare: OrderedOperation<
   exclusive: true,
 
   requestOf({ key, policy: wanted, lost = [] }, party) {
-    const { cluster, store, clock, random, client, fingerprintOf, isUp = () => true } = party;
+    const { cluster, store, clock, random, client, note, fingerprintOf, isUp = () => true } = party;
     if (fingerprintOf === undefined) throw needsDaemon(store.party, 'give a key other holders');
     const stored = chooseKey(store, key);
     checkComplete(stored);
@@ -119,7 +119,7 @@ export const reshare: OrderedOperation<
     const tried = knownOf(stored).flatMap((each) => each.sharing.parties.filter(brings));
     return {
       operation: 'reshare',
-      ...askedBy({ clock, random, client }),
+      ...askedBy({ clock, random, client, note }),
       sharing,
       terms: { ...stored.terms, state, deletedAt: null },
       policy,

@@ -33,6 +33,7 @@ import {
   keyIdField,
   kindField,
   partiesField,
+  partyField,
   refused,
 } from './fields.js';
 import type { KeyContext, KeyOutcome, OrderedOperation, ReadMessage, SignInputs } from './operation.js';
@@ -71,6 +72,8 @@ const request = z.strictObject({
   /** Exactly the parties that sign, in the order of their names. */
   quorum: partiesField,
   receivers: partiesField,
+  /** Set when any quorum may sign: a party that each quorum must contain, or `all`. Then `quorum` and `receivers` are a proposal. */
+  receiver: partyField.exactOptional(),
   items: z.array(itemField).min(1).max(MAX_ITEMS),
 });
 export type SignRequest = z.output<typeof request>;
@@ -117,7 +120,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
 
   requestOf(
     { key, items, quorum: wanted, receiver },
-    { cluster, store, clock, random, client, isUp, failuresOf },
+    { cluster, store, clock, random, client, note, isUp, failuresOf },
   ) {
     const stored = chooseKey(store, key);
     const { sharing } = newestOf(stored);
@@ -132,7 +135,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
     const { kinds } = stored.terms;
     return {
       operation: 'sign',
-      ...askedBy({ clock, random, client }),
+      ...askedBy({ clock, random, client, note }),
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
@@ -140,10 +143,12 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
     };
   },
 
-  participants({ key: keyId, quorum, receivers, items }, party) {
+  participants({ key: keyId, quorum, receivers, receiver, items }, party) {
     const signers = signersOf({ keyId, quorum }, party);
     if (quorum.filter((name) => receivers.includes(name)).join() !== receivers.join())
       throw refused('the receivers are not members of the quorum, or are named out of order');
+    if (receiver !== undefined && receivers.join() !== receiversOf(quorum, receiver).join())
+      throw refused('the receivers are not those that the request names');
     const { kinds } = party.store.key(keyId)!.terms;
     const other = items.find(({ kind }) => !kinds.includes(kind));
     if (other !== undefined)
@@ -153,11 +158,13 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
 
   nameAfter: () => undefined,
 
-  facts({ key: keyId, quorum, receivers, items }) {
+  isToldByFacts: true,
+
+  facts({ key: keyId, quorum, receivers, receiver, items }) {
     const key = printId(keyId);
     const kinds = [...new Set(items.map(({ kind }) => kind))].join(', ');
     const summary = `sign ${items.length === 1 ? 'a message' : `${items.length} messages`} (${kinds}) with the key ${key}`;
-    return { summary, key, quorum, receivers, items: items.map(describeItem) };
+    return { summary, key, quorum, receivers, receiver, items: items.map(describeItem) };
   },
 
   read: ({ key, items }, { cluster, store }) => readItems(items, inForce(store.key(key)!).sharing, cluster),
@@ -171,6 +178,9 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
       ? signAtOnce(context, asked)
       : signPrepared(context, context.presignatures, asked),
 };
+
+const receiversOf = (quorum: readonly PartyName[], receiver: string): PartyName[] =>
+  receiver === 'all' ? [...quorum] : [receiver];
 
 /** The kind of an item for a key that signs `kinds`. Throws `USAGE` unless the key signs it. */
 export function kindOf({ kind, message }: z.output<typeof itemOrder>, kinds: readonly string[]): KindName {

@@ -110,7 +110,7 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
   result: keyResult,
   exclusive: true,
 
-  requestOf({ key, name, kinds, state }, { cluster, store, clock, random, client }) {
+  requestOf({ key, name, kinds, state }, { cluster, store, clock, random, client, note }) {
     const stored = chooseKey(store, key);
     const { sharing } = newestOf(stored);
     checkParties(cluster, sharing);
@@ -118,7 +118,7 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
     checkKinds(wanted, sharing.curve.name);
     return {
       operation: 'terms',
-      ...askedBy({ clock, random, client }),
+      ...askedBy({ clock, random, client, note }),
       key: stored.keyId,
       number: numberOf(stored.terms, clock) + 1,
       name: name ?? stored.terms.name,

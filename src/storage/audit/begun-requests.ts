@@ -1,12 +1,16 @@
 /**
- * Remembers which requests of one initiator must not begin again: their signing has begun, or a person has rejected them. It
+ * Remembers which requests of one initiator must not begin again: their signing has begun, or their end is final. It
  * knows the newest of them by their ids. Of all others it keeps one time: each request that was made until then counts as
  * begun. So it stays small, however many there are, and forgets nothing when a clock jumps.
  */
-import { type AuditEventOf, MAX_REJECTIONS } from './record.js';
+import { type AuditEventOf, FAILED_STATES, MAX_REJECTIONS } from './record.js';
 
 /** What a person has signed to reject a request. */
 export type Rejection = Omit<AuditEventOf<'approval'>, 'event' | 'id'>;
+
+/** Why a request must not begin again. `signing`: a share may have left, and no more is known. `refused`: by this party's operator. */
+export const FINAL_ENDS = ['done', 'signing', 'refused', ...FAILED_STATES] as const;
+export type FinalEnd = (typeof FINAL_ENDS)[number];
 
 /** So many are known by their ids: some 5 MB of memory. */
 export const MAX_BEGUN = 50_000;
@@ -21,6 +25,8 @@ const ENTRIES_PER_RECORD = 500;
 export class BegunRequests {
   /** When each was made, milliseconds since 1970; by half of its id. */
   #made = new Map<string, number>();
+  /** The ends of those that are not `done`. */
+  readonly #ends = new Map<string, FinalEnd>();
   #forgotten = 0;
   readonly #rejections = new Map<string, Rejection>();
 
@@ -46,6 +52,7 @@ export class BegunRequests {
       authenticatorData,
       clientData,
       signature,
+      ...(signed.reason !== undefined && { reason: signed.reason }),
     });
     const [oldest] = this.#rejections.keys();
     if (this.#rejections.size > MAX_REJECTIONS) this.#rejections.delete(oldest!);
@@ -55,14 +62,24 @@ export class BegunRequests {
     return this.#made.has(nameOf(id));
   }
 
-  /** Notes a request. Those of format 1 name no time; nobody can make them any more. */
-  add(id: string, made = 0): void {
-    this.#made.set(nameOf(id), made);
+  endOf(id: string): FinalEnd | undefined {
+    return this.has(id) ? (this.#ends.get(nameOf(id)) ?? 'done') : undefined;
+  }
+
+  /**
+   * Notes a request. Only a signing changes an end that is noted. Requests of format 1 name no time; nobody can make them any more.
+   */
+  add(id: string, made = 0, end: FinalEnd = 'done'): void {
+    const name = nameOf(id);
+    if (end === 'done') this.#ends.delete(name);
+    else if (end === 'signing' || !this.#made.has(name)) this.#ends.set(name, end);
+    this.#made.set(name, made);
     if (this.#made.size <= MAX_BEGUN) return;
     // Not in the order in which they began: of one whose clock was ahead, the time would refuse all others until then.
     const latest = [...this.#made].toSorted(([, one], [, other]) => other - one);
     this.forget(latest[KEPT]![1]);
     this.#made = new Map(latest.slice(0, KEPT).reverse());
+    for (const [forgotten] of latest.slice(KEPT)) this.#ends.delete(forgotten);
   }
 
   forget(until: number): void {
@@ -71,7 +88,10 @@ export class BegunRequests {
 
   /** All that are known by their ids, as `begun` records list them. */
   lists(): string[][] {
-    const entries = Array.from(this.#made, ([name, made]) => `${name} ${made}`);
+    const entries = Array.from(this.#made, ([name, made]) => {
+      const end = this.#ends.get(name);
+      return end === undefined ? `${name} ${made}` : `${name} ${made} ${end}`;
+    });
     return Array.from({ length: Math.ceil(entries.length / ENTRIES_PER_RECORD) }, (_, n) =>
       entries.slice(n * ENTRIES_PER_RECORD, (n + 1) * ENTRIES_PER_RECORD),
     );
@@ -80,8 +100,12 @@ export class BegunRequests {
   addList(entries: readonly string[], forgotten: number): void {
     this.forget(forgotten);
     for (const entry of entries) {
-      const [name = '', made] = entry.split(' ');
-      this.add(name, Number(made));
+      const [name = '', made, end] = entry.split(' ');
+      this.add(
+        name,
+        Number(made),
+        FINAL_ENDS.find((each) => each === end),
+      );
     }
   }
 }

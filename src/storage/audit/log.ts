@@ -127,11 +127,8 @@ export class AuditLog implements Disposable {
     return this.#head;
   }
 
-  /**
-   * Requests of `from` for which this party may have sent its share of the signature, or which a person has rejected. They
-   * must never begin again.
-   */
-  begun(from: PartyName): Pick<BegunRequests, 'has' | 'forgotten' | 'rejections'> {
+  /** Requests of `from` that must never begin again: this party may have sent its share of the signature, or their end is final. */
+  begun(from: PartyName): Pick<BegunRequests, 'has' | 'endOf' | 'forgotten' | 'rejections'> {
     return this.#requests.begun(from);
   }
 

@@ -20,9 +20,10 @@ import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
  * Format of the records that this program writes. `opened` and `continued` name the format of the records after them.
  * Format 1 is that of version 0.1.0, where `opened` names none. Format 2 added `done`, operations of any name, files
  * that continue an earlier one, and approvals of people. Format 3 added every erasure of a share with its reason, void set-ups,
- * suspensions, and the client that decides.
+ * suspensions, and the client that decides. Format 4 added all that the id of a request is computed from, several quorums for one id,
+ * lasting requests, and final ends.
  */
-export const FORMAT_VERSION = 3;
+export const FORMAT_VERSION = 4;
 
 /** Longest line. The longest record holds an approval policy of 128 KiB, and the approvals of its change. */
 export const MAX_RECORD_BYTES = 1024 * 1024;
@@ -86,8 +87,14 @@ export const personalApproval = {
   signature: base64url(512),
 };
 
-/** What a request asks for. */
-const request = {
+/** A rejection may have a reason, which the passkey has signed, too. */
+export const personalDecision = { ...personalApproval, reason: reason.min(1).max(200).optional() };
+
+/** The ends of a request that has no result, and for which no share has left. */
+export const FAILED_STATES = ['rejected', 'cancelled', 'expired', 'failed'] as const;
+
+/** What a request asks for. From format 4 on, request-id.ts computes the id from these fields. */
+export const request = {
   id,
   from: party,
   /** The client in whose name its party asks. */
@@ -103,6 +110,11 @@ const request = {
     .array(z.string().regex(/^[a-z-]{1,32} [0-9a-f]{64} \d{1,10}( [0-9/]{1,120})?$/, 'not a message'))
     .max(MAX_ITEMS)
     .optional(),
+  nonce: hex(16).optional(),
+  /** Set when any quorum may sign: one party, or `all`. Then `quorum` and `receivers` are the first proposal. */
+  receiver: party.optional(),
+  noteHash: digest.optional(),
+  details: digest.optional(),
   // In format 1 there was one message.
   messageHash: digest.optional(),
   messageBytes: z.int().min(0).optional(),
@@ -123,6 +135,8 @@ const erasure = {
   /** Who has proved a share of the newer sharing, or agrees that the days of a deleted key are over. */
   parties: parties.optional(),
 };
+
+const decider = z.enum(['asker', 'user', 'rule', 'command', 'policy']);
 
 const record = <E extends string, Shape extends z.ZodRawShape>(event: E, shape: Shape) =>
   z.strictObject({
@@ -145,11 +159,15 @@ export const recordSchema = z.discriminatedUnion('event', [
   record('closed', {}),
   /** The user of this party or a peer has made a request. */
   record('requested', request),
+  /** The request outlives the daemons. */
+  record('lasting', { id }),
+  /** This party decides on the request again: for another quorum, or after a restart. */
+  record('proposed', { id, quorum: parties.optional(), receivers: parties.optional() }),
   /** This party takes part in it, or does not. */
   record('decided', {
     id,
     decision: z.enum(['approved', 'rejected']),
-    by: z.enum(['asker', 'user', 'rule', 'command', 'policy']),
+    by: decider,
     /** The client of this party that has decided in the place of the user. */
     client: client.optional(),
     /** Of the approval policy. */
@@ -165,7 +183,9 @@ export const recordSchema = z.discriminatedUnion('event', [
     reason: reason.optional(),
   }),
   /** A person has decided on the request, and this party has checked it. */
-  record('approval', { id, ...personalApproval }),
+  record('approval', { id, ...personalDecision }),
+  /** A person has rejected a request that is not open here, and this party has checked it. */
+  record('rejection', { ...request, ...personalDecision }),
   /**
    * The approval policy that is in force from now on. Without `request` it was installed by hand. Otherwise that request has
    * changed it, with these approvals.
@@ -207,21 +227,30 @@ export const recordSchema = z.discriminatedUnion('event', [
     messageHash: digest.optional(),
     presignature: digest.optional(),
   }),
-  /** The request has succeeded: with which key, and in which epoch. */
+  /** The request has succeeded: with which key, and in which epoch. `unneeded`: without this party, as its initiator says. */
   record('done', {
     id,
     key: key.optional(),
     epoch: epoch.optional(),
     signatures: z.array(signature).max(MAX_ITEMS).optional(),
+    unneeded: z.literal(true).optional(),
   }),
   // In format 1 each operation had a record of its own for that.
   record('signed', { id, signature: signature.optional() }),
   record('refreshed', { id, key, epoch }),
   record('generated', { id, key }),
-  /** The request has ended without a result. */
-  record('failed', { id, code: z.string().regex(/^[A-Z][A-Z_]{0,31}$/), reason }),
-  /** This party has given out its share, and cannot know whether a receiver has the signature. It counts as signed. */
-  record('undecided', { id, reason }),
+  /** The request has ended without a result. With `state` the end is final. Without, the initiator may ask again. */
+  record('failed', {
+    id,
+    code: z.string().regex(/^[A-Z][A-Z_]{0,31}$/),
+    reason,
+    state: z.enum(FAILED_STATES).optional(),
+  }),
+  /**
+   * This party has given out its share, and cannot know whether a receiver has the signature. It counts as signed. `unneeded`:
+   * other parties have given out theirs, as the initiator says.
+   */
+  record('undecided', { id, reason, unneeded: z.literal(true).optional() }),
   /** This party is about to back up its share to the recovery key with this fingerprint. */
   record('backup', { key, epoch, recipient: digest }),
   /** This party is about to erase a share of a key, and has another one. */
@@ -243,18 +272,24 @@ export const recordSchema = z.discriminatedUnion('event', [
     format: z.int().min(2).max(FORMAT_VERSION),
   }),
   /** A request of an earlier file that had not ended there. */
-  record('carried', { ...request, approved: z.boolean(), signing: z.boolean() }),
+  record('carried', {
+    ...request,
+    approved: z.boolean(),
+    signing: z.boolean(),
+    by: decider.optional(),
+    lasts: z.literal(true).optional(),
+  }),
   /**
-   * Requests of one initiator in earlier files that have begun to be signed, or that a person has rejected: half of the id, and
-   * when it was made. All that were made until `forgotten` count as begun, too. Both times in milliseconds since 1970.
+   * Requests of one initiator in earlier files that must not begin again: half of the id, when it was made, and its end unless
+   * that is `done`. All that were made until `forgotten` count as begun, too. Both times in milliseconds since 1970.
    */
   record('begun', {
     from: party,
     forgotten: moment,
-    requests: z.array(z.string().regex(/^[0-9a-f]{8,32} \d{1,15}$/)).max(500),
+    requests: z.array(z.string().regex(/^[0-9a-f]{8,32} \d{1,15}( [a-z]{1,12})?$/)).max(500),
     /** The latest rejections of people, which the initiator may have missed. */
     rejections: z
-      .array(z.strictObject({ id, ...personalApproval }))
+      .array(z.strictObject({ id, ...personalDecision }))
       .max(MAX_REJECTIONS)
       .optional(),
   }),

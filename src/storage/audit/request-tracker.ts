@@ -1,9 +1,9 @@
 /**
- * The state of each request, as one file of a log tells it. A request is made once, decided once, and ends once. Its signing
+ * The state of each request, as one file of a log tells it. A request is made once, decided once for each proposal, and ends once. Its signing
  * begins at most once, with a presignature that no other request has used. The same rules hold for writing and verifying.
  */
 import type { PartyName } from '../../core/errors.js';
-import { BegunRequests } from './begun-requests.js';
+import { BegunRequests, type FinalEnd } from './begun-requests.js';
 import { type AuditEvent, type AuditEventOf, FORMAT_VERSION } from './record.js';
 
 /** Facts of a request that must be the same wherever they are told, with their names for people. */
@@ -30,7 +30,7 @@ export type Facts = Partial<Record<Fact, string>>;
 /** What an event tells of its request. */
 export function factsOf(event: AuditEvent): Facts {
   // The signature in it is that of a person.
-  if (event.event === 'approval') return {};
+  if (event.event === 'approval' || event.event === 'rejection') return {};
   const told = event as Partial<Record<Fact, unknown>>;
   const facts: Facts = {};
   for (const name of NAMES) if (told[name] !== undefined) facts[name] = String(told[name]);
@@ -54,14 +54,24 @@ export const presignaturesOf = ({
 
 /** A request that has not ended. */
 export interface UnfinishedRequest {
+  /** The request, with the latest proposal. */
   readonly request: AuditEventOf<'requested' | 'carried'>;
   readonly isApproved: boolean;
+  /** Who has approved it here. */
+  readonly by?: AuditEventOf<'decided'>['by'] | undefined;
+  /** Whether it outlives the daemons. */
+  readonly lasts: boolean;
+  /** The decisions of people on it. */
+  readonly approvals: readonly AuditEventOf<'approval'>[];
   /** Whether this party may have sent its share of the signature. */
   readonly hasBegun: boolean;
 }
 
 interface Open extends UnfinishedRequest {
+  request: UnfinishedRequest['request'];
   isApproved: boolean;
+  by?: UnfinishedRequest['by'];
+  lasts: boolean;
   hasBegun: boolean;
   readonly facts: Facts;
   readonly approvals: AuditEventOf<'approval'>[];
@@ -101,7 +111,7 @@ export class RequestTracker {
     return this.#undecided;
   }
 
-  /** Requests of `from` for which this party may have sent its share of the signature, or which a person has rejected. */
+  /** Requests of `from` that must not begin again. */
   begun(from: PartyName): BegunRequests {
     const begun = this.#begun.get(from) ?? new BegunRequests();
     this.#begun.set(from, begun);
@@ -126,8 +136,15 @@ export class RequestTracker {
   /** The records with which the next file of the log begins. A tracker that takes them knows all that is needed of this one. */
   continued(party: PartyName): AuditEvent[] {
     const carried = [...this.#unfinished.values()].flatMap(
-      ({ request, isApproved, hasBegun, approvals }): AuditEvent[] => [
-        { ...request, event: 'carried', approved: isApproved, signing: hasBegun },
+      ({ request, isApproved, hasBegun, by, lasts, approvals }): AuditEvent[] => [
+        {
+          ...request,
+          event: 'carried',
+          approved: isApproved,
+          signing: hasBegun,
+          by,
+          lasts: lasts || undefined,
+        },
         ...approvals,
       ],
     );
@@ -159,18 +176,25 @@ export class RequestTracker {
       return open !== undefined || this.begun(event.from).has(id)
         ? `asks for ${id} a second time`
         : undefined;
+    if (event.event === 'rejection') return open && `is rejection, and ${id} is open`;
     if (open === undefined) return `is ${event.event}, and ${id} has ended, or nobody has asked for it`;
-    const differs = difference(factsOf(event), open.facts);
+    const differs = difference(factsOf(event), bindingFacts(event, open));
     return differs === undefined ? this.#faultWithin(event, open) : `says of ${id}: ${differs}`;
   }
 
   #faultWithin(event: AuditEvent & { id: string }, open: Open): string | undefined {
     const { id } = event;
     const { operation } = open.request;
-    if (event.event === 'failed' || event.event === 'approval') return undefined;
+    if (event.event === 'failed' || event.event === 'approval' || event.event === 'lasting') return undefined;
+    if (event.event === 'proposed' || ('unneeded' in event && event.unneeded))
+      return open.hasBegun || 'signatures' in event
+        ? `is ${event.event}, and this party takes part in the signing of ${id}`
+        : undefined;
     if (event.event === 'decided') return open.isApproved ? `decides on ${id} a second time` : undefined;
     if ((OPERATIONS[event.event] ?? operation) !== operation)
       return `is ${event.event}, and ${id} asks for ${operation}`;
+    // An initiator whose folder is an old image may learn from a peer that its share has left.
+    if (event.event === 'undecided' && open.lasts) return undefined;
     if (!open.isApproved) return `is ${event.event}, and ${id} is not approved`;
     if (event.event === 'signing') return this.#faultOfSigning(event, open);
     if (operation === SIGN)
@@ -198,40 +222,98 @@ export class RequestTracker {
     if (event.event === 'approval-policy') this.#approvalPolicy = event;
     if (event.event === 'setup-void' && !event.erased) this.#void.set(event.setup, event);
     if (!('id' in event)) return;
-    const { id } = event;
-    const open = this.#unfinished.get(id);
+    if (event.event === 'signing') for (const name of presignaturesOf(event)) this.#presignatures.add(name);
+    if (event.event === 'undecided' && !event.unneeded) this.#undecided += 1;
+    const open = this.#unfinished.get(event.id);
     if (event.event === 'requested' || event.event === 'carried') this.#open(event);
-    else if (event.event === 'approval') {
-      open?.approvals.push(event);
-      if (event.decision !== 'rejected' || open === undefined) return;
-      this.#neverAgain(open.request);
-      this.begun(open.request.from).addRejection(event);
+    else if (event.event === 'rejection') this.#rejected(event, event);
+    else if (open !== undefined) this.#takeWithin(event, open);
+  }
+
+  #takeWithin(event: AuditEvent & { id: string }, open: Open): void {
+    if (event.event === 'approval') {
+      open.approvals.push(event);
+      if (event.decision === 'rejected') this.#rejected(open.request, event);
+    } else if (event.event === 'lasting') open.lasts = true;
+    else if (event.event === 'proposed') {
+      takeQuorum(event, open);
+      open.isApproved = false;
+      open.by = undefined;
     } else if (event.event === 'signing') {
-      for (const name of presignaturesOf(event)) this.#presignatures.add(name);
-      if (open === undefined) return;
-      this.#neverAgain(open.request);
+      this.#neverAgain(open.request, 'signing');
+      takeQuorum(event, open);
       open.hasBegun = true;
       Object.assign(open.facts, factsOf(event));
     } else if (event.event === 'decided' && event.decision === 'approved') {
-      if (open !== undefined) open.isApproved = true;
+      open.isApproved = true;
+      open.by = event.by;
     } else {
-      if (['done', 'signed'].includes(event.event) && open?.hasBegun) this.#signatures += 1;
-      if (event.event === 'undecided') this.#undecided += 1;
-      this.#unfinished.delete(id);
+      if (['done', 'signed'].includes(event.event) && open.hasBegun) this.#signatures += 1;
+      // Before format 4 an initiator could ask again after any end.
+      const end = open.request.nonce === undefined ? undefined : finalEndOf(event);
+      if (end !== undefined) this.#neverAgain(open.request, end);
+      this.#unfinished.delete(event.id);
     }
   }
 
   /** A peer could ask again after the rejection of a person, and bring the approvals of others once more. */
-  #neverAgain({ from, id, made }: UnfinishedRequest['request']): void {
-    this.begun(from).add(id, made);
+  #rejected(request: Asked, rejection: AuditEventOf<'approval' | 'rejection'>): void {
+    this.#neverAgain(request, 'rejected');
+    this.begun(request.from).addRejection(rejection);
+  }
+
+  #neverAgain({ from, id, made }: Asked, end: FinalEnd): void {
+    this.begun(from).add(id, made, end);
   }
 
   /** A request that has ended may be made again under the same id, unless it is one of {@link begun}. */
   #open(request: UnfinishedRequest['request']): void {
     if (this.#unfinished.has(request.id) || this.begun(request.from).has(request.id)) return;
-    const { approved: isApproved, signing: hasBegun } =
-      request.event === 'carried' ? request : { approved: false, signing: false };
-    const facts = factsOf(request);
-    this.#unfinished.set(request.id, { request, facts, isApproved, hasBegun, approvals: [] });
+    const carried = request.event === 'carried' ? request : undefined;
+    this.#unfinished.set(request.id, {
+      request,
+      facts: factsOf(request),
+      isApproved: carried?.approved ?? false,
+      by: carried?.by,
+      lasts: carried?.lasts ?? false,
+      hasBegun: carried?.signing ?? false,
+      approvals: [],
+    });
+  }
+}
+
+type Asked = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made'>;
+
+/**
+ * The facts that `event` must repeat. Where any quorum may sign, a proposal may name another one, and so may a signing that
+ * people or the asker have approved. An operator or a program approves one quorum only.
+ */
+function bindingFacts({ event }: AuditEvent, { request, facts, by }: Open): Facts {
+  if (request.receiver === undefined) return facts;
+  const isFree = event === 'proposed' || (event === 'signing' && (by === 'policy' || by === 'asker'));
+  if (!isFree) return facts;
+  const { quorum: _, receivers: _all, ...others } = facts;
+  return request.receiver === 'all' ? others : { ...others, receivers: request.receiver };
+}
+
+function takeQuorum({ quorum, receivers }: AuditEventOf<'proposed' | 'signing'>, open: Open): void {
+  if (open.request.receiver === undefined || quorum === undefined || receivers === undefined) return;
+  open.request = { ...open.request, quorum, receivers };
+  Object.assign(open.facts, { quorum: String(quorum), receivers: String(receivers) });
+}
+
+/** The end that a request's last record tells, if it is final. */
+function finalEndOf(event: AuditEvent): FinalEnd | undefined {
+  switch (event.event) {
+    case 'done':
+      return 'done';
+    case 'undecided':
+      return 'signing';
+    case 'failed':
+      return event.state;
+    case 'decided':
+      return event.by === 'user' ? 'refused' : undefined;
+    default:
+      return undefined;
   }
 }

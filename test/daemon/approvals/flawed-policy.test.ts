@@ -6,8 +6,11 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
-import { encodeRequest, requestId } from '#src/daemon/control-messages.js';
+import { decodeAs } from '#src/core/codec.js';
+import { encodeRequest } from '#src/daemon/control-messages.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
+import { requestSchema } from '#src/party/operations/table.js';
 import { describeApprovalPolicy } from '#src/service/approvals.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
@@ -90,7 +93,7 @@ test('a flawed file is refused as a new one, and taken as a change that was miss
       const request = encodeRequest(
         approvals.requestOf({ text: next }, { ...bob.context, isUp: () => true }),
       );
-      const id = requestId('alice', request);
+      const id = describeRequest('alice', decodeAs(requestSchema, request, request.length)).id;
       const given = [decisionAt(bob, 'ann', id), decisionAt({ ...bob, self: 'alice' }, 'bea', id)];
       policyApprovals.takeMissed('alice', { from: 'alice', request, approvals: given });
     };

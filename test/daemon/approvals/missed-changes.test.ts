@@ -5,8 +5,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { PersonalApproval } from '#src/approvals/assertion.js';
-import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-messages.js';
+import { decodeAs } from '#src/core/codec.js';
+import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
+import { requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
 import { decisionAt, firstUseAt, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
@@ -25,7 +28,7 @@ async function missed(fields: object = {}, decided: Partial<PersonalApproval> = 
   const text = JSON.stringify({ ...JSON.parse(FIRST), previous, ...fields });
   const content = approvals.requestOf({ text }, { ...bob.context, isUp: () => true });
   const request = encodeRequest(content);
-  const id = requestId('alice', request);
+  const id = describeRequest('alice', decodeAs(requestSchema, request, request.length)).id;
   const given = [
     decisionAt(bob, 'ann', id, decided),
     decisionAt({ ...bob, self: 'alice' }, 'bea', id, decided),

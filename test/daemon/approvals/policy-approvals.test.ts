@@ -4,7 +4,8 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-messages.js';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { policyFile } from '../../support/approvals/approvals.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
@@ -79,7 +80,7 @@ test('what a person has rejected cannot be asked for again with the approvals of
   await daemons.startAll({ policy });
   const [alice, charlie] = [daemons.at('alice'), daemons.at('charlie')];
   const content = signContent(sharing);
-  const id = requestId('alice', encodeRequest(content));
+  const id = describeRequest('alice', content).id;
   const given = [decisionAt(alice, 'ann', id), decisionAt(charlie, 'bea', id)];
   const approvals = encodeControl('approvals', { id: fromHex(id)!, approvals: given });
   const askBob = async () => {
@@ -177,7 +178,7 @@ test('what was approved under an earlier file is judged again before it begins',
   await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
   bob.context.policyApprovals.install(policyWith({ ...TWO_PEOPLE, name: 'the same' }));
   const { mock: posted } = context.mock.method(bob.context, 'post');
-  const id = fromHex(requestId('alice', encodeRequest(content)))!;
+  const id = fromHex(describeRequest('alice', content).id)!;
   const begin = encodeControl('begin', {
     requests: [{ id, attempt: 1 }],
     exclusive: false,
@@ -200,7 +201,7 @@ test('a request that was read with another list of tokens is read anew', async (
   await daemons.startAll({ policy: JSON.stringify({ ...policyFile(), rules }) });
   const { policyApprovals } = daemons.at('bob').context;
   const content = signContent(sharing);
-  const id = requestId('alice', encodeRequest(content));
+  const id = describeRequest('alice', content).id;
   using _open = policyApprovals.open(id);
   const messages = [{ ...itemOf(randomBytes(1)), summary: '', fields: [], facts: {}, digests: [] }];
   const request = { id, from: 'alice', operation: 'sign' as const, summary: '', messages };

@@ -6,11 +6,14 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { PersonalApproval } from '#src/approvals/assertion.js';
 import { systemClock } from '#src/core/clock.js';
+import { decodeAs } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
-import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-messages.js';
+import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import type { Outcome } from '#src/party/operations/operation.js';
 import type { Request } from '#src/party/operations/table.js';
+import { requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
 import {
   approveAt,
@@ -258,7 +261,7 @@ test('a peer cannot change the approval policy by a rule for another party, whos
   const bob = await daemons.start('bob', { policy: first });
   const text = nextAt(bob);
   const request = encodeRequest(approvals.requestOf({ text }, { ...bob.context, isUp: () => true }));
-  const id = requestId('alice', request);
+  const id = describeRequest('alice', decodeAs(requestSchema, request, request.length)).id;
   const enough = [decisionAt(bob, 'ann', id), decisionAt({ ...bob, self: 'alice' }, 'bea', id)];
   const change = encodeControl('policy-change', { from: 'alice', request, approvals: enough });
   await bob.daemon.receive('charlie', 'policy-change', change);
@@ -279,7 +282,7 @@ test('changes that prove nothing are dropped, and told in the log', async () => 
   };
   const text = nextAt(bob);
   const content = approvals.requestOf({ text }, { ...bob.context, isUp: () => true });
-  const id = requestId('alice', encodeRequest(content));
+  const id = describeRequest('alice', content).id;
   const ann = decisionAt(bob, 'ann', id);
   assert.match(await send(content), /is not approved: changes of this file: waits for 2 more/);
   assert.match(await send(content, [ann, ann]), /waits for 1 more/);
@@ -288,7 +291,7 @@ test('changes that prove nothing are dropped, and told in the log', async () => 
     /ann has signed another request/,
   );
   const other = { ...content, text: policyWith(TWO_PEOPLE) };
-  const otherId = requestId('alice', encodeRequest(other));
+  const otherId = describeRequest('alice', other).id;
   const enough = [decisionAt(bob, 'ann', otherId), decisionAt({ ...bob, self: 'alice' }, 'bea', otherId)];
   assert.match(await send(other, enough), /does not follow/);
   assert.match(await send(REQUESTS.refresh), /this request changes no approval policy/);

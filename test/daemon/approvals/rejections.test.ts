@@ -8,12 +8,10 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import {
   type ControlBody,
   encodeControl,
-  encodeRequest,
   MAX_APPROVALS,
-  requestId,
   type Subject,
 } from '#src/daemon/control-messages.js';
-import { approvalRequest } from '#src/daemon/requests/validate-request.js';
+import { approvalRequest, describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { explain, giveApproval } from '#src/service/approvals.js';
@@ -91,7 +89,7 @@ function silence(context: TestContext, daemon: TestDaemon): () => string[] {
 /** bob gets a request that the daemon of alice does not know, as from a dishonest alice. */
 function askBob(bob: TestDaemon, content: ReturnType<typeof signContent>): string {
   void send('alice', bob, 'request', { content });
-  return requestId('alice', encodeRequest(content));
+  return describeRequest('alice', content).id;
 }
 
 for (const at of ['alice', 'bob'])

@@ -4,7 +4,8 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
-import { encodeControl, encodeRequest, requestId } from '#src/daemon/control-messages.js';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import { keygen } from '#src/party/operations/keygen.js';
 import type { Request } from '#src/party/operations/table.js';
@@ -44,7 +45,7 @@ const termsContent = ({ keyId }: Sharing, number: number, ...kinds: ('bytes' | '
 async function approvedAt({ daemon }: TestDaemon, content: Request): Promise<() => void> {
   daemon.receive('alice', 'request', encodeControl('request', { content }));
   await until(() => daemon.participant.list()[0]?.isApproved === true, 'the approval');
-  const id = fromHex(requestId('alice', encodeRequest(content)))!;
+  const id = fromHex(describeRequest('alice', content).id)!;
   const exclusive = content.operation === 'terms';
   return () => {
     if (exclusive) daemon.receive('alice', 'reserve', encodeControl('reserve', { id, turn: 1, on: true }));

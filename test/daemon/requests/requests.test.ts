@@ -9,14 +9,9 @@ import { after, describe, test } from 'node:test';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
-import {
-  type ControlBody,
-  encodeControl,
-  encodeRequest,
-  requestId,
-  type Subject,
-} from '#src/daemon/control-messages.js';
+import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
 import type { PeerRequestState } from '#src/daemon/requests/participant.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { ReadMessage } from '#src/party/operations/operation.js';
 import type { Request } from '#src/party/operations/table.js';
 import {
@@ -362,7 +357,7 @@ describe('a peer that breaks the rules', () => {
       alice.post('bob', 'request', { content: asked[0]! });
       await settled();
       assert.deepEqual(daemons.at('bob').daemon.participant.list(), []);
-      const id = fromHex(requestId('alice', encodeRequest(asked[0]!)))!;
+      const id = fromHex(describeRequest('alice', asked[0]!).id)!;
       alice.post('bob', 'begin', { requests: [{ id, attempt: 2 }], exclusive: false, presignatures: [] });
       await settled();
     }
@@ -399,7 +394,7 @@ describe('a request that its initiator ends early', () => {
     const bob = await daemons.start('bob');
     const { daemon, context, faults } = bob;
     const content = signContent(sharing);
-    const id = fromHex(requestId('alice', encodeRequest(content)))!;
+    const id = fromHex(describeRequest('alice', content).id)!;
     const say = <S extends Subject>(subject: S, body: ControlBody<S>): void =>
       void daemon.receive('alice', subject, encodeControl(subject, body));
     return {

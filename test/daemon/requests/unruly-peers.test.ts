@@ -7,14 +7,9 @@ import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import { ERROR_CODES, type PartyName } from '#src/core/errors.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import {
-  type ControlBody,
-  encodeControl,
-  encodeRequest,
-  requestId,
-  type Subject,
-} from '#src/daemon/control-messages.js';
+import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
 import type { PeerRequestState } from '#src/daemon/requests/participant.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { PresignatureKind, RunContext } from '#src/party/operations/operation.js';
 import { makePresignatures } from '#src/party/operations/presign.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
@@ -55,8 +50,7 @@ async function ticks(): Promise<void> {
   for (let i = 0; i < 20; i += 1) await new Promise(setImmediate);
 }
 
-const idOf = (from: PartyName, content: Request): Uint8Array =>
-  fromHex(requestId(from, encodeRequest(content)))!;
+const idOf = (from: PartyName, content: Request): Uint8Array => fromHex(describeRequest(from, content).id)!;
 
 /** A control message of `from` arrives. */
 function receive<S extends Subject>(
@@ -348,7 +342,7 @@ test('presignatures made under the id of a request do not prevent it', async () 
     const context = {
       keys: bob.context.keys,
       session: { ...session, progress: () => {} },
-      name: `presign ${requestId('alice', encodeRequest(content))}`,
+      name: `presign ${describeRequest('alice', content).id}`,
       emit: () => {},
       clock: systemClock,
       shared: true,

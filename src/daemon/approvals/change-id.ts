@@ -1,0 +1,24 @@
+/** The id that people have signed for a change of the approval policy. */
+import { checkPersonalApproval } from '../../approvals/assertion.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { toHex } from '../../core/bytes.js';
+import { asMpcError } from '../../core/errors.js';
+import { hash } from '../../core/transcript.js';
+import type { Request } from '../../party/operations/table.js';
+import { describeRequest } from '../requests/validate-request.js';
+import type { PolicyChange } from './policy-file.js';
+
+/**
+ * `content` is the decoded request of `change`. A party may have missed a change that version 0.2 has made and stored. The id of
+ * such a change is the hash of its initiator and its encoded request.
+ */
+export function idOfChange(policy: ApprovalPolicy, change: PolicyChange, content: Request): string {
+  const stored = toHex(hash('request', [change.from, change.request]));
+  const [first] = change.approvals;
+  try {
+    if (first !== undefined && checkPersonalApproval(policy, stored, first)) return stored;
+  } catch (error) {
+    if (asMpcError(error).code !== 'FORBIDDEN') throw error;
+  }
+  return describeRequest(change.from, content).id;
+}
