@@ -53,7 +53,8 @@ function endSoon(reason: MpcError): void {
 /** Prints the error that ends the program: after an interruption, always the interruption. Returns the exit status. */
 function fail(cause: unknown): number {
   const error = asMpcError(interruption.signal.aborted ? interruption.signal.reason : cause);
-  printError(error, isForDevelopers(program.opts<SharedOptions>().logLevel));
+  const { logLevel, self } = program.opts<SharedOptions>();
+  printError(error, isForDevelopers(logLevel), self);
   return error.exitStatus;
 }
 

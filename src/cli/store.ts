@@ -45,7 +45,7 @@ export async function withStore<T>(
   const due = tellsDue ? keystore.list().filter(({ terms }) => isDue(terms, new Date())) : [];
   for (const name of due.map(nameOf))
     process.stderr.write(
-      `the waiting period of the deleted key ${name} is over; if the date is right, run \`ecdsa-mpc keys erase ${name}\`\n`,
+      `the waiting period of the deleted key ${name} is over; if the date is right, run \`ecdsa-mpc keys erase ${name} --self ${self}\`\n`,
     );
   return await body(keystore, cluster);
 }

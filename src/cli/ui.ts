@@ -5,6 +5,7 @@ import type { MpcError, PartyName } from '../core/errors.js';
 import { asciiJson, folded, terminalSafe, WIDTH } from '../core/untrusted.js';
 import type { CeremonyDone, DaemonEvent, PartyEvent, StepName } from '../party/events.js';
 import { printToStandardError } from './standard-error.js';
+import { withSelf } from './with-self.js';
 
 type StartEvent = Extract<PartyEvent, { event: 'start' }>;
 type CommandEvent = Extract<PartyEvent, { event: 'command' }>;
@@ -32,7 +33,7 @@ export const printJson = (value: object): void => {
 };
 
 /** The last lines of a program that fails: what, and what to do; with `debug`, details for developers follow. */
-export function printError(error: MpcError, debug: boolean): void {
+export function printError(error: MpcError, debug: boolean, self?: PartyName): void {
   const hint =
     error.hint ??
     (error.code === 'BUG'
@@ -42,7 +43,7 @@ export function printError(error: MpcError, debug: boolean): void {
   // reads later: a terminal would break the line where a peer wants, and so draw false lines.
   const width = error.exitStatus === 3 || error.exitStatus === 4 ? WIDTH : Number.POSITIVE_INFINITY;
   const lines = folded(terminalSafe(error.message), 'ecdsa-mpc: ', '  > ', width);
-  if (hint !== undefined) lines.push(`hint: ${terminalSafe(hint)}`);
+  if (hint !== undefined) lines.push(`hint: ${terminalSafe(withSelf(hint, self))}`);
   if (debug) lines.push(inspect(error, { depth: 4 }));
   printToStandardError('error', lines.join('\n'));
 }

@@ -29,7 +29,10 @@ before(async () => {
 
 test('a disabled key says how it is enabled; lists leave an archived one out', async () => {
   for (const { stdout } of await together('keys', 'disable', 'treasury')) assert.match(stdout, /✓ Disabled/);
-  assert.match(await keys(), /\nState: +disabled: the key signs nothing; `ecdsa-mpc keys enable treasury`/);
+  assert.match(
+    await keys(),
+    /\nState: +disabled: the key signs nothing; `ecdsa-mpc keys enable treasury --self alice`/,
+  );
   const { status, stderr } = await processes.run('alice', 'sign', '--message=x');
   assert.equal(status, 2);
   assert.match(
@@ -51,7 +54,7 @@ test('a deleted key shows when; after that time the operator erases its share, a
   const week = new Date(Date.now() + 7 * 24 * 3_600_000).toISOString().slice(0, 10);
   assert.match(
     await keys(),
-    new RegExp(`\nState: +to be deleted on ${week}.*enable treasury\` cancels the deletion`),
+    new RegExp(`\nState: +to be deleted on ${week}.*enable treasury --self alice\` cancels the deletion`),
   );
   assert.match(unfolded(await processes.run('alice', 'keys', 'erase', 'treasury')), /waits until 20/);
   {
@@ -62,7 +65,7 @@ test('a deleted key shows when; after that time the operator erases its share, a
   const { stdout, stderr } = await processes.run('alice', 'keys');
   assert.match(
     stderr,
-    /^the waiting period of the deleted key treasury is over; .*`ecdsa-mpc keys erase treasury`\n$/,
+    /^the waiting period of the deleted key treasury is over; .*`ecdsa-mpc keys erase treasury --self alice`\n$/,
   );
   assert.match(stdout, /\nState: +to be deleted/);
   assert.match(await keys('erase', 'treasury'), /^✓ Erased/);

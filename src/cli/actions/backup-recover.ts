@@ -72,7 +72,7 @@ async function recoverIntoStore(
     storeRecovered(keystore, cluster, backup.subject, share);
     const keyId = printId(backup.subject.keyId);
     const state = displayPath(keystore.folder);
-    const next = `stored in ${state}; next, refresh the key: ecdsa-mpc refresh --key ${keyId.slice(0, 8)}`;
+    const next = `stored in ${state}; next, refresh the key: ecdsa-mpc refresh --key ${keyId.slice(0, 8)} --self ${self}`;
     printOutcome(backup, options, { recovered: true, keyId, state }, next);
   });
 }

@@ -7,6 +7,7 @@ import { withDaemonOrStore } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
+import { withSelf } from '../with-self.js';
 import { perform } from './operation.js';
 
 interface TermsOptions extends SharedOptions {
@@ -31,7 +32,7 @@ export async function changeTerms(
 
 export async function deleteKey(key: string, options: DeleteOptions, context: CommandContext): Promise<void> {
   const done = `✓ To be deleted: \`ecdsa-mpc keys\` shows the date, and \`ecdsa-mpc keys enable ${key}\` cancels the deletion`;
-  await perform('delete', { key, days: options.days }, done, options, context);
+  await perform('delete', { key, days: options.days }, withSelf(done, options.self), options, context);
 }
 
 export async function forget(key: string, options: SharedOptions, context: CommandContext): Promise<void> {

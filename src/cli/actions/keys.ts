@@ -8,6 +8,7 @@ import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import type { PartyKeys } from '../party-keys.js';
 import { printJson, printLine } from '../ui.js';
+import { withSelf } from '../with-self.js';
 
 interface ExportOptions extends SharedOptions {
   readonly out?: string;
@@ -37,9 +38,10 @@ async function printAll(self: PartyName, { json, all }: ListOptions, party: Part
   const { damagedKeys = [] } = list;
   const listed = keys.filter(({ state }) => all || state !== 'archived');
   if (json) return printJson({ event: 'keys', party: self, keys: listed, damagedKeys: list.damagedKeys });
-  if (keys.length + damagedKeys.length === 0) printLine('no keys yet: make one with `ecdsa-mpc keygen`');
+  if (keys.length + damagedKeys.length === 0)
+    printLine(withSelf('no keys yet: make one with `ecdsa-mpc keygen`', self));
   if (keys.length > 0 && listed.length === 0) printLine('all keys are archived: list them with --all');
-  printKeys(listed);
+  printKeys(listed, self);
   for (const fault of damagedKeys) printLine(`${'Damaged:'.padEnd(14)} ${fault}`);
 }
 
@@ -62,11 +64,11 @@ async function showKey(
   for (const [name, value] of fields) if (value !== undefined) printLine(`${`${name}:`.padEnd(14)} ${value}`);
 }
 
-function printKeys(keys: readonly KeyDescription[]): void {
+function printKeys(keys: readonly KeyDescription[], self: PartyName): void {
   for (const [index, key] of keys.entries()) {
     if (index > 0) printLine('');
     const backups = key.backups.map((backup) => ({ ...backup, file: displayPath(backup.file) }));
-    keyLines({ ...key, backups }).forEach(printLine);
+    for (const line of keyLines({ ...key, backups })) printLine(withSelf(line, self));
   }
 }
 

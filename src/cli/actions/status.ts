@@ -9,6 +9,7 @@ import { findDaemon, noDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
+import { withSelf } from '../with-self.js';
 
 export async function status(options: SharedOptions, { signal }: CommandContext): Promise<void> {
   const self = requireSelf(options);
@@ -19,7 +20,7 @@ export async function status(options: SharedOptions, { signal }: CommandContext)
   }
   const found = await runCommand({ socket, signal }, 'status', {});
   if (options.json) printJson(found);
-  else statusLines(found).forEach(printLine);
+  else for (const line of statusLines(found)) printLine(withSelf(line, self));
 }
 
 function offline(options: SharedOptions, self: PartyName): void {
@@ -65,7 +66,7 @@ function statusLines(event: Status): string[] {
       'Requests',
       event.requests === 0
         ? 'none'
-        : `${event.requests}, of which ${event.waitingHere} wait for a decision here: see \`ecdsa-mpc requests\``,
+        : `${event.requests}, of which ${event.waitingHere} ${event.waitingHere === 1 ? 'waits' : 'wait'} for a decision here: see \`ecdsa-mpc requests\``,
     ),
     ...keys.map((key) => field('Key', `${key.keyId}, epoch ${key.epoch}, ${keyText(key)}`)),
     ...(moreKeys === undefined ? [] : [field('Keys', `${moreKeys} more: see \`ecdsa-mpc keys\``)]),
@@ -74,7 +75,10 @@ function statusLines(event: Status): string[] {
     ...presignatures.map(({ key, quorum, ready, wanted }) =>
       field('Presignatures', `${ready} of ${wanted}, key ${key}, quorum ${quorum.join(' + ')}`),
     ),
-    field('Audit log', `${event.audit.n} records, the last one ${event.audit.hash}`),
+    field(
+      'Audit log',
+      `${event.audit.n} ${event.audit.n === 1 ? 'record' : 'records'}, the last one ${event.audit.hash}`,
+    ),
   ];
 }
 

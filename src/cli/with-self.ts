@@ -1,0 +1,20 @@
+/** Adds `--self` to the commands that a hint names, so that users can paste them. */
+import type { PartyName } from '../core/errors.js';
+
+const OF_ONE_PARTY = [
+  ...['status', 'requests', 'keys', 'keygen', 'refresh', 'reshare', 'serve', 'console', 'clients', 'history'],
+  ...['approvals (?:show|install|explain)', 'audit show', 'backup (?:create|recover)'],
+];
+
+/** A command ends at a backquote, at punctuation, or with the text. */
+const COMMAND = new RegExp(`ecdsa-mpc (?:${OF_ONE_PARTY.join('|')})\\b[^\`;,]*`, 'g');
+
+/** `text` with `--self` in each command that needs it. A command that all parties are to run stays as it is. */
+export function withSelf(text: string, self: PartyName | undefined): string {
+  if (self === undefined) return text;
+  return text.replace(COMMAND, (command: string, at: number) =>
+    /--self|--help/.test(command) || text.startsWith('` at all', at + command.length)
+      ? command
+      : `${command} --self ${self}`,
+  );
+}

@@ -1,0 +1,27 @@
+// Commands in hints name the party, so that users can paste them.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { withSelf } from '#src/cli/with-self.js';
+
+test('each command of one party gets --self', () => {
+  for (const [hint, shown] of [
+    ['see why: ecdsa-mpc status; or wait', 'see why: ecdsa-mpc status --self bob; or wait'],
+    ['list them: ecdsa-mpc requests', 'list them: ecdsa-mpc requests --self bob'],
+    [
+      'run `ecdsa-mpc keys erase old`, or `ecdsa-mpc audit show`',
+      'run `ecdsa-mpc keys erase old --self bob`, or `ecdsa-mpc audit show --self bob`',
+    ],
+  ])
+    assert.equal(withSelf(hint!, 'bob'), shown);
+});
+
+test('other commands stay as they are', () => {
+  for (const hint of [
+    'start the daemon: ecdsa-mpc serve --self alice',
+    'see `ecdsa-mpc keys --help`',
+    'run `ecdsa-mpc refresh` at all parties',
+    'see all faults with `ecdsa-mpc audit verify audit.log`',
+  ])
+    assert.equal(withSelf(hint, 'bob'), hint);
+  assert.equal(withSelf('see `ecdsa-mpc keys`', undefined), 'see `ecdsa-mpc keys`');
+});
