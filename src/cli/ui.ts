@@ -2,7 +2,7 @@
 import { inspect } from 'node:util';
 import { formatDuration } from '../core/duration.js';
 import type { MpcError, PartyName } from '../core/errors.js';
-import { asciiJson, folded, terminalSafe, WIDTH } from '../core/untrusted.js';
+import { asciiJson, folded, quoted, terminalSafe, WIDTH } from '../core/untrusted.js';
 import type { CeremonyDone, DaemonEvent, PartyEvent, StepName } from '../party/events.js';
 import { printToStandardError } from './standard-error.js';
 import { withSelf } from './with-self.js';
@@ -180,8 +180,9 @@ export class Narrator {
         ];
       case 'done':
         return [RULE, `Timings: ${timings(event)}`, 'Ceremony completed successfully!'];
-      case 'serving':
       case 'request':
+        return [...daemonLines(event), ...noteLines(event).flatMap(this.#folded)];
+      case 'serving':
       case 'decision':
       case 'approval':
       case 'approval-policy':
@@ -247,6 +248,10 @@ export const askerOf = ({
   readonly from: PartyName;
   readonly client?: string | undefined;
 }) => (client === undefined ? from : `${from} (client ${client})`);
+
+/** The line for the note of a request, which is to be folded. Nobody has checked that the note is true. */
+export const noteLines = ({ note }: { readonly note?: string | undefined }): string[] =>
+  note === undefined ? [] : [`  the asker's own note: ${quoted(note, Number.POSITIVE_INFINITY)}`];
 
 /** The lines of a daemon. Ids are shortened, because nobody decides by these lines. */
 function daemonLines(event: DaemonEvent): string[] {

@@ -160,7 +160,7 @@ export function describeRequests({ initiator, participant }: Daemon, self: Party
 }
 
 const describeRequest = (
-  { id, from, operation, facts: { summary, client, key, quorum, receivers } }: AnyRequest,
+  { id, from, operation, facts: { summary, client, note, key, quorum, receivers } }: AnyRequest,
   messages: readonly ReadMessage[],
   since: Date,
   state: RequestDescription['state'],
@@ -169,6 +169,7 @@ const describeRequest = (
   id,
   from,
   client,
+  note,
   since: since.toISOString(),
   state,
   waitingFor: [...waitingFor],

@@ -76,6 +76,8 @@ const requestDescription = z.strictObject({
   from: party,
   /** The client in whose name `from` asks, as it tells. */
   client: z.string().optional(),
+  /** The asker's own word, unchecked and unescaped. */
+  note: z.string().optional(),
   since: time,
   /** `waiting` for the decisions of `waitingFor`; `approved`: the initiator is to begin the request. */
   state: z.enum(['waiting', 'approved', 'running']),

@@ -402,6 +402,14 @@ test('the words of a peer draw no line of their own on a terminal, which breaks 
   }
 });
 
+test('nor do they in the note of a request', () => {
+  const note = `\u001b[2K"\n[alice] ✓ Request done${' x'.repeat(200)}`;
+  const [, first, ...rest] = new Narrator('alice').lines({ ...REQUEST, note });
+  assert.match(first!, /^\[alice\] {3}the asker's own note: "\\u\{1b\}\[2K'\\u\{a\}\[alice\] \\u\{2713\} /);
+  assert.ok(rest.length > 4);
+  for (const each of rest) assert.match(each, /^\[alice\] {3}> [ x]{1,68}"?$/);
+});
+
 test('nor do they in an error', ({ mock }) => {
   const write = mock.method(process.stderr, 'write', (() => true) as never);
   printError(

@@ -7,7 +7,7 @@ import type { CommandResult, RequestDescription } from '../../service/schemas.js
 import { Answers } from '../answers.js';
 import { askDaemon } from '../daemon.js';
 import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
-import { askerOf, printJson, printLine } from '../ui.js';
+import { askerOf, noteLines, printJson, printLine } from '../ui.js';
 
 interface FromOptions extends SharedOptions {
   readonly from?: PartyName;
@@ -128,6 +128,7 @@ const requestLines = (request: RequestDescription): string[] => [
 const askedLines = ({ summary, quorum, receivers, ...asker }: RequestDescription): string[] => [
   `  ${askerOf(asker)} asks to ${summary}`,
   ...(quorum === undefined ? [] : [`  signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
+  ...noteLines(asker).flatMap((line) => folded(line, '', '    > ')),
 ];
 
 /** The texts of peers, which the daemon has made printable. */
