@@ -41,6 +41,10 @@ export class ManualApprovals {
     return [...this.#waiting.keys()];
   }
 
+  isWaiting(id: string): boolean {
+    return this.#waiting.has(id);
+  }
+
   /** Waits for the decision of the user, or of the approval policy; see `Approval`. */
   async wait(request: ApprovalRequest, signal: AbortSignal, by: Waiting['by'] = 'user'): Promise<Decision> {
     const { id } = request;

@@ -1,6 +1,6 @@
 /** Tells whether this party would take an order to sign. Nobody is asked, and nothing is signed, counted or recorded. */
 import { MpcError } from '../../core/errors.js';
-import { whyNot } from '../../daemon/approvals/policy-approvals.js';
+import { whyNot } from '../../daemon/approvals/why-not.js';
 import { approvalRequest } from '../../daemon/requests/validate-request.js';
 import { sign } from '../../party/operations/sign.js';
 import { parse } from '../parse.js';

@@ -181,14 +181,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'one console suffices for a new passkey',
-    file: 'daemon/approvals/policy-approvals',
+    file: 'daemon/approvals/policy-changes',
     edits: [['seenAt.length < 2', 'seenAt.length < 1']],
     test: 'daemon/approvals/missed-changes',
     named: 'unknown until it was used',
   },
   {
     name: 'a proposed file may bring unknown passkeys',
-    file: 'daemon/approvals/policy-approvals',
+    file: 'daemon/approvals/policy-changes',
     edits: [['stranger === undefined', 'true']],
     test: 'daemon/approvals/missed-changes',
     named: 'unknown until it was used',

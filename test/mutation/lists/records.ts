@@ -254,7 +254,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a missed change of the policy is judged by the asker that it names',
-    file: 'daemon/approvals/policy-approvals',
+    file: 'daemon/approvals/policy-changes',
     edits: [['[request, asSent]', '[request]']],
     test: 'daemon/approvals/policy-changes',
     named: 'a peer cannot change the approval policy by a rule',

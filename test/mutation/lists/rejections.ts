@@ -4,14 +4,14 @@ import type { Mutant } from '../mutant.js';
 export const mutants: readonly Mutant[] = [
   {
     name: 'a rejection is believed without its proof',
-    file: 'daemon/approvals/policy-approvals',
+    file: 'daemon/approvals/open-decisions',
     edits: [['checkRejection(policy, id, approval)', "'bob'"]],
     test: 'daemon/approvals/rejections',
     named: 'is not believed without the proof',
   },
   {
     name: 'the removal of its person voids a rejection on its way',
-    file: 'daemon/approvals/policy-approvals',
+    file: 'daemon/approvals/open-decisions',
     edits: [['open.policy?.hash === approval.policy', 'false']],
     test: 'daemon/approvals/rejections',
     named: 'was on its way',
@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a rejection is not recorded',
-    file: 'daemon/approvals/policy-approvals',
+    file: 'daemon/approvals/open-decisions',
     edits: [['if (audit.unfinished().has(id))', 'if (false)']],
     test: 'daemon/approvals/rejections',
     named: 'honours and records a rejection',

@@ -90,14 +90,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a suspended person rejects a change',
-    file: 'daemon/approvals/policy-approvals',
-    edits: [['!this.people.suspended.has(person)', 'true']],
+    file: 'daemon/approvals/open-decisions',
+    edits: [['!this.#state.people.suspended.has(person)', 'true']],
     test: 'daemon/approvals/suspensions',
     named: 'cannot reject a change',
   },
   {
     name: 'a suspended person cannot reject a signature',
-    file: 'daemon/approvals/policy-approvals',
+    file: 'daemon/approvals/open-decisions',
     edits: [['!isChange ||', '']],
     test: 'daemon/approvals/suspensions',
     named: 'cannot reject a change',
