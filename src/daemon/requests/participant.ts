@@ -118,7 +118,7 @@ export class Participant implements Disposable {
   /** Records the request, and reads it, when those before it have been read. */
   async #read(open: PeerRequest): Promise<ValidRequest> {
     const { request, over } = open;
-    using _place = await this.#pacing.turnOf(request.from, over.signal);
+    using _place = await this.#pacing.turnOf(request, over.signal);
     // The request may have ended since it got its place.
     over.signal.throwIfAborted();
     this.record(request.id);
@@ -281,7 +281,7 @@ export class Participant implements Disposable {
     if (approved) this.#approved(open);
     else {
       this.#remove(open);
-      void this.#pacing.failed(from);
+      this.#pacing.failed(open.request);
     }
     post(from, 'answer', { id: open.id, approved, reason: printable(decided.reason ?? '', MAX_REASON) });
   }
@@ -408,7 +408,7 @@ export class Participant implements Disposable {
       return;
     }
     this.#context.record(failureRecord(open.request.id, error));
-    void this.#pacing.failed(open.request.from);
+    this.#pacing.failed(open.request);
     this.#close(open, { code: error.code, reason: printable(error.message, MAX_REASON) });
   }
 
@@ -416,7 +416,7 @@ export class Participant implements Disposable {
     const { emit, self: party } = this.#context;
     const { id, from, operation } = open.request;
     const done = failure === undefined;
-    if (done) this.#pacing.succeeded(from);
+    if (done) this.#pacing.succeeded(open.request);
     this.#remove(open, done);
     emit({ event: 'request-ended', party, id, from, operation: operation.name, done, ...failure });
   }
