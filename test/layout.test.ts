@@ -23,7 +23,7 @@ const FLOORS: readonly (readonly string[])[] = [
   ['protocol'],
   ['protocol/backup'],
   ['storage/files'],
-  ['storage/keystore', 'storage/audit'],
+  ['storage/keystore', 'storage/audit', 'storage/journal'],
   ['network'],
   ['content'],
   ['config'],

@@ -8,7 +8,7 @@
  */
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
-import { MAX_DURATION_MILLIS, parseDuration } from '../core/duration.js';
+import { MAX_DURATION_MILLIS, MAX_PERIOD_DAYS, parseDuration, parsePeriod } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { checkProgram, displayPath, exists, isPlainFile, readText } from '../storage/files/files.js';
 import { checkUnalterable } from '../storage/files/private.js';
@@ -58,18 +58,24 @@ const MAX_ARGUMENTS = 64;
 /** How long the program of `notify` may take. */
 const NOTIFY_MILLIS = 30_000;
 
-const durationField = z.string().transform((text, context) => {
-  const millis = parseDuration(text);
-  if (millis !== undefined) return millis;
-  context.addIssue({
-    code: 'custom',
-    message: 'is not a duration',
-    params: {
-      hint: `write for example "24h", "90m" or "30s", at most "${Math.floor(MAX_DURATION_MILLIS / 3_600_000)}h"`,
-    },
+const millisField = (parse: (text: string) => number | undefined, hint: string) =>
+  z.string().transform((text, context) => {
+    const millis = parse(text);
+    if (millis !== undefined) return millis;
+    context.addIssue({ code: 'custom', message: 'is not a duration', params: { hint } });
+    return z.NEVER;
   });
-  return z.NEVER;
-});
+
+const durationField = millisField(
+  parseDuration,
+  `write for example "24h", "90m" or "30s", at most "${Math.floor(MAX_DURATION_MILLIS / 3_600_000)}h"`,
+);
+
+/** For how long something is kept. */
+const periodField = millisField(
+  parsePeriod,
+  `write for example "7d" or "36h", at most "${MAX_PERIOD_DAYS}d"`,
+);
 
 /** A path or an argument for the system. */
 const systemText = z
@@ -249,6 +255,9 @@ export const settingsSchema = (folder: string) =>
     requestTimeout: durationField
       .prefault('24h')
       .describe('how long a request waits for approval, here and at other parties'),
+    keepResults: periodField
+      .prefault('7d')
+      .describe('how long the result and the idempotency key of a lasting request are kept after its end'),
     presignatures: z
       .number()
       .refine(
@@ -329,7 +338,7 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
     size: (field) => ({ what: `${field} is empty`, hint: 'name one' }),
     documentation: 'docs/reference.md',
   };
-  const { requestTimeout, stopTimeout, ...fields } = parseFields<z.output<typeof schema>>(
+  const { requestTimeout, keepResults, stopTimeout, ...fields } = parseFields<z.output<typeof schema>>(
     schema,
     json,
     shown,
@@ -341,6 +350,7 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
   return {
     ...fields,
     requestTimeoutMillis: requestTimeout,
+    keepResultsMillis: keepResults,
     stopTimeoutMillis: stopTimeout,
     control: fields.control ?? resolve(stateFolder, CONTROL_SOCKET),
   } as const;

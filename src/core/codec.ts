@@ -109,6 +109,10 @@ export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALU
   }
 }
 
+/** What {@link encode} was given, for bytes that this party has sealed itself. They need no check and no limit. */
+export const decodeOwn = ({ buffer, byteOffset, length }: Uint8Array): unknown =>
+  cborg.decode(new Uint8Array(buffer, byteOffset, length));
+
 const byteString = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a byte string');
 
 /** A byte string of exactly `length` bytes. */

@@ -6,16 +6,27 @@ const UNIT_MILLIS = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
 export const MAX_DURATION_MILLIS = 2 ** 31 - 1;
 
 /**
- * The milliseconds of a Go duration in hours, minutes, seconds and milliseconds: a whole number, 1 … 2^31 − 1.
+ * The milliseconds of a Go duration in hours, minutes, seconds and milliseconds: a whole number, 1 … `maxMillis`.
  * `undefined` for any other text, and out of that range.
  */
-export function parseDuration(text: string): number | undefined {
+export function parseDuration(text: string, maxMillis = MAX_DURATION_MILLIS): number | undefined {
   if (!/^(\d+(\.\d+)?(h|ms|m|s))+$/.test(text)) return undefined;
   let millis = 0;
   for (const [, value, unit] of text.matchAll(/([\d.]+)(h|ms|m|s)/g))
     millis += Number(value) * UNIT_MILLIS[unit as keyof typeof UNIT_MILLIS];
   millis = Math.round(millis);
-  return millis >= 1 && millis <= MAX_DURATION_MILLIS ? millis : undefined;
+  return millis >= 1 && millis <= maxMillis ? millis : undefined;
+}
+
+const DAY_MILLIS = 24 * UNIT_MILLIS.h;
+
+/** Most days for which something can be kept. */
+export const MAX_PERIOD_DAYS = 36_500;
+
+/** The milliseconds of a time for which something is kept: days such as `7d`, or a Go duration. It may be too long for a timer. */
+export function parsePeriod(text: string): number | undefined {
+  const days = /^(\d+(?:\.\d+)?)d$/.exec(text)?.[1];
+  return parseDuration(days === undefined ? text : `${24 * Number(days)}h`, MAX_PERIOD_DAYS * DAY_MILLIS);
 }
 
 /** A duration for people: `85ms`, `1.4s`, `38s`, `1m30s`, `125m`. */

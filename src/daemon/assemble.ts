@@ -28,13 +28,13 @@ export interface Peers
 }
 
 export interface DaemonParts
-  extends Pick<DaemonContext, 'self' | 'store' | 'emit' | 'signal' | 'clock' | 'random'>,
+  extends Pick<DaemonContext, 'self' | 'store' | 'journal' | 'emit' | 'signal' | 'clock' | 'random'>,
     Omit<DaemonOptions, 'context' | 'approval'> {
   readonly settings: DaemonContext['settings'] & Pick<Settings, 'backup'>;
   readonly peers: Peers;
   readonly folder: StateFolder;
   readonly audit: DaemonContext['audit'] & Pick<AuditLog, 'isVoid'>;
-  /** Writes to `audit`. */
+  /** Writes to `audit`, and syncs `journal`. */
   readonly recorder: Recorder;
   /** The place where requests wait for people. */
   readonly waiting: ManualApprovals;
@@ -78,6 +78,7 @@ export function assemble(parts: DaemonParts): Assembled {
       const { cluster } = peers;
       return { ...cluster, tokens: policyApprovals.tokens ?? cluster.tokens };
     },
+    journal: parts.journal,
     keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),
     locks: new KeyLocks({ self, clock, maxMillis: 2 * parts.operationMillis }),
     pool: new PresignaturePool(clock),

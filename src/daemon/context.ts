@@ -8,6 +8,7 @@ import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
 import type { KeyKind, SessionContext } from '../party/session.js';
 import type { Compute } from '../protocol/session/run.js';
+import type { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import type { ControlBody, Subject } from './control-messages.js';
@@ -20,8 +21,10 @@ import type { RunningOperations } from './requests/running-operations.js';
 export interface DaemonContext extends Recording {
   readonly self: PartyName;
   readonly cluster: ClusterConfig;
-  readonly settings: Pick<Settings, 'requestTimeoutMillis' | 'presignatures'>;
+  readonly settings: Pick<Settings, 'requestTimeoutMillis' | 'keepResultsMillis' | 'presignatures'>;
   readonly store: Keystore;
+  /** A change is durable when `synced` resolves, and reaches the disk no later than any record that is made after it. */
+  readonly journal: Pick<Journal, 'shelf'>;
   readonly keys: KeyRing;
   readonly locks: KeyLocks;
   readonly pool: PresignaturePool;

@@ -13,6 +13,7 @@ import type { Party } from '../party/party.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import { displayPath } from '../storage/files/files.js';
 import { folderOnDisk } from '../storage/files/folder.js';
+import type { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { approvalOf } from './approvals/approval.js';
 import type { Approval } from './approvals/approval-request.js';
@@ -30,6 +31,7 @@ export interface HostOptions
   readonly settings: Settings;
   readonly store: Keystore;
   readonly audit: AuditLog;
+  readonly journal: Journal;
   readonly party: Party;
   /** Aborted when nothing may go on. The daemon aborts it when a record cannot be written. */
   readonly end: AbortController;
@@ -49,7 +51,7 @@ export class Host implements Disposable {
   #approval!: Approval;
 
   constructor(options: HostOptions) {
-    const { settings, store, audit, party, end, logger } = options;
+    const { settings, store, audit, journal, party, end, logger } = options;
     this.#options = options;
     this.#settings = settings;
     this.#notifier = new Notifier(settings.notify, {
@@ -65,7 +67,7 @@ export class Host implements Disposable {
       fatal,
       peers: peersOf(party),
       folder: folderOnDisk(store.folder),
-      recorder: new Recorder({ log: audit, fatal, pause: () => setImmediate() }),
+      recorder: new Recorder({ log: audit, journal, fatal, pause: () => setImmediate() }),
       waiting: this.waiting,
       approval: (policyApprovals) => {
         this.#useApproval(policyApprovals);

@@ -1,10 +1,12 @@
 /**
- * Writes the audit log of a daemon. One sync puts all records that wait on the disk, while the daemon goes on. Until then
- * nothing leaves this party that could tell of them.
+ * Writes the audit log and the journal of a daemon. One sync puts all records and changes that wait on the disk, while the
+ * daemon goes on. Until then nothing leaves this party that could tell of them. The journal is always written first, so that no
+ * record is on the disk without the changes that were made before it.
  */
 import { asMpcError, type MpcError } from '../core/errors.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEvent } from '../storage/audit/record.js';
+import type { Journal } from '../storage/journal/journal.js';
 
 /** The audit log, as the parts of a daemon use it. */
 export interface Recording {
@@ -23,6 +25,7 @@ export interface Recording {
 
 export interface RecorderOptions {
   readonly log: Pick<AuditLog, 'append' | 'sync' | 'syncInBackground'>;
+  readonly journal: Pick<Journal, 'onChange' | 'sync' | 'syncInBackground'>;
   /** Told of an error that ends the daemon: what is not recorded must not be done. */
   readonly fatal: (error: MpcError) => void;
   /** Resolves when what is being done now is over: it may have more to record. */
@@ -39,28 +42,38 @@ export class Recorder {
 
   constructor(options: RecorderOptions) {
     this.#options = options;
+    options.journal.onChange = () => this.#planSync();
   }
 
   /** Records `event`, which the next sync puts on the disk. Throws and ends the daemon if nothing can be recorded. */
   record(event: AuditEvent): void {
-    this.#orFatal(() => this.#options.log.append(event));
-    if (this.#next !== undefined) return;
-    this.#next = this.#syncAfter(this.#running);
-    // It has ended the daemon.
-    this.#next.catch(() => {});
+    this.#orFatal(() => this.#options.log.append(event, this.#syncJournal));
+    this.#planSync();
   }
 
   /**
-   * Resolves when all records so far are on the disk. What waits for it goes on in the order in which it was called. Rejects
+   * Resolves when all records and changes so far are on the disk. What waits for it goes on in the order in which it was called. Rejects
    * when they cannot be written, which ends the daemon.
    */
   synced(): Promise<void> {
     return this.#next ?? this.#running ?? Promise.resolve();
   }
 
-  /** Puts all records on the disk before it returns. If it cannot, it throws and ends the daemon. */
+  /** Puts all records and changes on the disk before it returns. If it cannot, it throws and ends the daemon. */
   sync(): void {
-    this.#orFatal(() => this.#options.log.sync());
+    this.#orFatal(() => {
+      this.#syncJournal();
+      this.#options.log.sync();
+    });
+  }
+
+  readonly #syncJournal = (): void => this.#options.journal.sync();
+
+  #planSync(): void {
+    if (this.#next !== undefined) return;
+    this.#next = this.#syncAfter(this.#running);
+    // It has ended the daemon.
+    this.#next.catch(() => {});
   }
 
   async #syncAfter(running: Promise<void> | undefined): Promise<void> {
@@ -69,7 +82,8 @@ export class Recorder {
     this.#running = this.#next;
     this.#next = undefined;
     try {
-      await this.#options.log.syncInBackground();
+      const { journal, log } = this.#options;
+      await log.syncInBackground(journal.syncInBackground());
     } catch (cause) {
       throw this.#fail(cause);
     }

@@ -9,7 +9,7 @@ import { systemClock } from '../core/clock.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import { cutOff } from '../daemon/assemble.js';
-import { Host } from '../daemon/host.js';
+import { Host, type HostOptions } from '../daemon/host.js';
 import { checkKeys } from '../daemon/keys/check-keys.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { Clients } from '../service/clients/clients.js';
@@ -18,6 +18,8 @@ import type { Status } from '../service/schemas.js';
 import { Service } from '../service/service.js';
 import { AuditLog } from '../storage/audit/log.js';
 import { FORMAT_VERSION } from '../storage/audit/record.js';
+import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
+import { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { Sessions } from './console/sessions.js';
 import { checkSameDoors, type Door, type DoorContext, openDoors } from './doors.js';
@@ -60,6 +62,14 @@ export interface ServiceControl {
 export async function serve(options: ServeOptions): Promise<void> {
   const { cluster, store, self, version } = options;
   checkClusterUnalterable(cluster, self);
+  using journal = Journal.open({
+    folder: growingFolderOnDisk(store.folder),
+    deriveKey: (purpose) => store.deriveKey(purpose),
+    clock: systemClock,
+    pause: () => setImmediate(),
+    warn: ({ message, hint }) =>
+      options.logger.warn({ reason: `${message}: ${hint}` }, 'the journal cannot be compacted'),
+  });
   using audit = AuditLog.open(store.folder, self);
   if (audit.head.n === 0 && store.list().length > 0)
     options.logger.warn({ reason: 'there are keys, and no audit log: a new one begins' }, 'audit');
@@ -69,7 +79,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   // Aborted when nothing may go on: after a stop that took too long, or when something cannot be recorded.
   const end = new AbortController();
   await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
-    const server = new Server(options, audit, party, end);
+    const server = new Server(options, { audit, journal, party, end });
     try {
       await server.run();
     } finally {
@@ -77,6 +87,7 @@ export async function serve(options: ServeOptions): Promise<void> {
       await server.close();
     }
   });
+  journal.sync();
   audit.append({ event: 'closed' });
   audit.sync();
 }
@@ -91,14 +102,12 @@ class Server implements ServiceControl {
   readonly #since = systemClock.now();
   #reloaded = Promise.resolve();
 
-  constructor(options: ServeOptions, audit: AuditLog, party: Party, end: AbortController) {
+  constructor(options: ServeOptions, parts: Pick<HostOptions, 'audit' | 'journal' | 'party' | 'end'>) {
     this.#options = options;
-    this.#party = party;
+    this.#party = parts.party;
     this.#host = new Host({
       ...options,
-      audit,
-      party,
-      end,
+      ...parts,
       operationMillis: options.timeoutMillis,
       emit: (event) => {
         this.#metrics.count(event);

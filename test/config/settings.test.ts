@@ -49,6 +49,7 @@ function program(name: string, mode = 0o700): string {
 const DEFAULTS = {
   approval: { by: 'manual' },
   requestTimeoutMillis: 86_400_000,
+  keepResultsMillis: 604_800_000,
   approveAlso: [],
   presignatures: 4,
   control: join(folder, 'control.sock'),
@@ -75,6 +76,7 @@ test('every field is read, and paths are relative to the file', () => {
     approval: { command: ['approve', '--strict', ''], timeout: '1m30s' },
     notify: ['approve', 'ann'],
     requestTimeout: '90m',
+    keepResults: '30d',
     presignatures: 0,
     monitor: '127.0.0.1:9464',
     api: { address: '[::1]:8443' },
@@ -94,6 +96,7 @@ test('every field is read, and paths are relative to the file', () => {
       timeoutMillis: 90_000,
     },
     requestTimeoutMillis: 5_400_000,
+    keepResultsMillis: 2_592_000_000,
     approveAlso: [],
     notify: { program: approve, args: ['ann'], folder: elsewhere, timeoutMillis: 30_000 },
     presignatures: 0,
@@ -127,7 +130,7 @@ test('what is not JSON, or no object, is told of', () => {
   refused(
     { approve: 'auto' },
     'approve is not a known field',
-    /approval, approveAlso, notify, requestTimeout, presignatures, backup, monitor/,
+    /approval, approveAlso, notify, requestTimeout, keepResults, .*backup, monitor/,
   );
 });
 

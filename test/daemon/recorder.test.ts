@@ -31,6 +31,7 @@ function newRecorder() {
         await pause();
       },
     },
+    journal: { onChange: () => {}, sync: () => {}, syncInBackground: () => undefined },
     fatal: (error) => errors.push(error),
     pause,
   });

@@ -24,7 +24,9 @@ import { SessionRouter } from '#src/protocol/session/session-router.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { RequestTracker } from '#src/storage/audit/request-tracker.js';
 import type { SecretFolder } from '#src/storage/files/folder.js';
+import { Journal } from '#src/storage/journal/journal.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
+import { FolderInMemory } from '../support/storage/growing-folder.js';
 import { Sessions } from './sessions.js';
 import type { Listener, Wires, World } from './world.js';
 
@@ -32,12 +34,16 @@ import type { Listener, Wires, World } from './world.js';
 export const OPERATION_MILLIS = 60_000;
 /** How long a request may wait, and so the longest time for which one party can keep others from a key. */
 export const REQUEST_MILLIS = 300_000;
+/** How long results are kept: longer than any scenario takes. */
+const KEEP_MILLIS = 86_400_000;
 
 /** What stays when a machine ends. */
 export interface Disk {
   readonly files: Map<string, Uint8Array>;
   /** The records of the audit log. Their chain is tested in test/storage/audit. */
   readonly log: AuditEvent[];
+  /** The files of the journal. */
+  readonly journal: Map<string, Uint8Array>;
 }
 
 /** How long records may wait for a sync, and how long it may take. */
@@ -84,11 +90,16 @@ export class Machine {
   #end: AbortController | undefined;
   /** How many records of the log a power cut leaves for sure. */
   #synced = 0;
+  /** How many records the daemon has handed to the disk. A power cut leaves no later one. */
+  #written = 0;
+  readonly #journalFolder: FolderInMemory;
 
-  constructor(options: MachineOptions, disk: Disk = { files: new Map(), log: [] }) {
+  constructor(options: MachineOptions, disk: Disk = { files: new Map(), log: [], journal: new Map() }) {
     this.self = options.self;
     this.#options = options;
-    this.disk = { files: new Map(disk.files), log: [...disk.log] };
+    this.disk = { files: new Map(disk.files), log: [...disk.log], journal: new Map(disk.journal) };
+    this.#journalFolder = new FolderInMemory(this.disk.journal);
+    this.#synced = this.#written = disk.log.length;
   }
 
   /** Starts a daemon, unless one runs. The machine may end again before the daemon is up. */
@@ -120,7 +131,17 @@ export class Machine {
       });
     const requests = new RequestTracker();
     for (const event of this.disk.log) requests.take(event);
+    const journal = Journal.open({
+      folder: this.#journalFolder.on({ write: (change) => this.#write(isAlive, change), later }),
+      deriveKey: (purpose) => store.deriveKey(purpose),
+      clock,
+      pause: later,
+      warn: (error) => isAlive() && fatal(self, error),
+      fullBytes: 4096,
+    });
+    end.signal.addEventListener('abort', () => journal[Symbol.dispose]());
     const recorder = new Recorder({
+      journal,
       log: {
         append: (event) => {
           const fault = requests.faultOf(event);
@@ -130,8 +151,10 @@ export class Machine {
           requests.take(event);
         },
         sync: () => this.#sync(isAlive, this.disk.log.length),
-        syncInBackground: async () => {
+        syncInBackground: async (first) => {
           const { length } = this.disk.log;
+          if (first !== undefined) await first;
+          if (isAlive()) this.#written = Math.max(this.#written, length);
           await later();
           this.#sync(isAlive, length);
         },
@@ -163,9 +186,14 @@ export class Machine {
     };
     const warn = ({ reason }: { readonly reason?: string }) => world.tell(self, `warns: ${reason}`);
     const { daemon, context } = assemble({
-      ...{ self, store, audit, recorder, clock },
+      ...{ self, store, audit, journal, recorder, clock },
       folder: this.#folder(isAlive),
-      settings: { presignatures, requestTimeoutMillis: REQUEST_MILLIS, backup: undefined },
+      settings: {
+        presignatures,
+        requestTimeoutMillis: REQUEST_MILLIS,
+        keepResultsMillis: KEEP_MILLIS,
+        backup: undefined,
+      },
       operationMillis: OPERATION_MILLIS,
       // No approval policy is installed: the approvers of the scenario decide.
       waiting: new ManualApprovals(clock, REQUEST_MILLIS),
@@ -209,7 +237,7 @@ export class Machine {
   }
 
   /**
-   * Ends the machine as a power cut would, which may take the last records that were not synced. What still runs of the daemon
+   * Ends the machine as a power cut would, which may take the last records and changes that were not synced. What still runs of the daemon
    * can neither write nor send.
    */
   kill(): void {
@@ -218,8 +246,10 @@ export class Machine {
     this.#end = undefined;
     this.life = undefined;
     const { log } = this.disk;
-    log.length -= this.#options.world.dice.below(log.length - this.#synced + 1);
-    this.#synced = log.length;
+    const { dice } = this.#options.world;
+    log.length = this.#written - dice.below(this.#written - this.#synced + 1);
+    this.#synced = this.#written = log.length;
+    this.#journalFolder.cutPower((bound) => dice.below(bound));
     this.#options.world.tell(this.self, 'is killed');
     end.abort(new MpcError('INTERRUPTED', `${this.self} was killed`));
   }
@@ -250,6 +280,7 @@ export class Machine {
   #sync(isAlive: () => boolean, length: number): void {
     this.#write(isAlive, () => {
       this.#synced = Math.max(this.#synced, length);
+      this.#written = Math.max(this.#written, length);
     });
   }
 

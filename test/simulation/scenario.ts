@@ -321,5 +321,7 @@ async function makeKey(plan: Plan): Promise<ReadonlyMap<PartyName, Disk>> {
   run.ask('alice', 'keygen');
   await run.world.run();
   for (const machine of run.machines.values()) machine.kill();
-  return new Map([...run.machines].map(([self, { disk }]) => [self, { files: disk.files, log: [] }]));
+  return new Map(
+    [...run.machines].map(([self, { disk }]) => [self, { files: disk.files, log: [], journal: new Map() }]),
+  );
 }

@@ -150,13 +150,16 @@ export class AuditLog implements Disposable {
   /**
    * Appends the record of `event`, which is written by the next {@link sync}. Unprintable characters of a reason become
    * question marks. The first event is `opened`, also after `closed`. Throws `BUG` and writes nothing for an event that
-   * `audit verify` would report as a fault.
+   * `audit verify` would report as a fault. A file that is full is written at once, after a call of `beforeWriting`.
    */
-  append(event: AuditEvent): void {
+  append(event: AuditEvent, beforeWriting?: () => void): void {
     const fault = this.#requests.faultOf(event);
     invariant(fault === undefined, `audit log: the record ${fault}`);
     invariant(event.event !== 'opened' || event.party === this.party, 'audit log: of another party');
-    if (this.#file.length - this.#carriedBytes >= this.fullBytes) this.#continue();
+    if (this.#file.length - this.#carriedBytes >= this.fullBytes) {
+      beforeWriting?.();
+      this.#continue();
+    }
     const { record, line, head } = recordLine(event, this.#head, new Date());
     this.#file.append(line);
     this.#file.append(NEWLINE);
@@ -173,9 +176,9 @@ export class AuditLog implements Disposable {
     this.#file.sync();
   }
 
-  /** The same, while the daemon goes on, for all records so far. Call it again only when it has settled. */
-  syncInBackground(): Promise<void> {
-    return this.#file.syncInBackground();
+  /** The same, while the daemon goes on, for all records so far and after `first`. Call it again only when it has settled. */
+  syncInBackground(first?: Promise<void>): Promise<void> {
+    return this.#file.syncInBackground(first);
   }
 
   /** Begins the next file. */

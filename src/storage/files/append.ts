@@ -183,11 +183,18 @@ export class AppendedFile implements Disposable {
     if (this.#waiting.length > 0 || this.#syncing !== undefined) this.#change(fs.fdatasyncSync);
   }
 
-  /** Syncs the file while this process goes on. Call it again only when it has settled. Rejects as {@link sync} throws. */
-  async syncInBackground(): Promise<void> {
+  /**
+   * Syncs what was appended so far while this process goes on. Writes nothing until `first` has resolved. Call it again only
+   * when it has settled. Rejects as {@link sync} throws.
+   */
+  async syncInBackground(first?: Promise<void>): Promise<void> {
+    const waiting = this.#waiting;
+    const count = waiting.length;
+    if (first !== undefined) await first;
     const handle = this.#checkUsable();
-    if (this.#waiting.length === 0) return;
-    this.#change(() => {});
+    // Another change has written and synced everything in the meantime.
+    if (count === 0 || waiting !== this.#waiting) return;
+    this.#change(() => {}, count);
     this.#syncing = syncData(handle);
     try {
       await this.#syncing;
@@ -230,15 +237,18 @@ export class AppendedFile implements Disposable {
     });
   }
 
-  /** Writes what waits, and makes a change. */
-  #change(change: (handle: number) => void): void {
+  /** Writes what waits, or its first `count` pieces, and makes a change. */
+  #change(change: (handle: number) => void, count = this.#waiting.length): void {
     const handle = this.#checkUsable();
     this.#failed = true;
     withFile(this.path, HINT, () => {
-      const bytes = Buffer.concat(this.#waiting);
-      this.#checkUntouched(handle, this.#length - bytes.length);
+      const bytes = Buffer.concat(this.#waiting.slice(0, count));
+      this.#checkUntouched(
+        handle,
+        this.#waiting.reduce((written, { length }) => written - length, this.#length),
+      );
       if (bytes.length > 0) fs.writeFileSync(handle, bytes);
-      this.#waiting = [];
+      this.#waiting = this.#waiting.slice(count);
       change(handle);
     });
     this.#failed = false;

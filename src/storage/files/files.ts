@@ -145,7 +145,8 @@ export function syncFolder(path: string): void {
   }
 }
 
-const temporaryName = (path: string): string => `.${basename(path)}.${randomUUID()}.tmp`;
+/** A name for a file that is to take the place of the one at `path`. */
+export const temporaryName = (path: string): string => `.${basename(path)}.${randomUUID()}.tmp`;
 const TEMPORARY = /^\..+\.[0-9a-f-]{36}\.tmp$/;
 
 /** Whether `name` is a temporary name of {@link writeTemporary}. A killed process can leave such files. */
@@ -203,7 +204,7 @@ export function renameToFree(from: string, to: string): void {
   fs.rmSync(from);
 }
 
-const WRITE_HINT = 'make room and see that this user may write there';
+export const WRITE_HINT = 'make room and see that this user may write there';
 const NEW_FILE_HINT = 'move the file away or name another file';
 
 /** Writes a temporary file beside `path`, which `place` renames. */

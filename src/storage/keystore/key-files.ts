@@ -8,8 +8,9 @@
  * An opening reads of each manifest what lists its key, and the first use of a key all of it. Neither the use of a key nor a
  * change takes longer with more keys. A damaged manifest keeps only its own key from use.
  */
+import { hkdfSync } from 'node:crypto';
 import { join } from 'node:path';
-import { fromHex, type Secret, toHex } from '../../core/bytes.js';
+import { fromHex, Secret, toHex } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { displayPath, isTemporary, newerVersion } from '../files/files.js';
@@ -209,6 +210,12 @@ export class KeyFiles implements Disposable {
   writeOwn(file: string, { bytes }: Secret): void {
     this.#lock.check();
     this.#writeFile(NO_KEY, file, bytes);
+  }
+
+  /** A key for one purpose, which the caller disposes. It tells nothing of the key of the files, or of other purposes. */
+  deriveKey(purpose: string): Secret {
+    const info = `ecdsa-mpc ${this.#party} ${purpose}`;
+    return Secret.own(new Uint8Array(hkdfSync('sha256', this.#key.bytes, new Uint8Array(0), info, 32)));
   }
 
   /** Overwrites and removes one file at once. */

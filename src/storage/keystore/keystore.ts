@@ -7,6 +7,7 @@
  *     KEY.SHARING.share         this party's share x_i
  *     KEY.SHARING.SETUP.setup   a set-up: the zero seeds of its peers in its order of parties, then the multiplication's state
  *     clients                   who may use the daemon over the network: service/clients
+ *     journal-N, journal-A-B    what a daemon knows of requests after a restart: storage/journal
  *     lock.N                    which process uses the folder: lock.ts
  *
  * Nothing shows that somebody has put back an earlier state of the folder, or of one key in it. An erased share then
@@ -364,6 +365,11 @@ export class Keystore implements Disposable {
 
   writeClients(content: Secret): void {
     this.#files.writeOwn(CLIENTS_FILE, content);
+  }
+
+  /** A key of this folder for one purpose, which the caller disposes. */
+  deriveKey(purpose: string): Secret {
+    return this.#files.deriveKey(purpose);
   }
 
   /** Wipes the key of the files, and lets others use the folder. */

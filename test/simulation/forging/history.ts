@@ -316,7 +316,12 @@ async function makeKey(plan: Plan): Promise<Beginning> {
   for (const machine of cluster.machines.values()) machine.kill();
   return {
     sharing,
-    disks: new Map([...cluster.machines].map(([self, { disk }]) => [self, { files: disk.files, log: [] }])),
+    disks: new Map(
+      [...cluster.machines].map(([self, { disk }]) => [
+        self,
+        { files: disk.files, log: [], journal: new Map() },
+      ]),
+    ),
   };
 }
 

@@ -28,6 +28,8 @@ import { Clients } from '#src/service/clients/clients.js';
 import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
+import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
+import { Journal } from '#src/storage/journal/journal.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
 import { type Intercept, MemoryCluster, testParty, valuesOf } from '../protocol/memory-network.js';
 import { assertSignature } from '../protocol/signatures.js';
@@ -43,6 +45,7 @@ export interface TestDaemon {
   /** Requests that wait for people, where the approval policy decides. */
   readonly waiting: ManualApprovals;
   readonly audit: AuditLog;
+  readonly journal: Journal;
   /** What it has told its user, and why it could not go on. */
   readonly events: PartyEvent[];
   readonly faults: MpcError[];
@@ -55,6 +58,8 @@ export interface DaemonSettings {
   /** Default: none. */
   readonly presignatures?: number;
   readonly requestTimeoutMillis?: number;
+  /** Default: seven days. */
+  readonly keepResultsMillis?: number;
   /** Default: the system's. */
   readonly clock?: Clock | undefined;
   /** Told the reason of each warning. */
@@ -101,9 +106,16 @@ export class Daemons {
   /** Starts the daemon of `self`; those that run already and it find each other. */
   async start(self: PartyName, settings: DaemonSettings = {}): Promise<TestDaemon> {
     const { approval = always, presignatures = 0, requestTimeoutMillis = 60_000 } = settings;
-    const { clock = systemClock } = settings;
+    const { clock = systemClock, keepResultsMillis = 7 * 86_400_000 } = settings;
     const { homes } = this;
     const keystore = await homes.open(self);
+    const journal = Journal.open({
+      folder: growingFolderOnDisk(homes.folderOf(self)),
+      deriveKey: (purpose) => keystore.deriveKey(purpose),
+      clock,
+      pause: () => turn(),
+      warn: ({ message }) => settings.warned?.(message),
+    });
     const audit = AuditLog.open(homes.folderOf(self), self);
     audit.append({ event: 'opened', party: self, version: '0.0.0' });
     for (const ended of [...audit.unfinished()].map(cutOff(self))) audit.append(ended);
@@ -124,11 +136,11 @@ export class Daemons {
     };
     const waiting = new ManualApprovals(clock, requestTimeoutMillis);
     const assembled = assemble({
-      ...{ self, audit, waiting, fatal, clock },
+      ...{ self, audit, journal, waiting, fatal, clock },
       store: keystore,
       folder: folderOnDisk(homes.folderOf(self)),
-      recorder: new Recorder({ log: audit, fatal, pause: () => turn() }),
-      settings: { presignatures, requestTimeoutMillis, backup: settings.backup },
+      recorder: new Recorder({ log: audit, journal, fatal, pause: () => turn() }),
+      settings: { presignatures, requestTimeoutMillis, keepResultsMillis, backup: settings.backup },
       operationMillis: 90_000,
       peers: {
         cluster: session.cluster,
@@ -162,6 +174,7 @@ export class Daemons {
       clients,
       waiting,
       audit,
+      journal,
       events,
       faults,
       end,
@@ -179,10 +192,11 @@ export class Daemons {
 
   /** Ends the daemon of `self` as a kill would: it writes and sends nothing more. The others learn of it. */
   kill(self: PartyName): void {
-    const { end, keystore, audit, daemon, context } = this.at(self);
+    const { end, keystore, audit, journal, daemon, context } = this.at(self);
     this.#running.delete(self);
     this.#cluster.network(self);
     audit[Symbol.dispose]();
+    journal[Symbol.dispose]();
     keystore[Symbol.dispose]();
     end.abort(new MpcError('INTERRUPTED', `${self} was killed`));
     daemon[Symbol.dispose]();
@@ -191,6 +205,7 @@ export class Daemons {
 
   /** The lines in the audit log of `self`, whose daemon may run or not. */
   linesOf(self: PartyName): string[] {
+    this.#running.get(self)?.journal.sync();
     this.#running.get(self)?.audit.sync();
     return readFileSync(join(this.homes.folderOf(self), AUDIT_FILE), 'utf8')
       .split('\n')

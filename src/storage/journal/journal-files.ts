@@ -1,0 +1,184 @@
+/**
+ * The files of the journal while a daemon uses them. Changes wait in memory, and each sync appends them as one frame, which a
+ * crash leaves whole or not at all. After a failure nothing more is written until the files are opened again.
+ */
+import { invariant } from '../../core/errors.js';
+import type { GrowingFile, GrowingFolder, StagedFile } from '../files/growing-folder.js';
+import { Entries, type Entry } from './entries.js';
+import { type Change, FILE_HEAD, type Seals } from './format.js';
+import { damaged, findSegments, Segment, SegmentReader } from './segment.js';
+
+/** A change that is not written yet. */
+interface Waiting {
+  readonly change: Change;
+  readonly sealed: Uint8Array;
+  readonly entry: Entry | undefined;
+}
+
+const NO_VALUE = new Uint8Array(0);
+
+export class JournalFiles implements Disposable {
+  readonly entries = new Entries();
+  /** The oldest first. Changes are appended to the last one. */
+  #segments: Segment[] = [];
+  /** The last file. There is none before the first change. */
+  #file: GrowingFile | undefined;
+  #waiting: Waiting[] = [];
+  #nextSerial = 0;
+  #failure: unknown;
+  #isClosed = false;
+
+  /** Reads the lists of all files, and clears away what a crash has left. Throws `FILE`, and changes nothing then. */
+  constructor(
+    readonly folder: GrowingFolder,
+    readonly seals: Seals,
+    /** After so many bytes the next file begins. */
+    readonly fullBytes: number,
+  ) {
+    const { used, replaced } = findSegments(folder);
+    for (const [index, segment] of used.entries()) this.#read(segment, index === used.length - 1);
+    this.entries.sort();
+    const last = used.at(-1);
+    if (last === undefined) return;
+    const file = folder.open(last.name);
+    try {
+      // This also makes durable what a killed process has written and not synced.
+      file.cut(last.length);
+      for (const { name } of replaced) folder.remove(name);
+    } catch (error) {
+      file[Symbol.dispose]();
+      throw error;
+    }
+    this.#file = file;
+  }
+
+  #read(segment: Segment, isLast: boolean): void {
+    const before = this.#segments.at(-1);
+    for (const frame of new SegmentReader(this.folder, this.seals, segment).frames(isLast)) {
+      const isFirst = segment.length === 0;
+      if (isFirst && !segment.isCompact && before?.isCompact === false && before.length !== frame.follows)
+        throw damaged(this.folder, before.name, 'has lost its end');
+      let at = frame.values;
+      for (const change of frame.changes) {
+        this.entries.take(change, segment, at);
+        at += change.length;
+      }
+      this.#nextSerial = Math.max(this.#nextSerial, frame.nextSerial);
+      segment.length = frame.end;
+    }
+    this.#segments.push(segment);
+  }
+
+  get segments(): readonly Segment[] {
+    return this.#segments;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** The value of an entry. Throws `FILE` when it is damaged. */
+  read(shelf: string, key: string, { serial, segment, at, length }: Entry): Uint8Array {
+    invariant(!this.#isClosed, 'a closed journal was used');
+    const sealed = typeof at === 'number' ? this.folder.read(segment.name, at, length) : at;
+    const value = this.seals.openValue({ shelf, key, serial }, sealed);
+    if (value === undefined) throw damaged(this.folder, segment.name, `is damaged at byte ${at}`);
+    return value;
+  }
+
+  /** Makes a change, which the next sync writes. Without a `value` it deletes. Without an `order` the key is new. */
+  change(shelf: string, key: string, value: Uint8Array | undefined, until: number, order?: number): void {
+    this.#guarded(() => {
+      if (this.#file === undefined || this.#file.length >= this.fullBytes) this.beginNext();
+    });
+    const serial = this.#nextSerial++;
+    const sealed = value === undefined ? NO_VALUE : this.seals.sealValue({ shelf, key, serial }, value);
+    const change: Change = { shelf, key, serial, order: order ?? serial, until, length: sealed.length };
+    this.#waiting.push({ change, sealed, entry: this.entries.take(change, this.#segments.at(-1)!, sealed) });
+  }
+
+  /** Makes all changes durable. Throws `FILE` when it fails, and then always. */
+  sync(): void {
+    this.#guarded(() => {
+      // The frame of a running sync first: only one frame at a time can be torn.
+      this.#file?.sync();
+      if (this.#waiting.length > 0) this.#append().sync();
+    });
+  }
+
+  /** The same while the process goes on, or `undefined` when no change waits. Call it again only when it has settled. */
+  syncInBackground(): Promise<void> | undefined {
+    return this.#guarded(() => {
+      if (this.#waiting.length === 0) return undefined;
+      return this.#append()
+        .syncInBackground()
+        .catch((error: unknown) => {
+          this.#failure ??= error;
+          throw error;
+        });
+    });
+  }
+
+  /** Makes all changes durable, and begins a new file for the next ones. Throws like {@link sync}. */
+  beginNext(): void {
+    this.sync();
+    this.#guarded(() => {
+      const before = this.#segments.at(-1);
+      const number = (before?.last ?? 0) + 1;
+      const segment = new Segment(number, number, false);
+      const list = { follows: before?.length ?? 0, nextSerial: this.#nextSerial, changes: [] };
+      const frame = this.seals.sealFrame({ file: segment.name, offset: FILE_HEAD.length }, list, []);
+      this.folder.create(segment.name, Buffer.concat([FILE_HEAD, frame]));
+      const file = this.folder.open(segment.name);
+      this.#file?.[Symbol.dispose]();
+      this.#file = file;
+      segment.length = file.length;
+      this.#segments.push(segment);
+    });
+  }
+
+  /** Puts the file of `compact` in the place of the files of `group`. `placed` moves their entries. Throws like {@link sync}. */
+  replace(group: readonly Segment[], compact: Segment, staged: StagedFile, placed: () => void): void {
+    // The new file lacks values that later changes have made needless. Those changes must not be lost any more.
+    this.sync();
+    this.#guarded(() => {
+      staged.place();
+      placed();
+      this.#segments = this.#segments.toSpliced(this.#segments.indexOf(group[0]!), group.length, compact);
+      for (const { name } of group) if (name !== compact.name) this.folder.remove(name);
+    });
+  }
+
+  /** Appends the changes that wait as one frame. Returns the file, which the caller syncs at once. */
+  #append(): GrowingFile {
+    const [file, segment, waiting] = [this.#file!, this.#segments.at(-1)!, this.#waiting];
+    const list = { follows: 0, nextSerial: this.#nextSerial, changes: waiting.map(({ change }) => change) };
+    const values = waiting.map(({ sealed }) => sealed);
+    file.append(this.seals.sealFrame({ file: segment.name, offset: file.length }, list, values));
+    segment.length = file.length;
+    let at = file.length;
+    for (const { sealed, entry } of waiting.toReversed()) {
+      at -= sealed.length;
+      if (entry !== undefined) entry.at = at;
+    }
+    this.#waiting = [];
+    return file;
+  }
+
+  #guarded<T>(act: () => T): T {
+    if (this.#failure !== undefined) throw this.#failure;
+    invariant(!this.#isClosed, 'a closed journal was used');
+    try {
+      return act();
+    } catch (error) {
+      this.#failure ??= error;
+      throw error;
+    }
+  }
+
+  /** Closes the files as a kill would: changes that wait are lost. */
+  [Symbol.dispose](): void {
+    this.#isClosed = true;
+    this.#file?.[Symbol.dispose]();
+  }
+}

@@ -1,0 +1,170 @@
+/**
+ * The files of the journal, and how they are read. `journal-N` is the Nth file that was appended to. `journal-A-B` has what is
+ * still needed of the files A to B, in one frame. The last file is always one of the first kind. So the names show whether a file is
+ * missing, and which files a compaction has replaced.
+ */
+import { join } from 'node:path';
+import { MpcError } from '../../core/errors.js';
+import { displayPath, newerVersion } from '../files/files.js';
+import type { GrowingFolder } from '../files/growing-folder.js';
+import {
+  bufferOf,
+  FILE_HEAD,
+  FRAME_HEAD_BYTES,
+  FRAME_MARK,
+  frameHead,
+  JOURNAL_VERSION,
+  type List,
+  type Seals,
+} from './format.js';
+
+const DAMAGE_HINT =
+  'nothing was changed, and no key is affected: put the file back as it was; or stop the daemon and move all files ' +
+  'journal-* to another folder: the daemon then forgets its lasting requests, results, idempotency keys and kept messages';
+
+/** So many bytes are read at once. */
+const WINDOW_BYTES = 64 * 1024;
+
+/** A write that a power cut has torn lacks its end, or has zeros in place of some blocks. No whole frame has so many zeros. */
+const HOLE = new Uint8Array(12);
+
+const padded = (number: number): string => String(number).padStart(8, '0');
+
+/** A file of the journal. */
+export class Segment {
+  readonly name: string;
+  length = 0;
+  /** About how many of its bytes are not needed any more. */
+  unneeded = 0;
+
+  constructor(
+    readonly first: number,
+    readonly last: number,
+    readonly isCompact: boolean,
+  ) {
+    this.name = isCompact ? `journal-${padded(first)}-${padded(last)}` : `journal-${padded(first)}`;
+  }
+}
+
+/** A frame that was read. */
+export interface Frame extends List {
+  /** The offset of its first value in the file. */
+  readonly values: number;
+  readonly end: number;
+}
+
+export const damaged = (folder: GrowingFolder, name: string, what = 'is damaged'): MpcError =>
+  new MpcError('FILE', `${displayPath(join(folder.path, name))} ${what}`, { hint: DAMAGE_HINT });
+
+/** The files in use, the oldest first, and those that a compaction has replaced. Throws `FILE` when one is missing. */
+export function findSegments(folder: GrowingFolder): { used: Segment[]; replaced: Segment[] } {
+  const all = folder.list().flatMap((name) => {
+    const [, first, last] = /^journal-(\d+)(?:-(\d+))?$/.exec(name) ?? [];
+    const segment = new Segment(Number(first), Number(last ?? first), last !== undefined);
+    return first !== undefined && segment.name === name ? [segment] : [];
+  });
+  all.sort((a, b) => a.first - b.first || b.last - a.last || Number(b.isCompact) - Number(a.isCompact));
+  const used: Segment[] = [];
+  const replaced: Segment[] = [];
+  let next = 1;
+  const missing = (): MpcError => damaged(folder, new Segment(next, next, false).name, 'is missing');
+  for (const segment of all) {
+    if (segment.last < next) replaced.push(segment);
+    else if (segment.first !== next) throw missing();
+    else used.push(segment);
+    next = Math.max(next, segment.last + 1);
+  }
+  if (used.at(-1)?.isCompact) throw missing();
+  return { used, replaced };
+}
+
+/** Reads the frames of one file. All methods throw `FILE` when the file is damaged. */
+export class SegmentReader {
+  readonly #folder: GrowingFolder;
+  readonly #seals: Seals;
+  readonly #name: string;
+  readonly #length: number;
+  #window: Uint8Array = new Uint8Array(0);
+  #windowStart = 0;
+
+  constructor(folder: GrowingFolder, seals: Seals, { name }: Segment) {
+    this.#folder = folder;
+    this.#seals = seals;
+    this.#name = name;
+    this.#length = folder.lengthOf(name);
+  }
+
+  /**
+   * All frames, without reading their values. Only the last frame of the file that is appended to `mayBeTorn`: a frame is
+   * written when all earlier ones are durable. A torn frame is left out.
+   */
+  *frames(mayBeTorn: boolean): Generator<Frame> {
+    this.#checkHead();
+    let offset = FILE_HEAD.length;
+    do {
+      const frame = this.#frameAt(offset);
+      const isLast = frame?.end === this.#length;
+      if (frame === undefined || (mayBeTorn && isLast && !this.#hasValues(frame))) {
+        // A file is made with its first frame.
+        if (mayBeTorn && offset > FILE_HEAD.length && this.#isTorn(offset)) return;
+        throw damaged(this.#folder, this.#name, `is damaged at byte ${offset}, or belongs to another folder`);
+      }
+      yield frame;
+      offset = frame.end;
+    } while (offset < this.#length);
+  }
+
+  /** So many bytes from `offset` on, or fewer where the file ends. */
+  bytes(offset: number, length: number): Uint8Array {
+    const end = Math.min(offset + length, this.#length);
+    if (offset < this.#windowStart || end > this.#windowStart + this.#window.length) {
+      this.#window = this.#folder.read(this.#name, offset, Math.max(end - offset, WINDOW_BYTES));
+      this.#windowStart = offset;
+    }
+    return this.#window.subarray(offset - this.#windowStart, end - this.#windowStart);
+  }
+
+  #checkHead(): void {
+    const head = bufferOf(this.bytes(0, 32)).toString('latin1');
+    const version = Number(/^ecdsa-mpc journal ([1-9]\d*)\n/.exec(head)?.[1]);
+    if (version > JOURNAL_VERSION) throw newerVersion(join(this.#folder.path, this.#name));
+    if (version !== JOURNAL_VERSION) throw damaged(this.#folder, this.#name);
+  }
+
+  #frameAt(offset: number): Frame | undefined {
+    const head = frameHead(this.bytes(offset, FRAME_HEAD_BYTES));
+    if (head === undefined || offset + head.length > this.#length) return undefined;
+    const sealed = this.bytes(offset + FRAME_HEAD_BYTES, head.listEnd - FRAME_HEAD_BYTES);
+    const list = this.#seals.openList({ file: this.#name, offset }, head.length, sealed);
+    return list && { ...list, values: offset + head.listEnd, end: offset + head.length };
+  }
+
+  #hasValues({ changes, values }: Frame): boolean {
+    let offset = values;
+    return changes.every((change) => {
+      const sealed = this.bytes(offset, change.length);
+      offset += change.length;
+      return change.length === 0 || this.#seals.openValue(change, sealed) !== undefined;
+    });
+  }
+
+  /** Whether the file from `offset` on is what a crash leaves of one write. */
+  #isTorn(offset: number): boolean {
+    const rest = bufferOf(this.bytes(offset, this.#length - offset));
+    for (let at = rest.indexOf(FRAME_MARK, 1); at >= 0; at = rest.indexOf(FRAME_MARK, at + 1))
+      if (frameHead(rest.subarray(at)) !== undefined) return false;
+    const length = frameHead(rest)?.length;
+    if (length !== undefined && length !== rest.length) return length > rest.length;
+    // The first and the last block of a write may hold only a few of its bytes.
+    return rest.length < FRAME_HEAD_BYTES || rest.includes(bufferOf(HOLE)) || hasShortHole(rest, offset);
+  }
+}
+
+const BLOCK_BYTES = 512;
+
+/** Whether `rest`, which begins at `offset` of its file, has only zeros in its first or in its last block. */
+function hasShortHole(rest: Uint8Array, offset: number): boolean {
+  const inFirst = BLOCK_BYTES - (offset % BLOCK_BYTES);
+  const inLast = (offset + rest.length) % BLOCK_BYTES || BLOCK_BYTES;
+  return [rest.subarray(0, inFirst), rest.subarray(-inLast)].some((part) => part.every((byte) => byte === 0));
+}

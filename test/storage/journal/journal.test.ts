@@ -1,0 +1,274 @@
+/** The journal on a real disk: what it keeps, what it forgets, and what it says of damage. */
+import assert from 'node:assert/strict';
+import * as fs from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { z } from 'zod';
+import { Secret } from '#src/core/bytes.js';
+import { bytesField, naturalField } from '#src/core/codec.js';
+import type { MpcError } from '#src/core/errors.js';
+import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
+import { FILE_HEAD, FRAME_MARK } from '#src/storage/journal/format.js';
+import { COMPACTION_MILLIS, type JournalOptions } from '#src/storage/journal/journal.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import { temporaryFolder } from '../../support/storage/stored-keys.js';
+import { until } from '../../support/until.js';
+import { contentsOf, keyOfStore, notesOf, openJournal } from './journals.js';
+
+const FIRST = 'journal-00000001';
+
+function newFolder() {
+  const { folder, remove } = temporaryFolder();
+  after(remove);
+  const clock = new TestClock();
+  const disk = growingFolderOnDisk(folder);
+  const names = (): string[] => fs.readdirSync(folder).sort();
+  const read = (name: string): Buffer => fs.readFileSync(join(folder, name));
+  const open = (more?: Partial<JournalOptions>) => openJournal(disk, { clock, ...more });
+  return {
+    ...{ folder, disk, clock, names, read, open },
+    write: (name: string, bytes: Uint8Array) => fs.writeFileSync(join(folder, name), bytes, { mode: 0o600 }),
+    bytes: (): number => names().reduce((sum, name) => sum + read(name).length, 0),
+    /** Puts each key with a sync of its own. */
+    fill(keys: readonly string[], more?: Partial<JournalOptions>): void {
+      using journal = open(more);
+      for (const key of keys) {
+        notesOf(journal).put(key, `the note ${key}`);
+        journal.sync();
+      }
+    },
+    keys(): string[] {
+      using journal = open();
+      return contentsOf(journal).map(([key]) => key);
+    },
+    assertRefused(message: RegExp, more?: Partial<JournalOptions>): void {
+      const before = names().map((name) => [name, read(name)]);
+      assert.throws(() => open(more), { code: 'FILE', message, hint: /^nothing was changed/ });
+      assert.deepEqual(
+        names().map((name) => [name, read(name)]),
+        before,
+      );
+    },
+  };
+}
+
+/** The offsets of the frames of a file. */
+function framesOf(bytes: Buffer): number[] {
+  const offsets: number[] = [];
+  for (let at = bytes.indexOf(FRAME_MARK); at >= 0; at = bytes.indexOf(FRAME_MARK, at + 1)) offsets.push(at);
+  return offsets;
+}
+
+test('a journal that is never changed has no file and nothing to sync', async () => {
+  const { open, names } = newFolder();
+  using journal = open();
+  notesOf(journal).delete('a');
+  assert.deepEqual([contentsOf(journal), journal.syncInBackground()], [[], undefined]);
+  journal.sync();
+  await journal.compact();
+  assert.deepEqual(names(), []);
+});
+
+test('values are read back before a sync, after it, and after a restart; the disk shows none of them', async () => {
+  const { folder, open, read } = newFolder();
+  const schema = z.strictObject({
+    r: naturalField(256),
+    message: bytesField(2 ** 20),
+    to: z.string().optional(),
+  });
+  const value = { r: 2n ** 255n, message: new Uint8Array(2 ** 20).fill(65), to: undefined };
+  const live = Secret.live;
+  {
+    using journal = open();
+    const shelf = journal.shelf('payments', schema);
+    shelf.put('Zoë 💸', value);
+    notesOf(journal).put('Zoë 💸', 'another shelf');
+    assert.deepEqual(shelf.get('Zoë 💸'), value);
+    await journal.syncInBackground();
+    assert.deepEqual(shelf.get('Zoë 💸'), value);
+    assert.throws(() => shelf.put('\ud800', value), { code: 'BUG' });
+  }
+  assert.equal(Secret.live, live);
+  using journal = open();
+  assert.deepEqual(journal.shelf('payments', schema).get('Zoë 💸'), value);
+  assert.deepEqual(contentsOf(journal), [['Zoë 💸', 'another shelf']]);
+  assert.throws(() => journal.shelf('notes', schema).get('Zoë 💸'), { code: 'FILE', message: /cannot read/ });
+  for (const text of ['AAAAAAAA', 'Zoë', 'payments', 'another shelf']) assert.ok(!read(FIRST).includes(text));
+  assert.equal(fs.statSync(join(folder, FIRST)).mode & 0o777, 0o600);
+});
+
+test('keys keep the order of their first puts through compactions and restarts', async () => {
+  const { open, clock, keys } = newFolder();
+  {
+    using journal = open({ fullBytes: 200 });
+    const notes = notesOf(journal);
+    notes.put('expired', 'first', clock.now().getTime() + 1);
+    for (const key of ['changed', 'deleted', 'kept']) notes.put(key, 'first');
+    journal.sync();
+    clock.pass(1);
+    notes.delete('deleted');
+    for (const key of ['deleted', 'expired', 'changed']) notes.put(key, 'second');
+    journal.sync();
+    assert.deepEqual(notes.keys(), ['changed', 'kept', 'deleted', 'expired']);
+  }
+  assert.deepEqual(keys(), ['changed', 'kept', 'deleted', 'expired']);
+  {
+    using journal = open();
+    await journal.compact();
+  }
+  assert.deepEqual(keys(), ['changed', 'kept', 'deleted', 'expired']);
+});
+
+test('expired and deleted values leave the disk within an hour, by themselves, and small files are joined', async () => {
+  const { open, clock, names, bytes } = newFolder();
+  using journal = open();
+  const notes = notesOf(journal);
+  const long = 'x'.repeat(10_000);
+  for (let hour = 0; hour < 5; hour += 1) {
+    notes.put(`kept ${hour}`, 'for ever');
+    notes.put('deleted', long);
+    notes.put('result', long, new Date(clock.now().getTime() + 1.5 * COMPACTION_MILLIS));
+    journal.sync();
+    notes.delete('deleted');
+    for (const most of [12_000, 2_000]) {
+      assert.ok(bytes() > most && notes.has('result'));
+      clock.pass(COMPACTION_MILLIS);
+      await until(() => names().length === 2 && bytes() < most, 'a compaction');
+      await journal.compact();
+    }
+    assert.deepEqual([notes.has('result'), notes.get('result')], [false, undefined]);
+  }
+  assert.equal(contentsOf(journal).filter(([, note]) => note === 'for ever').length, 5);
+});
+
+test('a daemon that never runs for an hour compacts, too, and so does one that writes much', async () => {
+  const { open, clock, names, fill } = newFolder();
+  fill(['a', 'a']);
+  using journal = open({ fullBytes: 1_000 });
+  clock.pass(60_000);
+  await until(() => names()[0] === `${FIRST}-00000001`, 'a compaction after the start');
+  await journal.compact();
+  for (let count = 0; count < 6; count += 1) {
+    notesOf(journal).put('a', 'x'.repeat(1_000));
+    journal.sync();
+  }
+  await until(() => names().length <= 3, 'a compaction without a timer');
+  await journal.compact();
+});
+
+test('a compaction that cannot write warns, and the journal goes on', async () => {
+  const { disk, clock } = newFolder();
+  const warnings: MpcError[] = [];
+  const { stage } = growingFolderOnDisk(join(disk.path, 'no such folder'));
+  using journal = openJournal({ ...disk, stage }, { clock, warn: (error) => warnings.push(error) });
+  for (const note of ['first', 'second']) notesOf(journal).put('a', note);
+  await journal.compact();
+  clock.pass(COMPACTION_MILLIS);
+  await until(() => warnings.length === 2, 'a second try');
+  notesOf(journal).put('b', 'third');
+  journal.sync();
+  assert.deepEqual(contentsOf(journal), [
+    ['a', 'second'],
+    ['b', 'third'],
+  ]);
+});
+
+test('a last write that is torn anywhere, or has a hole, is cut off', () => {
+  const { fill, read, write, keys } = newFolder();
+  fill(['a', 'b']);
+  const whole = read(FIRST);
+  const last = framesOf(whole).at(-1)!;
+  const torn = [1, 15, 16, 50, whole.length - last - 1].flatMap((kept) => [
+    whole.subarray(0, last + kept),
+    ...(kept > 50 ? [] : [Buffer.from(whole).fill(0, last + kept)]),
+  ]);
+  for (const bytes of [...torn, Buffer.from(whole).fill(0, last, last + 40)]) {
+    write(FIRST, bytes);
+    fill(['c']);
+    assert.deepEqual(keys(), ['a', 'c']);
+  }
+});
+
+test('no changed byte goes unnoticed, and nothing is cut off because of it', () => {
+  const { fill, read, write, open } = newFolder();
+  fill(['a', 'b']);
+  const whole = read(FIRST);
+  for (let at = 0; at < whole.length; at += 1) {
+    const changed = Buffer.from(whole);
+    changed[at]! ^= 0x40;
+    write(FIRST, changed);
+    const readAll = (): void => {
+      using journal = open();
+      contentsOf(journal);
+    };
+    assert.throws(
+      readAll,
+      { code: 'FILE', message: /journal-00000001 is damaged/, hint: /move all files/ },
+      `${at}`,
+    );
+    assert.deepEqual(read(FIRST), changed);
+  }
+});
+
+test('frames that are dropped, swapped, repeated or wiped in the middle are noticed, and so are swapped values', () => {
+  const { fill, read, write, open, assertRefused } = newFolder();
+  fill(['a', 'b', 'c']);
+  const whole = read(FIRST);
+  const offsets = framesOf(whole);
+  const frames = offsets.map((at, index) => whole.subarray(at, offsets[index + 1]));
+  const [start, a, b, c] = frames as [Buffer, Buffer, Buffer, Buffer];
+  for (const changed of [
+    [start, a, c],
+    [start, b, a, c],
+    [start, a, b, c, a],
+    [start, a, Buffer.alloc(b.length), c],
+    [],
+  ]) {
+    write(FIRST, Buffer.concat([FILE_HEAD, ...changed]));
+    assertRefused(/is damaged at byte/);
+  }
+  write(FIRST, Buffer.concat([FILE_HEAD, start, a.subarray(0, -39), b.subarray(-39), b, c]));
+  using journal = open();
+  assert.throws(() => notesOf(journal).get('a'), { code: 'FILE', message: /is damaged at byte/ });
+  assert.equal(notesOf(journal).get('b'), 'the note b');
+});
+
+test('a file that is missing, shortened, of another folder or of a newer version is refused', async () => {
+  const { folder, fill, read, write, open, names, keys, assertRefused } = newFolder();
+  fill(['a', 'b', 'c'], { fullBytes: 100 });
+  const without = (name: string, check: () => void): void => {
+    const bytes = read(name);
+    fs.rmSync(join(folder, name));
+    check();
+    write(name, bytes);
+  };
+  for (const name of names().slice(0, -1))
+    without(name, () => assertRefused(new RegExp(`${name} is missing`)));
+  const whole = read(FIRST);
+  for (const [bytes, message] of [
+    [whole.subarray(0, framesOf(whole)[1]), /00001 has lost its end/],
+    [whole.subarray(0, -1), /00001 is damaged/],
+    [read('journal-00000002'), /00001 is damaged/],
+    [Buffer.from('ecdsa-mpc journal 2\n'), /newer version/],
+  ] as const)
+    without(FIRST, () => {
+      write(FIRST, bytes);
+      assertRefused(message);
+    });
+  assertRefused(/belongs to another folder/, { deriveKey: keyOfStore('bob') });
+  assert.deepEqual(keys(), ['a', 'b', 'c']);
+  {
+    using journal = open();
+    await journal.compact();
+  }
+  without('journal-00000003', () => assertRefused(/00003 is missing/));
+});
+
+test('each store and each purpose has a key of its own', () => {
+  using one = Keystore.inMemory('alice');
+  using other = Keystore.inMemory('alice');
+  const keys = [one.deriveKey('a'), one.deriveKey('a'), one.deriveKey('b'), other.deriveKey('a')];
+  assert.equal(new Set(keys.map((key) => key.toBigint())).size, 3);
+  for (const key of keys) key.dispose();
+});

@@ -1,0 +1,33 @@
+/** Journals for tests, with small files and a clock of the test. */
+import { createHash } from 'node:crypto';
+import { setImmediate as turn } from 'node:timers/promises';
+import { z } from 'zod';
+import { Secret } from '#src/core/bytes.js';
+import type { GrowingFolder } from '#src/storage/files/growing-folder.js';
+import { Journal, type JournalOptions, type Shelf } from '#src/storage/journal/journal.js';
+import { TestClock } from '../../support/daemons/clock.js';
+
+export const keyOfStore =
+  (store: string): JournalOptions['deriveKey'] =>
+  (purpose) =>
+    Secret.own(createHash('sha256').update(`${store} ${purpose}`).digest());
+
+export const openJournal = (folder: GrowingFolder, more: Partial<JournalOptions> = {}): Journal =>
+  Journal.open({
+    folder,
+    deriveKey: keyOfStore('alice'),
+    clock: new TestClock(),
+    pause: () => turn(),
+    warn: (error) => {
+      throw error;
+    },
+    ...more,
+  });
+
+export const notesOf = (journal: Journal): Shelf<string> => journal.shelf('notes', z.string());
+
+/** The keys and values of the shelf of notes, in its order. */
+export function contentsOf(journal: Journal): [string, string | undefined][] {
+  const notes = notesOf(journal);
+  return notes.keys().map((key) => [key, notes.get(key)]);
+}

@@ -1,0 +1,78 @@
+/** The folder of a journal in memory, on a machine whose power can be cut. */
+import type { GrowingFile, GrowingFolder } from '#src/storage/files/growing-folder.js';
+
+export interface MachineOfFolder {
+  /** Makes one change of the disk. Throws if the machine ends, before or after the change. */
+  readonly write: (change: () => void) => void;
+  /** Resolves when the disk has had time for a sync. */
+  readonly later: () => Promise<void>;
+}
+
+export class FolderInMemory {
+  /** How many bytes a power cut leaves for sure, of each file that has more. */
+  readonly #durable = new Map<string, number>();
+
+  /** No array in `files` is ever changed, so a copy of the map is an image of the disk. */
+  constructor(readonly files = new Map<string, Uint8Array>()) {}
+
+  /** Takes away some of the bytes that were not synced: as many as `below` says, of one more than there are. */
+  cutPower(below: (bound: number) => number): void {
+    for (const [name, durable] of this.#durable) {
+      const bytes = this.files.get(name);
+      if (bytes) this.files.set(name, bytes.subarray(0, bytes.length - below(bytes.length - durable + 1)));
+    }
+    this.#durable.clear();
+  }
+
+  /** The folder, as one process sees it. */
+  on(machine: MachineOfFolder): GrowingFolder {
+    const { files } = this;
+    const create = (name: string, contents: Uint8Array): void =>
+      machine.write(() => files.set(name, contents));
+    return {
+      path: 'disk',
+      list: () => [...files.keys()],
+      lengthOf: (name) => files.get(name)!.length,
+      read: (name, offset, length) => Uint8Array.from(files.get(name)!.subarray(offset, offset + length)),
+      create,
+      open: (name) => this.#open(name, machine),
+      stage: async (name, contents) => {
+        await machine.later();
+        return { place: () => create(name, contents), [Symbol.dispose]: () => {} };
+      },
+      remove: (name) => machine.write(() => files.delete(name)),
+    };
+  }
+
+  #open(name: string, { write, later }: MachineOfFolder): GrowingFile {
+    const { files } = this;
+    const durable = this.#durable;
+    const length = (): number => files.get(name)?.length ?? 0;
+    const sync = (upTo: number): void => {
+      if (upTo > (durable.get(name) ?? upTo))
+        write(() => (upTo === length() ? durable.delete(name) : durable.set(name, upTo)));
+    };
+    return {
+      get length(): number {
+        return length();
+      },
+      append: (bytes) =>
+        write(() => {
+          if (!durable.has(name)) durable.set(name, length());
+          files.set(name, Buffer.concat([files.get(name)!, bytes]));
+        }),
+      sync: () => sync(length()),
+      syncInBackground: async () => {
+        const upTo = length();
+        await later();
+        sync(upTo);
+      },
+      cut: (kept) =>
+        write(() => {
+          files.set(name, files.get(name)!.subarray(0, kept));
+          durable.delete(name);
+        }),
+      [Symbol.dispose]: () => {},
+    };
+  }
+}
