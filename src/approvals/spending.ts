@@ -1,7 +1,7 @@
 /**
  * What this daemon has co-signed in the last 24 hours by each rule with a limit per day. An amount is written to the state
- * folder before a share of its signature leaves, and survives restarts. It is taken back only when the signing has failed and
- * no share has left: otherwise somebody may have the signature.
+ * folder before a share of its signature leaves, and survives restarts. It is taken back only when the signing has failed, or
+ * was cut off, and no share has left: otherwise somebody may have the signature.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -15,7 +15,7 @@ import type { Count } from './rules.js';
 
 export const SPENDING_FILE = 'spending.json';
 const MAX_BYTES = 16 * 1024 * 1024;
-const VERSION = 2;
+const VERSION = 3;
 
 const DAY_MILLIS = 24 * 60 * 60 * 1000;
 /** Amounts of so many milliseconds are one entry, which counts until all of it is 24 hours old. */
@@ -33,8 +33,18 @@ const entrySchema = z.strictObject({
 });
 type Entry = Readonly<z.output<typeof entrySchema>>;
 
+/** What one request has added to an entry. */
+const additionSchema = entrySchema.extend({ id: z.string() });
+type Addition = Readonly<z.output<typeof additionSchema>>;
+
 /** The file in the state folder. */
-export const spendingSchema = z.strictObject({ version: z.literal(VERSION), entries: z.array(entrySchema) });
+export const spendingSchema = z.strictObject({
+  version: z.literal(VERSION),
+  entries: z.array(entrySchema),
+  /** The parts of `entries` whose record `signing` was not in the audit log yet when the file was written. */
+  unrecorded: z.array(additionSchema),
+});
+const secondSchema = z.strictObject({ version: z.literal(2), entries: z.array(entrySchema) });
 const firstSchema = z.strictObject({
   version: z.literal(1),
   entries: z.array(entrySchema.omit({ asset: true, conditions: true })),
@@ -91,8 +101,8 @@ function spentIn(entries: readonly Entry[], policy: ApprovalPolicy, rule: string
   return sumOf(entries.filter(counts).map(({ amount }) => amount));
 }
 
-/** `entries` with the amount of `entry` added (`sign` 1) or taken away (−1). */
-function changed(entries: readonly Entry[], entry: Entry, sign: bigint): readonly Entry[] {
+/** `entries` with an amount added (`sign` 1) or taken away (−1). */
+function changed(entries: readonly Entry[], { id: _, ...entry }: Addition, sign: bigint): readonly Entry[] {
   const isSame = ({ rule, asset, conditions, until }: Entry): boolean =>
     rule === entry.rule && asset === entry.asset && conditions === entry.conditions && until === entry.until;
   const units = unitsOf(entries.find(isSame)?.amount ?? '0') + sign * unitsOf(entry.amount);
@@ -102,19 +112,38 @@ function changed(entries: readonly Entry[], entry: Entry, sign: bigint): readonl
 
 /** Amounts that have been counted. */
 export interface Counted {
-  /** Takes the amounts back, because no share has left. If that cannot be written, they stay counted. Call it at most once. */
-  readonly takeBack: () => void;
+  /** The records `signing` of the requests are on the disk. */
+  readonly recorded: () => void;
+  /**
+   * Takes the amounts back, because no share has left, but those of the requests that `isKept`. If that cannot be written, they
+   * stay counted. Call it at most once.
+   */
+  readonly takeBack: (isKept?: (id: string) => boolean) => void;
+}
+
+/** The amount of the request `id`. */
+export interface RequestCount extends Count {
+  readonly id: string;
 }
 
 export class Spending {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
   #entries: readonly Entry[];
+  readonly #unrecorded = new Set<Addition>();
 
-  /** Throws `FILE` when the file in the state folder cannot be read. */
-  constructor(folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
+  /**
+   * Throws `FILE` when the file in the state folder cannot be read. `isUnsigned` tells whether the audit log has a request open
+   * without a record `signing`. The amount of such a request is taken back: the request counts again if it is signed.
+   */
+  constructor(
+    folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>,
+    isUnsigned: (id: string) => boolean = () => false,
+  ) {
     this.#folder = folder;
     const bytes = folder.read(SPENDING_FILE, MAX_BYTES, HINT);
-    this.#entries = bytes === undefined ? [] : entriesIn(new TextDecoder().decode(bytes), folder.path);
+    const file = bytes && fileIn(new TextDecoder().decode(bytes), folder.path);
+    this.#entries = file?.entries ?? [];
+    if (file?.version === VERSION) this.#takeBack(file.unrecorded.filter(({ id }) => isUnsigned(id)));
   }
 
   /** What counts for `rule` of the 24 hours before `now`, as a decimal number. */
@@ -131,29 +160,40 @@ export class Spending {
   }
 
   /** Counts amounts, durably. Throws `FILE` when they cannot be written; then nothing is counted, and nothing must be signed. */
-  count(policy: ApprovalPolicy, counts: readonly Count[], now: Date): Counted {
+  count(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): Counted {
     if (counts.length === 0) return NOTHING_COUNTED;
     const until = (Math.floor(now.getTime() / SLOT_MILLIS) + 1) * SLOT_MILLIS;
-    const added = counts.map(({ rule, amount }): Entry => {
+    const added = counts.map(({ id, rule, amount }): Addition => {
       const { asset, conditions } = accountOf(policy, rule);
-      return { rule, asset, conditions, until, amount };
+      return { id, rule, asset, conditions, until, amount };
     });
-    const change = (entries: readonly Entry[], sign: bigint): void =>
-      this.#write(added.reduce((all, entry) => changed(all, entry, sign), entries));
-    change(this.#since(now), 1n);
+    const entries = added.reduce((all, each) => changed(all, each, 1n), this.#since(now));
+    this.#write(entries, [...this.#unrecorded, ...added]);
+    for (const each of added) this.#unrecorded.add(each);
+    const forget = (): void => {
+      for (const each of added) this.#unrecorded.delete(each);
+    };
     return {
-      takeBack: () => {
-        try {
-          change(this.#entries, -1n);
-        } catch (error) {
-          if (!(error instanceof MpcError)) throw error;
-        }
+      recorded: forget,
+      takeBack: (isKept = () => false) => {
+        forget();
+        this.#takeBack(added.filter(({ id }) => !isKept(id)));
       },
     };
   }
 
-  #write(entries: readonly Entry[]): void {
-    const text = `${JSON.stringify({ version: VERSION, entries })}\n`;
+  #takeBack(added: readonly Addition[]): void {
+    if (added.length === 0) return;
+    const entries = added.reduce((all, each) => changed(all, each, -1n), this.#entries);
+    try {
+      this.#write(entries, [...this.#unrecorded]);
+    } catch (error) {
+      if (!(error instanceof MpcError)) throw error;
+    }
+  }
+
+  #write(entries: readonly Entry[], unrecorded: readonly Addition[]): void {
+    const text = `${JSON.stringify({ version: VERSION, entries, unrecorded })}\n`;
     this.#folder.replace(SPENDING_FILE, new TextEncoder().encode(text));
     this.#entries = entries;
   }
@@ -164,15 +204,17 @@ export class Spending {
   }
 }
 
-export const NOTHING_COUNTED: Counted = { takeBack: () => {} };
+export const NOTHING_COUNTED: Counted = { recorded: () => {}, takeBack: () => {} };
 
 const HINT = 'restore the file; without it the limits per day begin anew';
 
-function entriesIn(text: string, folder: string): readonly Entry[] {
+const anyVersion = z.union([spendingSchema, secondSchema, firstSchema]);
+
+function fileIn(text: string, folder: string): z.output<typeof anyVersion> {
   const path = `${folder}/${SPENDING_FILE}`;
   const json = jsonIn(text, path);
-  const file = z.union([spendingSchema, firstSchema]).safeParse(json);
-  if (file.success) return file.data.entries;
+  const file = anyVersion.safeParse(json);
+  if (file.success) return file.data;
   if (Number((json as { version?: unknown } | undefined)?.version) > VERSION) throw newerVersion(path);
   throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
 }

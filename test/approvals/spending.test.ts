@@ -15,7 +15,7 @@ after(() => rmSync(path, { recursive: true }));
 
 const at = (time: string): Date => new Date(`2026-03-${time}Z`);
 const NOW = at('02T10:00');
-const payment = (amount: string, rule = 'payments') => ({ rule, amount, perDay: '1000' });
+const payment = (amount: string, rule = 'payments', id = 'one') => ({ id, rule, amount, perDay: '1000' });
 
 const ETH = { operation: 'sign', chain: 1, asset: 'ETH', perDay: '1000', approvals: 0 };
 const RULES: Readonly<Record<string, object | undefined>> = {
@@ -117,6 +117,32 @@ test('what is taken back counts no more, and the rest stays', () => {
   assert.deepEqual(sums(new Spending(folder), policy), ['payments 4']);
 });
 
+test('a file of version 2 opens', () => {
+  const folder = folderInMemory();
+  const entries = [{ rule: 'payments', asset: '1 ETH', conditions: '', until: NOW.getTime(), amount: '7' }];
+  folder.replace(SPENDING_FILE, new TextEncoder().encode(JSON.stringify({ version: 2, entries })));
+  new Spending(folder, () => true).count(policy, [payment('1')], NOW);
+  assert.deepEqual(sums(new Spending(folder), policy), ['payments 8']);
+});
+
+test('a start takes back, once, what was counted for requests whose signing was not recorded', () => {
+  const folder = folderInMemory();
+  const spending = new Spending(folder);
+  spending.count(policy, [payment('1', 'payments', 'recorded')], NOW).recorded();
+  spending.count(policy, [payment('2', 'payments', 'cut off'), payment('4', 'payments', 'signed')], NOW);
+  spending.count(policy, [payment('8', 'payments', 'also cut off')], NOW);
+  const isUnsigned = (id: string): boolean => id !== 'signed';
+  for (const start of ['first', 'second'])
+    assert.deepEqual(sums(new Spending(folder, isUnsigned), policy), ['payments 5'], start);
+});
+
+test('of the amounts of one session, some can stay while the others are taken back', () => {
+  const folder = folderInMemory();
+  const counts = [payment('1', 'payments', 'kept'), payment('2')];
+  new Spending(folder).count(policy, counts, NOW).takeBack((id) => id === 'kept');
+  assert.deepEqual(sums(new Spending(folder, () => true), policy), ['payments 1']);
+});
+
 test('what cannot be written is not counted, nor taken back', () => {
   const folder = folderInMemory();
   let isFull = false;
@@ -145,7 +171,7 @@ test('a file that cannot be read is no empty one', () => {
   };
   refused('', /spending\.json is damaged$/);
   refused(sound.slice(0, -10), /is damaged$/);
-  refused(sound.replace('"version":2', '"version":3'), /newer version/);
+  refused(sound.replace('"version":3', '"version":4'), /newer version/);
 });
 
 test('amounts are judged together', () => {

@@ -52,7 +52,7 @@ export class PolicyApprovals {
     this.people = new People(context, folder);
     // The file may have been changed while no daemon ran.
     if (this.file.policy !== undefined) this.people.begin(this.file.policy);
-    this.#spending = new Spending(folder);
+    this.#spending = new Spending(folder, (id) => context.audit.unfinished().get(id)?.hasBegun === false);
     this.#waiting = waiting;
     const state: PolicyState = { file: this.file, people: this.people, policy: () => this.#policy() };
     this.#decisions = new OpenDecisions(context, state);
@@ -206,22 +206,27 @@ export class PolicyApprovals {
    * `DISAGREEMENT` unless all requests are still allowed.
    */
   confirm(requests: readonly ApprovalRequest[], isSigning = false): Counted {
-    for (const { id } of requests) {
-      const rejection = this.rejection(id);
-      if (rejection !== undefined) throw refused(`${rejection.approval.person} has rejected the request`);
-    }
+    this.checkNotStopped(requests);
     if (!this.isInForce) return NOTHING_COUNTED;
     const counts = requests.flatMap((request) => {
       if (this.#isMisread(this.#decisions.of(request.id))) throw refused(MISREAD);
       const judgement = this.judge(request);
       if (judgement.decision !== 'approved') throw notAnyMore(whyNot(judgement));
-      return judgement.count ?? [];
+      return judgement.count === undefined ? [] : [{ ...judgement.count, id: request.id }];
     });
     const [policy, now] = [this.#policy(), this.#context.clock.now()];
     // Also before the session: then the requests that fit can run again without the others.
     if (!this.#spending.allows(policy, counts, now))
       throw notAnyMore('the amount would exceed a limit per day');
     return isSigning ? this.#spending.count(policy, counts, now) : NOTHING_COUNTED;
+  }
+
+  /** Throws `DISAGREEMENT` if a person has rejected one of the requests. A share that is sent again passes only this check. */
+  checkNotStopped(requests: readonly Pick<ApprovalRequest, 'id'>[]): void {
+    for (const { id } of requests) {
+      const rejection = this.rejection(id);
+      if (rejection !== undefined) throw refused(`${rejection.approval.person} has rejected the request`);
+    }
   }
 
   [Symbol.dispose](): void {

@@ -100,6 +100,7 @@ export async function runOperation(
           for (const event of signingRecords(requests, shares)) record(event);
           released();
           await context.synced();
+          counted.recorded();
         },
         emit,
         clock: context.clock,

@@ -61,9 +61,16 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a damaged file is an empty one',
     file: 'approvals/spending',
-    edits: [['return file.data.entries;', 'return file.data.entries; return [];']],
+    edits: [['return file.data;', 'return file.data; return { version: 2, entries: [] };']],
     test: 'approvals/spending',
     named: 'a file that cannot be read',
+  },
+  {
+    name: 'a start takes back the amounts of signed requests',
+    file: 'approvals/spending',
+    edits: [['file.unrecorded.filter(({ id }) => isUnsigned(id))', 'file.unrecorded']],
+    test: 'approvals/spending',
+    named: 'a start takes back',
   },
   {
     name: 'requests of one session are not summed',
