@@ -92,16 +92,37 @@ export function reserveItems(items: readonly SigningItem[]): ReservedItems {
     dispose();
     throw error;
   }
-  const descriptor = items.flatMap(({ digest, publicKey }, b) => [
-    [`digest ${b + 1}`, toHex(digest)],
-    [`public key ${b + 1}`, toHex(publicKey.toBytes())],
-    [`presignature ${b + 1}`, names[b]!],
-  ]);
+  const descriptor = items.flatMap((item, b) => itemTerms(item, b, names[b]!));
   return { items: reserved, descriptor: Object.fromEntries(descriptor), [Symbol.dispose]: dispose };
 }
 
-export interface SignInput {
-  readonly reserved: ReservedItems;
+const itemTerms = (
+  { digest, publicKey }: Pick<SigningItem, 'digest' | 'publicKey'>,
+  b: number,
+  presignature: string,
+): readonly (readonly [string, string])[] => [
+  [`digest ${b + 1}`, toHex(digest)],
+  [`public key ${b + 1}`, toHex(publicKey.toBytes())],
+  [`presignature ${b + 1}`, presignature],
+];
+
+/** This party's share of one signature: (w_i, u'_i), which fit only the re-randomised nonce point R' and one digest. */
+export interface SignatureShare extends Partial {
+  readonly R: Point;
+}
+
+/** The store of a party whose shares must outlast the session. Nothing leaves the party until a promise resolves. */
+export interface ShareKeeper {
+  /**
+   * Called with the new shares before `ready` leaves: so no signer's share leaves before all signers have stored theirs.
+   * Resolves to whether all of the shares are stored.
+   */
+  readonly made: (shares: readonly SignatureShare[]) => Promise<boolean> | undefined;
+  /** Called at a receiver, before the other signers hear that it has the signatures. */
+  readonly signed: (signatures: readonly Signature[]) => Promise<void> | undefined;
+}
+
+interface Delivery {
   /** The parties that get the signatures: members of the quorum. */
   readonly receivers: readonly PartyName[];
   /**
@@ -109,6 +130,18 @@ export interface SignInput {
    * them. They wait until it resolves. If it rejects, the session ends, and nobody has received anything.
    */
   readonly beforeShares?: (() => Promise<void> | undefined) | undefined;
+  readonly keeper?: ShareKeeper | undefined;
+}
+
+export interface SignInput extends Delivery {
+  readonly reserved: ReservedItems;
+}
+
+/** A signature of an earlier session, with the share that this party has stored for it. */
+export interface StoredItem extends Pick<SigningItem, 'digest' | 'publicKey'> {
+  readonly share: SignatureShare;
+  /** The name of the presignature that the share was made of. */
+  readonly presignature: Uint8Array;
 }
 
 const step = 'sign';
@@ -149,7 +182,7 @@ interface Nonce {
   readonly r: bigint;
 }
 
-/** This party's share of one signature. */
+/** What a receiver gets of a share. */
 interface Partial {
   readonly w: bigint;
   readonly u: bigint;
@@ -164,24 +197,67 @@ interface Partial {
  * signatures.
  */
 export async function sign(run: Run, input: SignInput): Promise<readonly Signature[] | undefined> {
-  const { reserved, receivers } = input;
+  const { reserved, keeper } = input;
   const { items } = reserved;
   const { curve, binding } = items[0]!.presignature;
   invariant(binding.quorum.join() === run.parties.join(), 'a presignature was used with another quorum');
+  const shares = rerandomise(run, curve, items).map((nonce, b) => {
+    const { w, u } = partialSignature(curve, items[b]!, nonce);
+    return { R: nonce.R, w, u };
+  });
+  reserved[Symbol.dispose]();
+  const storing = keeper?.made(shares);
+  return await exchangeShares(run, items, shares, input, storing !== undefined && (await storing));
+}
+
+/** The part of the descriptor of a session that sends stored shares: that of the first session, and every R'. */
+export const storedDescriptor = (items: readonly StoredItem[]): Descriptor =>
+  Object.fromEntries(
+    items.flatMap((item, b) => [
+      ...itemTerms(item, b, toHex(item.presignature)),
+      [`nonce point ${b + 1}`, toHex(item.share.R.toBytes())],
+    ]),
+  );
+
+/** As {@link sign}, but finishes an earlier session with the shares that were stored in it. No new share is made. */
+export function signAgain(
+  run: Run,
+  items: readonly StoredItem[],
+  delivery: Delivery,
+): Promise<readonly Signature[] | undefined> {
+  const { curve } = items[0]!.publicKey;
+  const signed = items.map(({ digest, publicKey }) => ({ publicKey, h: curve.mod(bytesToBigint(digest)) }));
+  const shares = items.map(({ share }) => share);
+  return exchangeShares(run, signed, shares, delivery, true);
+}
+
+/** What a signature is verified against. */
+type Signed = Pick<ReservedItem, 'publicKey' | 'h'>;
+
+/** The rounds of a signing session. `areStored`: the shares outlast the session. */
+async function exchangeShares(
+  run: Run,
+  items: readonly Signed[],
+  shares: readonly SignatureShare[],
+  input: Delivery,
+  areStored: boolean,
+): Promise<readonly Signature[] | undefined> {
+  const { receivers } = input;
+  const { curve } = items[0]!.publicKey;
   const rounds = signRoundsOf(curve, items.length);
   const otherReceivers = receivers.filter((name) => name !== run.self);
   const isReceiver = receivers.includes(run.self);
 
   // Round 1: no message of a round is returned before the hello echoes of all signers have been compared
-  const nonces = rerandomise(run, curve, items);
-  const digest = hash('nonce points', [run.sid, nonces.map(({ R }) => R.toBytes())]);
+  const digest = hash('nonce points', [run.sid, shares.map(({ R }) => R.toBytes())]);
   const ready = await run.exchange(rounds.ready, toEach(run.peers, { nonces: digest }));
   await run.check('nonce points', (peer) => equalBytes(ofPeer(ready, peer).nonces, digest));
 
-  // Round 2: the shares of the signatures
-  const own = items.map((item, b) => partialSignature(curve, item, nonces[b]!));
-  reserved[Symbol.dispose]();
-  await input.beforeShares?.();
+  // Round 2: the shares of the signatures. Stored shares that stay here count as used only when the others have come:
+  // until then this party can still sign with another quorum.
+  const own = shares.map(({ w, u }) => ({ w, u }));
+  const isUsedLate = areStored && otherReceivers.length === 0;
+  if (!isUsedLate) await input.beforeShares?.();
   throwIfAborted(run.signal);
   if (otherReceivers.length > 0) run.onFailure((failure) => undecided(otherReceivers, failure));
   const partials = await run.exchange(
@@ -189,9 +265,12 @@ export async function sign(run: Run, input: SignInput): Promise<readonly Signatu
     toEach(otherReceivers, { items: own }),
     isReceiver ? run.peers : [],
   );
+  if (isUsedLate) await input.beforeShares?.();
   const signatures = isReceiver
-    ? assemble(run, curve, items, nonces, [own, ...Array.from(partials.values(), (each) => each.items)])
+    ? assemble(run, curve, items, shares, [own, ...Array.from(partials.values(), (each) => each.items)])
     : undefined;
+  const storing = signatures && input.keeper?.signed(signatures);
+  if (storing !== undefined) await storing;
 
   // Round 3: receivers answer the other signers
   const answered = isReceiver ? run.peers.filter((peer) => !receivers.includes(peer)) : [];
@@ -232,10 +311,11 @@ export function partialSignature(
 function assemble(
   run: Run,
   curve: Curve,
-  items: readonly ReservedItem[],
-  nonces: readonly Nonce[],
+  items: readonly Signed[],
+  shares: readonly SignatureShare[],
   partials: readonly (readonly Partial[])[],
 ): Signature[] {
+  const nonces = shares.map(({ R }) => ({ R, r: curve.mod(R.x) }));
   const sumsOf = (part: keyof Partial): readonly bigint[] =>
     items.map((_, b) => curve.mod(partials.reduce((sum, of) => sum + of[b]![part], 0n)));
   const [w, u] = [sumsOf('w'), sumsOf('u')];

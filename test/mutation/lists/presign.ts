@@ -202,7 +202,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the presignature is not in the descriptor',
     file: 'protocol/sign',
-    edits: [['[`presignature ${b + 1}`, names[b]],', '']],
+    edits: [['[`presignature ${b + 1}`, presignature],', '']],
     test: 'protocol/known-answers/program',
     named: 'the program gives the known answers',
   },
@@ -237,7 +237,9 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'shares leave before they are recorded',
     file: 'protocol/sign',
-    edits: [['await input.beforeShares?.();', 'void input.beforeShares?.()?.catch(() => {});']],
+    edits: [
+      ['if (!isUsedLate) await input.beforeShares?.();', 'void input.beforeShares?.()?.catch(() => {});'],
+    ],
     test: 'protocol/sign',
     named: 'the caller records all items before any share leaves',
   },
