@@ -15,6 +15,7 @@ import type { PartyName } from '../../core/errors.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
 import type { KeyShare, Sharing } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
+import type { ShareKeeper, SignatureShare } from '../../protocol/sign.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { BackupContext, BackupTarget, MadeBackupFile } from '../backups/stored-backup.js';
 import type { PartyEvent } from '../events.js';
@@ -171,6 +172,10 @@ export interface SignInputs {
   readonly presigned?: (() => void) | undefined;
   /** Called before shares of signatures leave this party. The shares wait for the promise, and none leaves if it rejects. */
   readonly beforeShares?: ((facts: ShareFacts) => Promise<void>) | undefined;
+  /** Gives the store for the shares with these facts. Only daemons have this function. */
+  readonly keeperOf?: ((facts: ShareFacts) => ShareKeeper) | undefined;
+  /** The shares of an earlier attempt. The run finishes that attempt, and makes no share. */
+  readonly stored?: StoredSigning | undefined;
 }
 
 export interface BackupInputs {
@@ -212,6 +217,11 @@ export interface ShareFacts {
   readonly digests: readonly Uint8Array[];
   /** The names of the presignatures: the sids that they were made with. */
   readonly presignatures: readonly Uint8Array[];
+}
+
+/** This party's shares of one attempt, one for each digest. */
+export interface StoredSigning extends ShareFacts {
+  readonly shares: readonly SignatureShare[];
 }
 
 /** What a run returns, as far as the audit log records it. An operation may return more, for its result. */

@@ -15,8 +15,10 @@ import {
   MAX_ITEMS,
   reserveItems,
   type SigningItem,
+  signAgain,
   signRounds,
   sign as signSession,
+  storedDescriptor,
 } from '../../protocol/sign.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
@@ -36,7 +38,14 @@ import {
   partyField,
   refused,
 } from './fields.js';
-import type { KeyContext, KeyOutcome, OrderedOperation, ReadMessage, SignInputs } from './operation.js';
+import type {
+  KeyContext,
+  KeyOutcome,
+  OrderedOperation,
+  ReadMessage,
+  SignInputs,
+  StoredSigning,
+} from './operation.js';
 import { presignBatch, signersOf } from './presign.js';
 import { resultOf, sharingFields } from './results.js';
 
@@ -174,9 +183,11 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
   together: (requests) => ({ ...requests[0]!, items: requests.flatMap(({ items }) => items) }),
 
   run: (context, asked) =>
-    context.presignatures === undefined
-      ? signAtOnce(context, asked)
-      : signPrepared(context, context.presignatures, asked),
+    context.stored !== undefined
+      ? signStored(context, context.stored, asked)
+      : context.presignatures === undefined
+        ? signAtOnce(context, asked)
+        : signPrepared(context, context.presignatures, asked),
 };
 
 const receiversOf = (quorum: readonly PartyName[], receiver: string): PartyName[] =>
@@ -326,8 +337,9 @@ export async function signWith(
     session,
     name,
     beforeShares,
+    keeperOf,
     messages,
-  }: Pick<KeyContext & SignInputs, 'session' | 'name' | 'beforeShares' | 'messages'>,
+  }: Pick<KeyContext & SignInputs, 'session' | 'name' | 'beforeShares' | 'keeperOf' | 'messages'>,
   sharing: Sharing,
   presignatures: readonly Presignature[],
   asked: SignRequest,
@@ -341,7 +353,11 @@ export async function signWith(
     }
     const readings = messages ?? (await readItems(asked.items, sharing, session.cluster));
     const digests = readings.flatMap((reading) => reading.digests);
-    const items = digests.map(({ digest, path }, b) => itemOf(sharing, path, digest, presignatures[b]!));
+    const items = digests.map(({ digest, path }, b) => ({
+      presignature: presignatures[b]!,
+      digest,
+      ...keyAt(sharing, path),
+    }));
     // The presignatures are reserved before the hello names them: no other request can take them any more.
     using reserved = reserveItems(items);
     const facts = {
@@ -362,7 +378,12 @@ export async function signWith(
       terms: Object.assign(signingTerms(asked), reserved.descriptor),
     };
     const signatures: readonly Signature[] | undefined = await openSession(session, plan, (run) =>
-      signSession(run, { reserved, receivers, beforeShares: () => beforeShares?.(facts) }),
+      signSession(run, {
+        reserved,
+        receivers,
+        beforeShares: () => beforeShares?.(facts),
+        keeper: keeperOf?.(facts),
+      }),
     );
     return { sharing, receivers, signatures };
   } finally {
@@ -370,7 +391,35 @@ export async function signWith(
   }
 }
 
-function itemOf(sharing: Sharing, path: Path, digest: Uint8Array, presignature: Presignature): SigningItem {
-  if (path.length === 0) return { presignature, digest, publicKey: sharing.publicKey };
-  return { presignature, digest, ...deriveKey(rootKeyOf(sharing), path) };
+/**
+ * Finishes an earlier attempt with the shares that this party has stored in it. Throws `DISAGREEMENT` unless that attempt had
+ * the quorum, the receivers and the digests of `asked`. The shares need no share of the key, so they outlast a refresh.
+ */
+async function signStored(
+  { keys, session, name, beforeShares, keeperOf, messages = [] }: KeyContext & SignInputs,
+  stored: StoredSigning,
+  asked: SignRequest,
+): Promise<SignOutcome> {
+  const { key: keyId, quorum, receivers } = asked;
+  if (listOf(stored.quorum) !== listOf(quorum) || listOf(stored.receivers) !== listOf(receivers))
+    throw refused('the stored share of the signature is for another quorum or other receivers');
+  const digests = messages.flatMap((reading) => reading.digests);
+  if (digests.map(({ digest }) => toHex(digest)).join() !== stored.digests.map(toHex).join())
+    throw refused('the stored share of the signature is for other digests');
+  const { sharing } = inForce(keys.store.key(keyId)!);
+  const items = digests.map(({ digest, path }, b) => ({
+    digest,
+    publicKey: keyAt(sharing, path).publicKey,
+    share: stored.shares[b]!,
+    presignature: stored.presignatures[b]!,
+  }));
+  const rounds = signRounds(session.curve, items.length);
+  const terms = Object.assign(signingTerms(asked), storedDescriptor(items));
+  const plan = { id: name, operation: 'sign again', parties: quorum, keyId, rounds, terms };
+  const delivery = { receivers, beforeShares: () => beforeShares?.(stored), keeper: keeperOf?.(stored) };
+  const signatures = await openSession(session, plan, (run) => signAgain(run, items, delivery));
+  return { sharing: { ...sharing, epoch: stored.epoch }, receivers, signatures };
 }
+
+const keyAt = (sharing: Sharing, path: Path): Pick<SigningItem, 'publicKey' | 'offset'> =>
+  path.length === 0 ? { publicKey: sharing.publicKey } : deriveKey(rootKeyOf(sharing), path);
