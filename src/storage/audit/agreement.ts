@@ -1,9 +1,13 @@
 /**
  * Compares the logs of several parties. They must tell the same of each request, and each must know the requests that its
  * party took part in. A log that was cut, lost or copied too early lacks some: they are missing, which is not a fault.
+ *
+ * A request that names no quorum may have attempts with several. Each holder may be proposed another one. The signers of one
+ * attempt must agree, no party gives out shares in two attempts, and at most one attempt makes a signature.
  */
 import type { PartyName } from '../../core/errors.js';
-import type { AuditRecord } from './record.js';
+import { asciiJson } from '../../core/untrusted.js';
+import type { AuditEventOf, AuditRecord } from './record.js';
 import { difference, type Facts, factsOf, presignaturesOf } from './request-tracker.js';
 
 /** What is wrong, and where. Without `file` it concerns all logs. */
@@ -40,15 +44,29 @@ export interface Place {
 /** What became of a request at a party, as its log tells: it ended before the party gave out its share, or after that. */
 type Part = 'open' | 'ended' | 'shared' | 'shared, and failed';
 
+/** What the signers tell of one quorum's attempt. */
+interface Attempt {
+  facts: Facts;
+  /** The parties that have given out their shares in it. */
+  readonly signers: Set<PartyName>;
+}
+
 interface ToldRequest {
   facts: Facts;
+  /** Whom the messages pay or name, as far as logs record facts. */
+  payees?: Map<string, string>;
   /** Where it is told first. */
   readonly first: Place;
   /** When it is told last. */
   time: string;
   readonly parts: Map<PartyName, Part>;
-  /** Where the log of a signer says that there is a signature. */
+  /** Of a request that any quorum may sign. Otherwise `facts` tell of the only attempt. */
+  attempts?: Attempt[];
+  /** Where the log of a signer says that there is a signature, and of which attempt. */
   done?: Place;
+  signed?: Attempt | undefined;
+  /** Whether a holder was told that others have signed. */
+  isSignedByOthers?: boolean;
 }
 
 export class Agreement {
@@ -58,19 +76,26 @@ export class Agreement {
 
   /** Notes a record in the log of `party`. Returns in words what it does not agree with. */
   take(record: AuditRecord, party: PartyName, place: Place): string | undefined {
-    if (!('id' in record)) return undefined;
+    // Whoever rejects can name a request that nobody has made.
+    if (!('id' in record) || record.event === 'rejection') return undefined;
     const { id, time } = record;
-    const facts = comparableFacts(record);
     const told: ToldRequest = this.#requests.get(id) ?? { facts: {}, first: place, time, parts: new Map() };
     this.#requests.set(id, told);
-    const differs = difference(facts, told.facts);
+    if ('receiver' in record && record.receiver !== undefined) told.attempts ??= [];
+    const facts = comparableFacts(record, told);
+    const differs =
+      difference(facts, told.facts) ?? takePayees(record, told) ?? takeAttempt(record, party, told);
     told.facts = { ...facts, ...told.facts };
     if (time > told.time) told.time = time;
     const part = partAfter(record, told.parts.get(party));
     told.parts.set(party, part);
-    if (hasShared(part) && (record.event === 'done' || record.event === 'signed')) told.done = place;
+    if (record.event === 'done' && record.unneeded && told.facts.operation === 'sign')
+      told.isSignedByOthers = true;
+    const isDone = hasShared(part) && (record.event === 'done' || record.event === 'signed');
+    const twice = isDone ? takeSignature(told, party, place) : undefined;
     if (differs !== undefined)
       return `says of ${id}: ${differs}, as is told from line ${told.first.line} of ${told.first.file} on`;
+    if (twice !== undefined) return `tells of a second signature of ${id}: ${twice}`;
     if (record.event !== 'signing') return undefined;
     return presignaturesOf(record)
       .map((presignature) => this.#takeUse(presignature, id))
@@ -88,9 +113,7 @@ export class Agreement {
   signatures(): SignatureCounts {
     const shared = [...this.#requests].filter(([, told]) => isShared(told));
     const made = shared.filter(([, { done }]) => done !== undefined);
-    const confirmed = made.filter(([, told]) =>
-      quorumOf(told).every((name) => hasShared(told.parts.get(name))),
-    );
+    const confirmed = made.filter(([, told]) => signersOf(told).every((name) => hasSigned(told, name)));
     const undecided = shared.filter(([, told]) => told.done === undefined && mayBeSigned(told));
     return { made: made.length, confirmed: confirmed.length, undecided: undecided.map(([id]) => id) };
   }
@@ -100,12 +123,11 @@ export class Agreement {
     return [...this.#requests].flatMap(([id, told]) =>
       told.done === undefined
         ? []
-        : quorumOf(told)
-            .filter((name) => told.parts.get(name) === 'ended')
-            .map((name) => ({
-              ...told.done,
-              fault: `tells of a signature of ${id}, which ended before ${name} signed, as the log of ${name} says`,
-            })),
+        : signersOf(told).flatMap((name) => {
+            const denial = denialOf(told, name);
+            const fault = `tells of a signature of ${id}, ${denial}, as the log of ${name} says`;
+            return denial === undefined ? [] : [{ ...told.done, fault }];
+          }),
     );
   }
 
@@ -129,17 +151,70 @@ export class Agreement {
  * What all logs must tell alike. Apart from signing, an epoch is that in which a party finished. A party that ended before
  * it could tell the others finishes again with them, and another refresh may have come in between.
  */
-function comparableFacts(record: AuditRecord): Facts {
+function comparableFacts(record: AuditRecord, { attempts }: ToldRequest): Facts {
   const facts = factsOf(record);
   if (record.event !== 'signing') delete facts.epoch;
-  return facts;
+  if (attempts === undefined && record.event !== 'proposed') return facts;
+  const { quorum: _quorum, receivers: _receivers, presignatures: _used, epoch: _epoch, ...common } = facts;
+  return common;
 }
 
+/** The facts that every party reads alike. Assets, amounts and hosts depend on each party's lists. */
+const PAYEES = ['to', 'contract', 'names'];
+
+/** Notes the payees in a record of facts. Returns the first that another log tells otherwise. */
+function takePayees(record: AuditRecord, told: ToldRequest): string | undefined {
+  if (record.event !== 'facts' || record.omitted !== undefined) return undefined;
+  told.payees ??= new Map();
+  for (const [at, facts] of record.facts.entries())
+    for (const name of PAYEES) {
+      if (facts[name] === undefined) continue;
+      const [what, value] = [`"${name}" of message ${at + 1} is`, asciiJson(facts[name])];
+      const before = told.payees.get(what) ?? value;
+      if (before !== value) return `${what} ${value}, and not ${before}`;
+      told.payees.set(what, value);
+    }
+  return undefined;
+}
+
+/** Notes in which attempt `party` gives out its share. Returns the first fact that is told otherwise of that attempt. */
+function takeAttempt(record: AuditRecord, party: PartyName, { attempts }: ToldRequest): string | undefined {
+  if (attempts === undefined || !isSharing(record)) return undefined;
+  const facts = factsOf(record);
+  const isSame = ({ facts: { quorum, presignatures }, signers }: Attempt): boolean =>
+    signers.has(party) ||
+    quorum === facts.quorum ||
+    (presignatures !== undefined && presignatures === facts.presignatures);
+  const attempt = attempts.find(isSame) ?? { facts, signers: new Set() };
+  if (attempt.signers.size === 0) attempts.push(attempt);
+  attempt.signers.add(party);
+  const differs = difference(facts, attempt.facts);
+  attempt.facts = { ...facts, ...attempt.facts };
+  return differs ?? (record.quorum?.includes(party) ? undefined : `quorum ${facts.quorum} without ${party}`);
+}
+
+/** Notes that the attempt of `party` has made a signature. Returns in words which other attempt has, too. */
+function takeSignature(told: ToldRequest, party: PartyName, place: Place): string | undefined {
+  const { done, signed } = told;
+  const attempt = told.attempts?.find(({ signers }) => signers.has(party));
+  if (done !== undefined && signed !== undefined && signed !== attempt)
+    return `by ${attempt?.facts.quorum}, while line ${done.line} of ${done.file} tells of one by ${signed.facts.quorum}`;
+  told.done = place;
+  told.signed = attempt;
+  return undefined;
+}
+
+const isSharing = (record: AuditRecord): record is AuditRecord & AuditEventOf<'signing' | 'carried'> =>
+  record.event === 'signing' || (record.event === 'carried' && record.signing);
+
+const isUnneeded = (record: AuditRecord): boolean => 'unneeded' in record && record.unneeded === true;
+
 function partAfter(record: AuditRecord, before: Part | undefined): Part {
-  if (record.event === 'signing' || (record.event === 'carried' && record.signing)) return 'shared';
+  if (isSharing(record)) return 'shared';
   const isRejected = record.event === 'decided' && record.decision === 'rejected';
   if (isRejected || record.event === 'failed') return hasShared(before) ? 'shared, and failed' : 'ended';
-  return hasShared(before) ? before : 'open';
+  if (hasShared(before)) return before;
+  return isUnneeded(record) ? 'ended' : 'open';
 }
 
 const hasShared = (part: Part | undefined): part is 'shared' | 'shared, and failed' =>
@@ -147,19 +222,43 @@ const hasShared = (part: Part | undefined): part is 'shared' | 'shared, and fail
 
 const isShared = ({ parts }: ToldRequest): boolean => [...parts.values()].some(hasShared);
 
-const quorumOf = ({ facts }: ToldRequest): readonly PartyName[] => facts.quorum?.split(',') ?? [];
+const namesIn = (list: string | undefined): readonly PartyName[] => list?.split(',') ?? [];
+
+/** The facts of each attempt. */
+const attemptsOf = (told: ToldRequest): readonly Facts[] =>
+  (told.attempts ?? [told]).map(({ facts }) => facts);
+
+/** The quorum that has made the signature. */
+const signersOf = (told: ToldRequest): readonly PartyName[] => namesIn((told.signed ?? told).facts.quorum);
+
+/** Whether the log of `party` says that its share is in the signature. */
+const hasSigned = ({ parts, signed }: ToldRequest, party: PartyName): boolean =>
+  signed?.signers.has(party) ?? hasShared(parts.get(party));
+
+/** How the log of a party in the quorum contradicts the signature. */
+function denialOf(told: ToldRequest, party: PartyName): string | undefined {
+  const part = told.parts.get(party);
+  if (part === 'ended') return `which ended before ${party} signed`;
+  return hasShared(part) && !hasSigned(told, party) ? `for which ${party} signed with others` : undefined;
+}
 
 /** Whether a receiver may have a signature: not if all their logs say that they have none. */
-const mayBeSigned = ({ facts, parts }: ToldRequest): boolean =>
-  !facts.receivers?.split(',').every((name) => parts.get(name) === 'shared, and failed');
+const mayBeSigned = (told: ToldRequest): boolean =>
+  attemptsOf(told).some(
+    ({ receivers }) => !receivers?.split(',').every((name) => told.parts.get(name) === 'shared, and failed'),
+  );
 
 /**
- * Whether the log of `party` lacks what it must know of a request. An initiator records its request before others hear of it,
- * and no share leaves before all have recorded their approval.
+ * Whether the log of `party` lacks what it must know of a request. An initiator records its request before others hear of it, and its
+ * share before it tells holders that they were not needed. No share leaves before all signers have recorded their approval.
  */
 function lacks(told: ToldRequest, party: PartyName): boolean {
   const part = told.parts.get(party);
-  const isSigner = quorumOf(told).includes(party);
-  if (told.done !== undefined && isSigner) return part === undefined || part === 'open';
-  return part === undefined && (told.facts.from === party || (isSigner && isShared(told)));
+  const isInitiator = told.facts.from === party;
+  if (told.done !== undefined && signersOf(told).includes(party))
+    return part === undefined || part === 'open';
+  if (told.isSignedByOthers && isInitiator) return !hasShared(part);
+  if (part !== undefined) return false;
+  const isSigner = attemptsOf(told).some(({ quorum }) => namesIn(quorum).includes(party));
+  return isInitiator || (isSigner && isShared(told));
 }

@@ -14,129 +14,51 @@ import { compiled } from '../../core/codec.js';
 import { invariant, type PartyName } from '../../core/errors.js';
 import { fieldName, fieldTwice } from '../../core/json.js';
 import { hash } from '../../core/transcript.js';
-import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
+import { asciiJson } from '../../core/untrusted.js';
+import {
+  client,
+  count,
+  decider,
+  digest,
+  epoch,
+  erasure,
+  FAILED_STATES,
+  id,
+  key,
+  keyName,
+  MAX_ITEMS,
+  messageFacts,
+  moment,
+  parties,
+  party,
+  personalApproval,
+  personalDecision,
+  reason,
+  recordable,
+  request,
+  rule,
+  settings,
+  signature,
+  time,
+  words,
+} from './fields.js';
+
+export { FAILED_STATES, personalApproval, personalDecision, request } from './fields.js';
 
 /**
  * Format of the records that this program writes. `opened` and `continued` name the format of the records after them.
  * Format 1 is that of version 0.1.0, where `opened` names none. Format 2 added `done`, operations of any name, files
  * that continue an earlier one, and approvals of people. Format 3 added every erasure of a share with its reason, void set-ups,
  * suspensions, and the client that decides. Format 4 added all that the id of a request is computed from, several quorums for one id,
- * lasting requests, and final ends.
+ * lasting requests, final ends, settings, facts, the terms and holders of keys, and clients.
  */
 export const FORMAT_VERSION = 4;
 
 /** Longest line. The longest record holds an approval policy of 128 KiB, and the approvals of its change. */
 export const MAX_RECORD_BYTES = 1024 * 1024;
 
-/** Most signatures and approvals of one request. */
-const MAX_ITEMS = 64;
-
 /** So many rejections of people are kept for each initiator: as many as it can have requests open here. */
 export const MAX_REJECTIONS = 128;
-
-const MAX_REASON = 500;
-
-/**
- * Characters that move the cursor, or hide or reverse text, and halves of surrogate pairs. They are listed by number:
- * Unicode's classes differ between versions of Node.js, and every version must accept the same logs.
- */
-const UNPRINTABLE =
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this is about
-  /[\u0000-\u001f\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff\ud800-\udfff]/gu;
-
-const recordable = (text: string): string => text.slice(0, MAX_REASON).replace(UNPRINTABLE, '?');
-
-// Fields
-
-const hex = (bytes: number) => z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`), 'not its hex');
-const party = z.string().refine(isPartyName, 'not the name of a party');
-const client = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a client');
-const parties = z
-  .array(party)
-  .min(1)
-  .max(MAX_PARTIES)
-  .refine((names) => new Set(names).size === names.length, 'a party is named twice');
-/** Of a request. Its initiator has chosen it. */
-const id = z.string().regex(/^(?:[0-9a-f]{2}){4,32}$/, 'not an id');
-const key = hex(16);
-const epoch = z.int().min(0).max(0xffffffff);
-const digest = hex(32);
-/** DER, hex. Only receivers have it. */
-const signature = z.string().regex(/^(?:[0-9a-f]{2}){8,72}$/, 'not a signature');
-const count = z.int().min(1);
-const time = z.iso.datetime({ precision: 3 });
-const moment = z.int().min(0);
-const reason = z
-  .string()
-  .max(MAX_REASON)
-  .refine((text) => text === recordable(text), 'not printable');
-
-/** At most so many bytes. */
-const base64url = (bytes: number) =>
-  z.string().regex(new RegExp(`^[\\w-]{1,${Math.ceil((bytes * 4) / 3)}}$`), 'not base64url');
-
-/** The approval or rejection of a person, with all that it takes to check it again: daemon/approvals/assertion.ts. */
-export const personalApproval = {
-  person: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a person'),
-  decision: z.enum(['approved', 'rejected']),
-  until: moment,
-  policy: digest,
-  credential: base64url(1023),
-  authenticatorData: base64url(512),
-  clientData: base64url(1024),
-  signature: base64url(512),
-};
-
-/** A rejection may have a reason, which the passkey has signed, too. */
-export const personalDecision = { ...personalApproval, reason: reason.min(1).max(200).optional() };
-
-/** The ends of a request that has no result, and for which no share has left. */
-export const FAILED_STATES = ['rejected', 'cancelled', 'expired', 'failed'] as const;
-
-/** What a request asks for. From format 4 on, request-id.ts computes the id from these fields. */
-export const request = {
-  id,
-  from: party,
-  /** The client in whose name its party asks. */
-  client: client.optional(),
-  operation: z.string().regex(/^[a-z][a-z-]{0,31}$/, 'not the name of an operation'),
-  /** When its initiator made it, milliseconds since 1970. In format 1 requests named no time. */
-  made: moment.optional(),
-  key: key.optional(),
-  quorum: parties.optional(),
-  receivers: parties.optional(),
-  /** Of each message to sign: kind, SHA-256, length, and the path of a derived key. */
-  items: z
-    .array(z.string().regex(/^[a-z-]{1,32} [0-9a-f]{64} \d{1,10}( [0-9/]{1,120})?$/, 'not a message'))
-    .max(MAX_ITEMS)
-    .optional(),
-  nonce: hex(16).optional(),
-  /** Set when any quorum may sign: one party, or `all`. Then `quorum` and `receivers` are the first proposal. */
-  receiver: party.optional(),
-  noteHash: digest.optional(),
-  details: digest.optional(),
-  // In format 1 there was one message.
-  messageHash: digest.optional(),
-  messageBytes: z.int().min(0).optional(),
-};
-
-/** A share that this party is about to erase. */
-const erasure = {
-  key,
-  epoch,
-  /** The shid of its sharing. */
-  sharing: digest,
-  /** This party has a share of a newer sharing; others hold the key; or the key is deleted. */
-  why: z.enum(['replaced', 'left', 'deleted']),
-  /** The shid of the newer sharing. */
-  successor: digest.optional(),
-  /** On whose word. */
-  by: z.enum(['parties', 'operator']),
-  /** Who has proved a share of the newer sharing, or agrees that the days of a deleted key are over. */
-  parties: parties.optional(),
-};
-
-const decider = z.enum(['asker', 'user', 'rule', 'command', 'policy']);
 
 const record = <E extends string, Shape extends z.ZodRawShape>(event: E, shape: Shape) =>
   z.strictObject({
@@ -154,11 +76,26 @@ export const recordSchema = z.discriminatedUnion('event', [
     party,
     version: z.string().regex(/^[0-9A-Za-z.+-]{1,64}$/),
     format: z.int().min(2).max(FORMAT_VERSION).optional(),
+    // A command without a daemon has no settings.
+    ...z.strictObject(settings).partial().shape,
   }),
+  /** The settings from now on. */
+  record('settings', settings),
   /** The daemon has stopped in good order. */
   record('closed', {}),
   /** The user of this party or a peer has made a request. */
   record('requested', request),
+  /** What this party has read in the request: facts.ts. A later record replaces this one. */
+  record('facts', {
+    id,
+    /** The asker's own word, exactly. */
+    note: z.string().min(1).max(1000).optional(),
+    /** One entry for each of `items`. */
+    facts: z.array(messageFacts).max(MAX_ITEMS),
+    /** How many values have found no room, and SHA-256 of all facts. */
+    omitted: count.optional(),
+    factsHash: digest.optional(),
+  }),
   /** The request outlives the daemons. */
   record('lasting', { id }),
   /** This party decides on the request again: for another quorum, or after a restart. */
@@ -171,15 +108,9 @@ export const recordSchema = z.discriminatedUnion('event', [
     /** The client of this party that has decided in the place of the user. */
     client: client.optional(),
     /** Of the approval policy. */
-    rule: z
-      .string()
-      .regex(/^[ -~]{1,80}$/, 'not the name of a rule')
-      .optional(),
+    rule: rule.optional(),
     /** The names that the key takes or gives up, where the approval policy allows the request. */
-    names: z
-      .array(z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a key'))
-      .max(2)
-      .optional(),
+    names: z.array(keyName).max(2).optional(),
     reason: reason.optional(),
   }),
   /** A person has decided on the request, and this party has checked it. */
@@ -201,6 +132,10 @@ export const recordSchema = z.discriminatedUnion('event', [
     /** Who has asked for it. */
     from: party.optional(),
     approvals: z.array(z.strictObject(personalApproval)).max(MAX_ITEMS).optional(),
+    // With these, `request` can be computed from the text. A change that version 0.2 has made lacks them.
+    nonce: request.nonce,
+    client: request.client,
+    noteHash: request.noteHash,
   }),
   /**
    * The party `by` has suspended a person, or has lifted that. When this party lifts it, the suspensions by all parties end here,
@@ -251,6 +186,30 @@ export const recordSchema = z.discriminatedUnion('event', [
    * other parties have given out theirs, as the initiator says.
    */
   record('undecided', { id, reason, unneeded: z.literal(true).optional() }),
+  /** All holders have confirmed their shares of a new key, or of a key that was reshared. This party is one of them. */
+  record('holders', {
+    key,
+    origin: z.enum(['keygen', 'import', 'reshare']),
+    name: keyName.optional(),
+    kinds: words,
+    epoch,
+    holders: parties,
+    /** Which of them can sign together. */
+    policy: z.string().regex(/^[ -~]+$/, 'not a policy'),
+  }),
+  /** This party is about to store new terms of a key. */
+  record('terms', {
+    key,
+    name: keyName.optional(),
+    /** The name that the key gives up. */
+    formerName: keyName.optional(),
+    kinds: words,
+    state: words.element,
+    deletedAt: z.iso.datetime().optional(),
+  }),
+  /** The operator has added a client with these keys and rights, or has removed one. */
+  record('client-added', { client, keys: z.array(key), kinds: words, may: words }),
+  record('client-removed', { client }),
   /** This party is about to back up its share to the recovery key with this fingerprint. */
   record('backup', { key, epoch, recipient: digest }),
   /** This party is about to erase a share of a key, and has another one. */
@@ -264,8 +223,9 @@ export const recordSchema = z.discriminatedUnion('event', [
   /** The rest of a line that a crash had cut off was removed. Nothing was done because of it. */
   record('repaired', { bytes: count }),
   /**
-   * The first record of a file that continues an earlier one, whose last record it follows. The approval policy, void set-ups that
-   * are not erased, `carried` requests with their approvals, and `begun` come next: all that the daemon has to know of the earlier files.
+   * The first record of a file that continues an earlier one, whose last record it follows. The approval policy, the settings,
+   * void set-ups that are not erased, `carried` requests with their facts and approvals, and `begun` come next: all that the daemon has to
+   * know of the earlier files.
    */
   record('continued', {
     party,
@@ -277,6 +237,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     approved: z.boolean(),
     signing: z.boolean(),
     by: decider.optional(),
+    rule: rule.optional(),
     lasts: z.literal(true).optional(),
   }),
   /**
@@ -314,6 +275,10 @@ export interface Head {
 /** The head of an empty log of `party`. */
 export const startOf = (party: PartyName): Head => ({ n: 0, hash: toHex(hash('audit start', [1n, party])) });
 
+/** Facts and notes are exact texts of others. Escapes keep the file safe to show on a terminal. */
+const textOf = (record: AuditRecord): string =>
+  record.event === 'facts' ? asciiJson(record) : JSON.stringify(record);
+
 /** How the text of a record ends. Without its hash it ends with a brace alone. */
 const ending = (digest: string): string => `,"hash":"${digest}"}`;
 const NO_HASH = '0'.repeat(64);
@@ -337,7 +302,7 @@ export function recordLine(
   const parsed = compiled(schema).safeParse(Object.assign({}, printed, place));
   invariant(parsed.success, `not an event of the audit log: ${parsed.error && problemOf(parsed.error)}`);
   const record = parsed.data;
-  const text = JSON.stringify(record);
+  const text = textOf(record);
   record.hash = hashOf(text, head.hash);
   const line = Buffer.from(text.slice(0, -ending(NO_HASH).length) + ending(record.hash));
   return { record, line, head: { n, hash: record.hash } };
@@ -364,7 +329,7 @@ export function readRecord(line: Uint8Array): AuditRecord | string {
   if (isNewer(text, json)) return NEWER;
   if (!parsed.success) return `is no record: ${problemOf(parsed.error)}`;
   const { data } = parsed;
-  if (JSON.stringify(data) !== text) {
+  if (textOf(data) !== text) {
     const twice = fieldTwice(text);
     const what = twice === undefined ? '' : `: the field ${recordable(fieldName(twice))} stands twice`;
     return `is no record as this program writes it${what}`;

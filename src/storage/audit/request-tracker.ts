@@ -59,6 +59,10 @@ export interface UnfinishedRequest {
   readonly isApproved: boolean;
   /** Who has approved it here. */
   readonly by?: AuditEventOf<'decided'>['by'] | undefined;
+  /** By which rule of the approval policy. */
+  readonly rule?: string | undefined;
+  /** What this party has read in it, if facts are recorded. */
+  readonly read?: AuditEventOf<'facts'> | undefined;
   /** Whether it outlives the daemons. */
   readonly lasts: boolean;
   /** The decisions of people on it. */
@@ -71,6 +75,8 @@ interface Open extends UnfinishedRequest {
   request: UnfinishedRequest['request'];
   isApproved: boolean;
   by?: UnfinishedRequest['by'];
+  rule?: string | undefined;
+  read?: UnfinishedRequest['read'];
   lasts: boolean;
   hasBegun: boolean;
   readonly facts: Facts;
@@ -79,6 +85,9 @@ interface Open extends UnfinishedRequest {
 
 /** The operation that makes signatures: the only one with rules of its own. */
 const SIGN = 'sign';
+
+/** Events that may come in any state of an open request. */
+const AT_ANY_TIME: ReadonlySet<AuditEvent['event']> = new Set(['failed', 'approval', 'lasting', 'facts']);
 
 /** Events of one operation only. */
 const OPERATIONS: Readonly<Partial<Record<AuditEvent['event'], string>>> = {
@@ -95,6 +104,7 @@ export class RequestTracker {
   readonly #begun = new Map<PartyName, BegunRequests>();
   readonly #presignatures = new Set<string>();
   #approvalPolicy: AuditEventOf<'approval-policy'> | undefined;
+  #settings: AuditEventOf<'settings'> | undefined;
   /** Void set-ups that could not be erased, by identifier. */
   readonly #void = new Map<string, AuditEventOf<'setup-void'>>();
   #isRunning = false;
@@ -136,15 +146,17 @@ export class RequestTracker {
   /** The records with which the next file of the log begins. A tracker that takes them knows all that is needed of this one. */
   continued(party: PartyName): AuditEvent[] {
     const carried = [...this.#unfinished.values()].flatMap(
-      ({ request, isApproved, hasBegun, by, lasts, approvals }): AuditEvent[] => [
+      ({ request, isApproved, hasBegun, by, rule, read, lasts, approvals }): AuditEvent[] => [
         {
           ...request,
           event: 'carried',
           approved: isApproved,
           signing: hasBegun,
           by,
+          rule,
           lasts: lasts || undefined,
         },
+        ...(read === undefined ? [] : [read]),
         ...approvals,
       ],
     );
@@ -159,6 +171,7 @@ export class RequestTracker {
     return [
       { event: 'continued', party, format: FORMAT_VERSION },
       ...policy,
+      ...(this.#settings === undefined ? [] : [this.#settings]),
       ...this.#void.values(),
       ...carried,
       ...begun,
@@ -185,7 +198,7 @@ export class RequestTracker {
   #faultWithin(event: AuditEvent & { id: string }, open: Open): string | undefined {
     const { id } = event;
     const { operation } = open.request;
-    if (event.event === 'failed' || event.event === 'approval' || event.event === 'lasting') return undefined;
+    if (AT_ANY_TIME.has(event.event)) return undefined;
     if (event.event === 'proposed' || ('unneeded' in event && event.unneeded))
       return open.hasBegun || 'signatures' in event
         ? `is ${event.event}, and this party takes part in the signing of ${id}`
@@ -215,6 +228,7 @@ export class RequestTracker {
   take(event: AuditEvent): void {
     if (event.event === 'opened' || event.event === 'continued') this.#isRunning = true;
     if (event.event === 'closed') this.#isRunning = false;
+    if (event.event === 'opened' || event.event === 'settings') this.#settings = settingsOf(event);
     if (event.event === 'begun') {
       this.begun(event.from).addList(event.requests, event.forgotten);
       for (const rejection of event.rejections ?? []) this.begun(event.from).addRejection(rejection);
@@ -235,10 +249,12 @@ export class RequestTracker {
       open.approvals.push(event);
       if (event.decision === 'rejected') this.#rejected(open.request, event);
     } else if (event.event === 'lasting') open.lasts = true;
+    else if (event.event === 'facts') open.read = event;
     else if (event.event === 'proposed') {
       takeQuorum(event, open);
       open.isApproved = false;
       open.by = undefined;
+      open.rule = undefined;
     } else if (event.event === 'signing') {
       this.#neverAgain(open.request, 'signing');
       takeQuorum(event, open);
@@ -247,6 +263,7 @@ export class RequestTracker {
     } else if (event.event === 'decided' && event.decision === 'approved') {
       open.isApproved = true;
       open.by = event.by;
+      open.rule = event.rule;
     } else {
       if (['done', 'signed'].includes(event.event) && open.hasBegun) this.#signatures += 1;
       // Before format 4 an initiator could ask again after any end.
@@ -275,12 +292,19 @@ export class RequestTracker {
       facts: factsOf(request),
       isApproved: carried?.approved ?? false,
       by: carried?.by,
+      rule: carried?.rule,
       lasts: carried?.lasts ?? false,
       hasBegun: carried?.signing ?? false,
       approvals: [],
     });
   }
 }
+
+const settingsOf = ({
+  approval,
+  facts = false,
+}: AuditEventOf<'opened' | 'settings'>): AuditEventOf<'settings'> | undefined =>
+  approval && { event: 'settings', approval, facts };
 
 type Asked = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made'>;
 
