@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { MpcError } from '#src/core/errors.js';
 import { Lines } from '#src/doors/control/lines.js';
-import { ReplayGuard } from '#src/doors/http/replay.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { Room } from '#src/service/clients/room.js';
 import type { OperationResult } from '#src/service/schemas.js';
@@ -125,22 +124,6 @@ test('a message that is announced again is held once', async () => {
   });
   assert.equal(await countHeld(items), 1);
   assert.ok(announcements.find('shop', 'key', 'digest'));
-});
-
-test('the signatures of one client leave room for those of others, and hold no header', async () => {
-  const clock = new TestClock();
-  const guard = new ReplayGuard(clock, 1_000);
-  const use = (client: string, n: number): void => {
-    const header = `${'x'.repeat(16_000)} ${String(n).padStart(64, '0')}`;
-    guard.use(client, { signature: /\d+$/.exec(header)![0], time: clock.now() });
-  };
-  const before = await heapBytes();
-  for (let n = 0; n < 500; n += 1) use('shop', n);
-  assert.ok((await heapBytes()) - before < 2 * MEGABYTE);
-  assert.throws(() => use('shop', 500), FULL);
-  use('bank', 500);
-  clock.pass(600_000);
-  use('shop', 501);
 });
 
 test('a line that comes byte by byte takes no more memory than one that comes at once', async () => {

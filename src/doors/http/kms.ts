@@ -28,6 +28,7 @@ const SINGLE: Attempt = {
   isGone: () => false,
   noteUse: () => {},
   checkFresh: async () => {},
+  once: (ask) => ask(),
 };
 
 /** Carries out the command that the header names. `describeKmsError` answers what it throws. */

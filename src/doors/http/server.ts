@@ -44,8 +44,8 @@ const KEEP_ALIVE_MILLIS = 620_000;
 /** Clients are told {@link KEEP_ALIVE_MILLIS}; a request that they send at the last moment still has time to arrive. */
 const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
 
-/** Commands that change nothing, and `sign`, which gets the first answer again. A repeated request does no harm. */
-const REPEATABLE: readonly string[] = ['sign', 'status', 'requests', 'public-key'];
+/** Commands that change nothing. A repeated request does no harm. */
+const REPEATABLE: readonly string[] = ['status', 'requests', 'public-key'];
 
 export interface ApiLimits {
   /**
@@ -120,7 +120,7 @@ function appOf(
 ): Hono<Env> {
   const { clients } = context.service;
   const { clock } = context.service.context;
-  const replays = new ReplayGuard(clock);
+  const replays = new ReplayGuard(context.service.context);
   const answered = new Room(limits);
   const idle = new Strangers({ most: limits.strangers, millis: IDLE_MILLIS });
   const app = new Hono<Env>();
@@ -169,10 +169,8 @@ function appOf(
 
   app.post('/', async (call) => {
     const target = call.req.header(TARGET_HEADER) ?? '';
-    const [session, signed] = [call.get('session'), call.get('signed')];
-    const attempt = attemptOf(call.env.incoming, clock, () => {
-      if (signed !== undefined) replays.use(session.client.accessKeyId, signed);
-    });
+    const session = call.get('session');
+    const attempt = attemptOf(call.env.incoming, clock, replays.of(session, call.get('signed')));
     const input = call.get('body').length === 0 ? {} : orderIn(call);
     return call.body(asciiJson(await answerKms(session, target, input, attempt)), 200, KMS_TYPE);
   });
@@ -201,11 +199,11 @@ function appOf(
     const session = call.get('session');
     const command = call.req.param('command');
     const order = orderIn(call);
-    const signed = call.get('signed');
-    if (signed !== undefined && !REPEATABLE.includes(command))
-      replays.use(session.client.accessKeyId, signed);
+    const guard = replays.of(session, call.get('signed'));
+    if (command !== 'sign' && !REPEATABLE.includes(command)) guard.use();
     if (!isOperation(command)) return call.json(await session.run(command, order));
-    const request = await session.ask(command, order);
+    const ask = () => session.ask(command, order);
+    const request = await (command === 'sign' ? guard.once(ask) : ask());
     return answer(call, request.id, await session.answerTo(request));
   });
 

@@ -117,10 +117,17 @@ export class ClientSession {
     return await request.within(this.clock, millis);
   }
 
-  /** The signature of one message, or of the digest that is meant; `undefined` while it waits for approval. */
-  async sign({ keyId }: StoredKey, { item, index }: Announced): Promise<DescribedSignature | undefined> {
-    const result = await this.answerTo(await this.ask('sign', { key: printId(keyId), items: [item] }));
-    return result?.signatures?.[index];
+  /**
+   * The signature of one message, or of the digest that is meant; `undefined` while it waits for approval.
+   * `once` may give an earlier request in place of a new one.
+   */
+  async sign(
+    { keyId }: StoredKey,
+    { item, index }: Announced,
+    once: (ask: () => Promise<ClientRequest>) => Promise<ClientRequest>,
+  ): Promise<DescribedSignature | undefined> {
+    const request = await once(() => this.ask('sign', { key: printId(keyId), items: [item] }));
+    return (await this.answerTo(request))?.signatures?.[index];
   }
 
   /** The request of this client with that id, open or remembered. */

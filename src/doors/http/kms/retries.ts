@@ -16,6 +16,7 @@ import { type ClientRequest, REMEMBERED_MILLIS } from '../../../service/clients/
 import type { ClientSession } from '../../../service/clients/session.js';
 import type { OperationResult } from '../../../service/schemas.js';
 import { AuthenticationError } from '../authenticate.js';
+import type { Guard } from '../replay.js';
 import { KmsError } from './errors.js';
 
 /** One request over HTTP. A call of an SDK makes one attempt or several. */
@@ -28,35 +29,34 @@ export interface Attempt {
   readonly checkFresh: () => Promise<void>;
   /** Notes the signature of a retry, which could otherwise be sent again as a new call. */
   readonly noteUse: () => void;
+  /** Has `ask` make a request for a signature, unless this very attempt has come before. */
+  readonly once: Guard['once'];
 }
 
-/** `useSignature` throws {@link AuthenticationError} for a signature that was used before. */
-export function attemptOf(
-  { headers, socket }: IncomingMessage,
-  clock: Clock,
-  useSignature: () => void,
-): Attempt {
+export function attemptOf({ headers, socket }: IncomingMessage, clock: Clock, guard: Guard): Attempt {
   const invocation = headers['amz-sdk-invocation-id'];
+  const orThrottled = async <T>(use: () => T | Promise<T>): Promise<T> => {
+    try {
+      return await use();
+    } catch (error) {
+      if (!(error instanceof AuthenticationError)) throw error;
+      // boto3 gives equal calls within one second the same signature. It retries after this error, with a later time.
+      await new Promise<void>((resolve) => clock.after(1_000, resolve));
+      throw new KmsError('ThrottlingException', `${error.message}: ${error.hint}`);
+    }
+  };
   return {
     invocation: invocation ? hashOf(String(invocation)) : undefined,
     isGone: () => socket.destroyed,
     noteUse() {
       try {
-        useSignature();
+        guard.use();
       } catch (error) {
         if (!(error instanceof AuthenticationError)) throw error;
       }
     },
-    async checkFresh() {
-      try {
-        useSignature();
-      } catch (error) {
-        if (!(error instanceof AuthenticationError)) throw error;
-        // boto3 gives equal calls within one second the same signature. It retries after this error, with a later time.
-        await new Promise<void>((resolve) => clock.after(1_000, resolve));
-        throw new KmsError('ThrottlingException', `${error.message}: ${error.hint}`);
-      }
-    },
+    checkFresh: () => orThrottled(guard.use),
+    once: (ask) => orThrottled(() => guard.once(ask)),
   };
 }
 

@@ -9,6 +9,7 @@ import type { ClientSession } from '../../../service/clients/session.js';
 import { KmsError, waitsForApproval } from './errors.js';
 import { membersOf } from './input.js';
 import { ALGORITHM, arnOf, checkEnabled, keyIdMember, keyNamed } from './keys.js';
+import type { Attempt } from './retries.js';
 
 const blob = base64Field.refine(({ length }) => length > 0, 'is empty, and must have at least 1 byte');
 
@@ -25,7 +26,7 @@ const VERIFY = {
   Signature: blob.refine(({ length }) => length <= 6144, 'has more than 6144 bytes'),
 };
 
-export async function Sign(session: ClientSession, input: unknown): Promise<object> {
+export async function Sign(session: ClientSession, input: unknown, attempt: Attempt): Promise<object> {
   const members = membersOf(SIGN, input);
   const key = keyNamed(session, members.KeyId);
   checkEnabled(key);
@@ -36,7 +37,7 @@ export async function Sign(session: ClientSession, input: unknown): Promise<obje
     await session.checkSigning(key, item);
     throw wouldSucceed();
   }
-  const signature = await session.sign(key, item);
+  const signature = await session.sign(key, item, attempt.once);
   if (signature === undefined) throw waitsForApproval('the signature');
   const Signature = Buffer.from(fromHex(signature.der)!).toString('base64');
   return { KeyId: arnOf(key), Signature, SigningAlgorithm: ALGORITHM };
