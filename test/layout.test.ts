@@ -24,6 +24,7 @@ const FLOORS: readonly (readonly string[])[] = [
   ['protocol/backup'],
   ['storage/files'],
   ['storage/keystore', 'storage/audit', 'storage/journal'],
+  ['storage/history'],
   ['network'],
   ['content'],
   ['config'],

@@ -17,6 +17,8 @@ const interruption = new AbortController();
 let service: ServiceControl | undefined;
 /** The kind of the command, once the command line is parsed. */
 let command: 'serve' | 'other' | undefined;
+/** Whether the command only prints a long list, whose reader may leave early, as `head` does. */
+let mayLoseReader = false;
 /** A SIGHUP has come, and waits until the command is known or the service has started. */
 let isHungUp = false;
 const program = buildProgram({
@@ -29,6 +31,7 @@ const program = buildProgram({
 
 program.hook('preAction', (_program, chosen) => {
   command = chosen.name() === 'serve' ? 'serve' : 'other';
+  mayLoseReader = chosen.name() === 'history';
   if (isHungUp) hangUp();
 });
 
@@ -74,6 +77,7 @@ let unwritten: MpcError | undefined;
 function outputFailed({ code }: NodeJS.ErrnoException): void {
   // A service goes on without its output.
   if (service !== undefined || unwritten !== undefined) return;
+  if (mayLoseReader && code === 'EPIPE') process.exit(0);
   const reason =
     code === 'EPIPE'
       ? 'nobody reads the pipe'

@@ -164,6 +164,9 @@ export function requestOption(text: string): string {
 /** `requests` lists at most so many requests of one party, so that no party can hide the requests of others. */
 export const LISTED_REQUESTS = 5;
 
+/** Without `--limit`, `history` lists so many requests as text. */
+export const LISTED_ENDS = 20;
+
 function kindsArgument(text: string): readonly KindName[] {
   const names = namesOption(text);
   if (names.every((name): name is KindName => (KIND_NAMES as readonly string[]).includes(name))) return names;

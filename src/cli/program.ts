@@ -11,6 +11,7 @@ import { certsCommand } from './commands/certs.js';
 import { clientsCommand } from './commands/clients.js';
 import { consoleCommand } from './commands/console.js';
 import { demoCommand } from './commands/demo.js';
+import { historyCommand } from './commands/history.js';
 import { importCommand } from './commands/import.js';
 import { initCommand } from './commands/init.js';
 import { keygenCommand } from './commands/keygen.js';
@@ -76,6 +77,7 @@ export function buildProgram(context: CommandContext): Command {
     clientsCommand(context),
     backupCommand(context),
     auditCommand(context),
+    historyCommand(context, program),
   ])
     program.addCommand(inherit(program, command));
   return addExamples(program, EXAMPLES);

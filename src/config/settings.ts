@@ -77,6 +77,13 @@ const periodField = millisField(
   `write for example "7d" or "36h", at most "${MAX_PERIOD_DAYS}d"`,
 );
 
+/** The same, where something may be kept for ever, or not at all. */
+const keepingField = millisField(
+  (text) =>
+    /^for ?ever$/.test(text) ? Number.POSITIVE_INFINITY : /^0[smhd]?$/.test(text) ? 0 : parsePeriod(text),
+  `write "forever", "0d" or for example "90d", at most "${MAX_PERIOD_DAYS}d"`,
+);
+
 /** A path or an argument for the system. */
 const systemText = z
   .string()
@@ -258,6 +265,12 @@ export const settingsSchema = (folder: string) =>
     keepResults: periodField
       .prefault('7d')
       .describe('how long the result and the idempotency key of a lasting request are kept after its end'),
+    keepMessages: keepingField
+      .prefault('forever')
+      .describe(
+        'how long the messages of a request that people have decided on are kept, sealed: `"forever"`, a time such as `"90d"`, ' +
+          'or `"0d"` for not at all; see docs/history.md',
+      ),
     presignatures: z
       .number()
       .refine(
@@ -338,12 +351,9 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
     size: (field) => ({ what: `${field} is empty`, hint: 'name one' }),
     documentation: 'docs/reference.md',
   };
-  const { requestTimeout, keepResults, stopTimeout, ...fields } = parseFields<z.output<typeof schema>>(
-    schema,
-    json,
-    shown,
-    words,
-  );
+  const { requestTimeout, keepResults, keepMessages, stopTimeout, ...fields } = parseFields<
+    z.output<typeof schema>
+  >(schema, json, shown, words);
   if (fields.approval.by === 'command') checkNamedProgram(fields.approval, `${shown}: approval.command`);
   if (fields.notify !== undefined) checkNamedProgram(fields.notify, `${shown}: notify`);
   if (fields.backup !== undefined) checkUnalterable(fields.backup.to);
@@ -351,6 +361,7 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
     ...fields,
     requestTimeoutMillis: requestTimeout,
     keepResultsMillis: keepResults,
+    keepMessagesMillis: keepMessages,
     stopTimeoutMillis: stopTimeout,
     control: fields.control ?? resolve(stateFolder, CONTROL_SOCKET),
   } as const;

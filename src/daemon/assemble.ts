@@ -14,6 +14,9 @@ import { PolicyApprovals, type StateFolder } from './approvals/policy-approvals.
 import type { DaemonContext } from './context.js';
 import { encodeControl, type Subject } from './control-messages.js';
 import { Daemon, type DaemonOptions } from './daemon.js';
+import { EarlierRejections } from './history/earlier-rejections.js';
+import { KeptRequests } from './history/kept-requests.js';
+import { rememberDecision } from './history/remember.js';
 import { Backups } from './keys/backups.js';
 import { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
@@ -42,6 +45,8 @@ export interface DaemonParts
   readonly approval: (policyApprovals: PolicyApprovals) => Approval;
   /** The time-out of one operation. */
   readonly operationMillis: number;
+  /** Called after each record. */
+  readonly recorded?: (() => void) | undefined;
   /** Called with the duration of each operation. */
   readonly took?: ConstructorParameters<typeof RunningOperations>[1];
 }
@@ -55,7 +60,12 @@ export interface Assembled {
 /** Throws `CONFIG` or `FILE` when a file of the approvals in the state folder cannot be used. */
 export function assemble(parts: DaemonParts): Assembled {
   const { self, store, settings, peers, audit, recorder, emit, signal, clock, random } = parts;
-  const record = (event: AuditEvent): void => recorder.record(event);
+  let assembled: Assembled | undefined;
+  const record = (event: AuditEvent): void => {
+    recorder.record(event);
+    if (assembled !== undefined) rememberDecision(event, assembled.context, assembled.daemon);
+    parts.recorded?.();
+  };
   const sync = (): void => recorder.sync();
   const log = { audit, record, sync, emit };
   const policyApprovals = new PolicyApprovals(
@@ -84,6 +94,12 @@ export function assemble(parts: DaemonParts): Assembled {
     pool: new PresignaturePool(clock),
     running: new RunningOperations(clock, parts.took),
     backups: new Backups(settings.backup, self, recorder),
+    kept: new KeptRequests(
+      parts.journal,
+      clock,
+      () => (assembled?.context.settings ?? settings).keepMessagesMillis,
+    ),
+    earlierRejections: new EarlierRejections(parts.journal),
     compute: peers.compute,
     isUp: peers.isUp,
     fingerprintOf: peers.fingerprintOf,
@@ -102,7 +118,8 @@ export function assemble(parts: DaemonParts): Assembled {
   const { version, console, logger, fatal } = parts;
   const approval = parts.approval(policyApprovals);
   const daemon = new Daemon({ context, approval, version, console, logger, fatal });
-  return { daemon, context };
+  assembled = { daemon, context };
+  return assembled;
 }
 
 /** The record that ends a request which this party's last daemon has left open. */

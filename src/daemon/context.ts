@@ -12,6 +12,8 @@ import type { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import type { ControlBody, Subject } from './control-messages.js';
+import type { EarlierRejections } from './history/earlier-rejections.js';
+import type { KeptRequests } from './history/kept-requests.js';
 import type { Backups } from './keys/backups.js';
 import type { PresignaturePool } from './presignatures/pool.js';
 import type { Recording } from './recorder.js';
@@ -21,7 +23,8 @@ import type { RunningOperations } from './requests/running-operations.js';
 export interface DaemonContext extends Recording {
   readonly self: PartyName;
   readonly cluster: ClusterConfig;
-  readonly settings: Pick<Settings, 'requestTimeoutMillis' | 'keepResultsMillis' | 'presignatures'>;
+  readonly settings: Pick<Settings, 'requestTimeoutMillis' | 'keepResultsMillis' | 'presignatures'> &
+    Partial<Pick<Settings, 'keepMessagesMillis'>>;
   readonly store: Keystore;
   /** A change is durable when `synced` resolves, and reaches the disk no later than any record that is made after it. */
   readonly journal: Pick<Journal, 'shelf'>;
@@ -43,6 +46,8 @@ export interface DaemonContext extends Recording {
     act: (session: Omit<SessionContext, 'progress'>) => Promise<T>,
   ) => Promise<T>;
   readonly backups: Backups;
+  readonly kept: KeptRequests;
+  readonly earlierRejections: EarlierRejections;
   readonly policyApprovals: PolicyApprovals;
   /** What the daemon tells its own user. */
   readonly emit: EventSink;

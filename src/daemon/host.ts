@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { type ClusterConfig, clusterParty, partiesOf } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
-import { randomBytes } from '../core/bytes.js';
+import { fromHex, randomBytes } from '../core/bytes.js';
 import { systemClock } from '../core/clock.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { Throttle } from '../network/throttle.js';
@@ -22,6 +22,7 @@ import { Notifier } from './approvals/notify.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import { type Assembled, assemble, type DaemonParts, type Peers } from './assemble.js';
 import type { Daemon } from './daemon.js';
+import { HistoryWriter } from './history/history-writer.js';
 import { Backups } from './keys/backups.js';
 import { Recorder } from './recorder.js';
 import { Renewal } from './renewal.js';
@@ -45,6 +46,7 @@ export class Host implements Disposable {
   /** The requests that wait for people. */
   readonly waiting: ManualApprovals;
   readonly renewal: Renewal;
+  readonly history: HistoryWriter;
   readonly #options: HostOptions;
   readonly #notifier: Notifier;
   #settings: Settings;
@@ -61,6 +63,17 @@ export class Host implements Disposable {
     this.waiting = new ManualApprovals(systemClock, settings.requestTimeoutMillis, (request, over) =>
       this.#notifier.tell(request, over),
     );
+    this.history = new HistoryWriter({
+      folder: store.folder,
+      durable: async () => {
+        const { n } = audit.head;
+        await this.context.synced();
+        return n;
+      },
+      nameOf: (key) => nameOfKey(store, key),
+      clock: systemClock,
+      failed: ({ message }) => logger.warn({ reason: message }, 'the history is not written for now'),
+    });
     const fatal = (error: MpcError): void => end.abort(error);
     ({ daemon: this.daemon, context: this.context } = assemble({
       ...options,
@@ -68,6 +81,7 @@ export class Host implements Disposable {
       peers: peersOf(party),
       folder: folderOnDisk(store.folder),
       recorder: new Recorder({ log: audit, journal, fatal, pause: () => setImmediate() }),
+      recorded: () => this.history.recorded(),
       waiting: this.waiting,
       approval: (policyApprovals) => {
         this.#useApproval(policyApprovals);
@@ -109,11 +123,13 @@ export class Host implements Disposable {
     this.waiting.timeoutMillis = settings.requestTimeoutMillis;
     this.context.settings = settings;
     this.context.backups = backups;
+    this.context.kept.sweep();
   }
 
   [Symbol.dispose](): void {
     this.daemon[Symbol.dispose]();
     this.context.policyApprovals[Symbol.dispose]();
+    this.context.kept[Symbol.dispose]();
   }
 
   #useApproval(policyApprovals: PolicyApprovals): void {
@@ -146,6 +162,15 @@ export class Host implements Disposable {
         if (up) this.daemon.linkUp(peer);
       },
     });
+  }
+}
+
+function nameOfKey(store: Keystore, key: string): string | undefined {
+  try {
+    return store.list([fromHex(key)!])[0]?.terms.name ?? undefined;
+  } catch {
+    // The history goes on without the name of a damaged key.
+    return undefined;
   }
 }
 

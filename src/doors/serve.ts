@@ -172,6 +172,7 @@ class Server implements ServiceControl {
     await setImmediate();
     renewal[Symbol.dispose]();
     await Promise.all(this.#doors.map((door) => door.close()));
+    await this.#host.history.close();
     this.#host[Symbol.dispose]();
   }
 

@@ -14,6 +14,7 @@ import {
 import { secretText } from './clients/clients.js';
 import { createBackup } from './create-backup.js';
 import { describeKeys, describePublicKey, describeRequests, describeWholeRequest } from './describe.js';
+import { keptRequest, searchHistory } from './history.js';
 import { parse } from './parse.js';
 import type { ServiceParts, User } from './parts.js';
 import { COMMANDS, type CommandName, type CommandOrder, type CommandResult } from './schemas.js';
@@ -88,6 +89,8 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   },
   'approval-policy': describeApprovalPolicy,
   explain,
+  history: searchHistory,
+  'kept-request': keptRequest,
   'give-approval': giveApproval,
   enrol,
   'install-approvals': installApprovals,

@@ -11,6 +11,7 @@ import { keyField } from '../party/operations/fields.js';
 import { madeBackupField, resultHead, sharingFields } from '../party/operations/results.js';
 import { KEY_STATES } from '../storage/keystore/terms.js';
 import { newClient } from './clients/clients-file.js';
+import { historyCommands } from './history-schemas.js';
 
 export type { DescribedSignature } from '../party/operations/sign.js';
 export type { OperationResult } from './operation-result.js';
@@ -245,6 +246,7 @@ export const COMMANDS = {
       messages: z.array(messageDescription),
     }),
   },
+  ...historyCommands(id, messageDescription),
   /** A link that opens the console once. */
   console: {
     order: nothing,

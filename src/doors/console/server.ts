@@ -123,6 +123,14 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
   app.get('/requests/:id', async (call) =>
     answer(call, await service.run('request', { id: call.req.param('id') }, userOf(call))),
   );
+  app.get('/history', async (call) => {
+    const { limit, ...filter } = call.req.query();
+    const order = { ...filter, limit: limit === undefined ? undefined : Number(limit) };
+    return answer(call, await service.run('history', order, userOf(call)));
+  });
+  app.get('/history/:id', async (call) =>
+    answer(call, await service.run('kept-request', { id: call.req.param('id') }, userOf(call))),
+  );
   app.post('/challenge', async (call) => answer(call, challengeFor(service.context, await orderIn(call))));
   app.post('/:command', async (call) => {
     const command = DECISIONS.find((name) => name === call.req.param('command'));

@@ -1,0 +1,125 @@
+/** `ecdsa-mpc history`: searches the requests that have ended. Reads the files of the state folder, beside a daemon or without one. */
+
+import { clusterParty, loadCluster } from '../../config/cluster.js';
+import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
+import { asciiJson, terminalSafe } from '../../core/untrusted.js';
+import { auditFiles } from '../../storage/audit/log.js';
+import { displayPath, exists } from '../../storage/files/files.js';
+import { END_STATES, type Entry } from '../../storage/history/entry.js';
+import { filterOf, type WrittenFilter } from '../../storage/history/filter.js';
+import { historyFolder } from '../../storage/history/months.js';
+import { search } from '../../storage/history/search.js';
+import { CSV_HEAD, csvRows } from '../history-csv.js';
+import { listedLines, wholeLines } from '../history-text.js';
+import { type CommandContext, LISTED_ENDS, type SharedOptions } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { stateFolder } from '../party-files.js';
+import { printToStandardError } from '../standard-error.js';
+
+interface HistoryOptions extends SharedOptions, Omit<WrittenFilter, 'id' | 'state'> {
+  readonly limit?: number;
+  readonly csv?: boolean;
+}
+
+const tell = (line: string): void => printToStandardError('warn', `ecdsa-mpc: ${terminalSafe(line)}`);
+
+const textOf = (lines: readonly string[]): string => lines.map((line) => `${terminalSafe(line)}\n`).join('');
+
+const jsonOf = (entry: object): string => `${asciiJson({ event: 'history-entry', ...entry })}\n`;
+
+/** Writes to standard output, and waits for a slow reader. */
+async function write(text: string): Promise<void> {
+  if (!process.stdout.write(text)) await new Promise((resolve) => process.stdout.once('drain', resolve));
+}
+
+/** Throws `FILE` for a folder in which no daemon has run: an empty answer would hide a wrong name. */
+function folderOf(options: SharedOptions): string {
+  let folder = options.state;
+  if (folder === undefined) {
+    const self = requireSelf(options, ', or its state folder with --state');
+    const cluster = loadCluster(options.config);
+    clusterParty(cluster, self);
+    folder = stateFolder(options, cluster, self);
+  } else if (!exists(folder))
+    throw new MpcError(
+      'USAGE',
+      `--state ${displayPath(folder)} is neither the state of a request nor a folder`,
+      {
+        hint: `use one of ${END_STATES.join(', ')}, or name a state folder`,
+      },
+    );
+  if (exists(historyFolder(folder)) || auditFiles(folder).length > 0) return folder;
+  throw new MpcError('FILE', `${displayPath(folder)} has no history and no audit log`, {
+    hint: 'a daemon writes both; check the name of the state folder',
+  });
+}
+
+export async function history(
+  { id, state }: Pick<WrittenFilter, 'id' | 'state'>,
+  options: HistoryOptions,
+  { signal }: CommandContext,
+): Promise<void> {
+  const { since, until, key, person, payee, json, csv } = options;
+  if (json && csv)
+    throw new MpcError('USAGE', '--json and --csv exclude each other', { hint: 'leave out one of them' });
+  const filter = filterOf({ id, since, until, key, person, payee, state }, new Date());
+  const folder = folderOf(options);
+  const found = search(filter, { folder, signal, warn: tell });
+  if (filter.id !== undefined) return await showOne(await onlyOne(found, filter.id), folder, options, signal);
+  const { limit = json || csv ? Number.POSITIVE_INFINITY : LISTED_ENDS } = options;
+  const format = csv ? csvRows : json ? jsonOf : (entry: Entry) => textOf(listedLines(entry));
+  if (csv) await write(CSV_HEAD);
+  let count = 0;
+  for await (const entry of found) {
+    throwIfAborted(signal);
+    if (count === limit)
+      return tell(`these are the newest ${limit} requests; --limit all lists the others, too`);
+    await write(format(entry));
+    count += 1;
+    if (count === options.limit) return;
+  }
+  if (count === 0 && !json && !csv) await write('no requests\n');
+}
+
+async function onlyOne(found: AsyncIterable<Entry>, id: string): Promise<Entry> {
+  let first: Entry | undefined;
+  for await (const entry of found) {
+    if (entry.id === id) return entry;
+    first ??= entry;
+    if (entry.id !== first.id)
+      throw new MpcError('USAGE', `the ids of several requests begin with ${id}`, {
+        hint: 'give more digits',
+      });
+  }
+  if (first !== undefined) return first;
+  throw new MpcError('USAGE', `the history has no request ${id}`, {
+    hint: 'a request comes into the history when it ends; list the open requests: ecdsa-mpc requests',
+  });
+}
+
+async function showOne(
+  entry: Entry,
+  folder: string,
+  options: HistoryOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  if (options.csv) return await write(CSV_HEAD + csvRows(entry));
+  const kept = entry.people === undefined ? undefined : await keptOf(entry.id, folder, options, signal);
+  if (options.json) return await write(jsonOf({ ...entry, kept }));
+  await write(textOf(wholeLines(entry)));
+  if (kept === undefined) return;
+  const { keptLines } = await import('../history-kept.js');
+  await write(textOf(keptLines(kept)));
+}
+
+/** What people saw of a request. Only the daemon can unseal that. */
+async function keptOf(id: string, folder: string, options: SharedOptions, signal: AbortSignal) {
+  const { askForKept } = await import('../history-kept.js');
+  try {
+    return await askForKept(id, { stateFolder: folder, file: options.settings }, signal);
+  } catch (error) {
+    throwIfAborted(signal);
+    tell(`what people saw of the request is not shown: ${asMpcError(error).message}`);
+    return undefined;
+  }
+}

@@ -1,0 +1,64 @@
+/** Flags and help of `ecdsa-mpc history`. */
+
+import { Command, InvalidArgumentError } from 'commander';
+import { addExamples } from '../help.js';
+import { type CommandContext, LISTED_ENDS } from '../options.js';
+import { stateFilter } from '../state-option.js';
+
+const EXAMPLES = `  $ ecdsa-mpc history --self bob --key treasury --since 7d
+  2026-11-22T10:02:09Z  9ab2e0586a8b52cf  done  sign with treasury, asked by alice
+    transfer of 0.25 ETH to 0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed
+    approved by ann, bea; rule payments
+  $ ecdsa-mpc history 9ab2e058 --self bob          the whole request, and what people saw
+  $ ecdsa-mpc history --self bob --state rejected --person ann --json
+  $ ecdsa-mpc history --self bob --since 2026-11 --until 2026-11 --csv > november.csv`;
+
+function limitOption(text: string): number {
+  if (text === 'all') return Number.POSITIVE_INFINITY;
+  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('write a number from 1 on, or "all"');
+  return Number(text);
+}
+
+/** A second value would silently take the place of the first. */
+function once(text: string, before: string | undefined): string {
+  if (before !== undefined) throw new InvalidArgumentError('give each filter once');
+  return text;
+}
+
+export function historyCommand(context: CommandContext, program: Command): Command {
+  const command = new Command('history')
+    .summary('search the requests that have ended')
+    .description(
+      'List the requests that have ended at this party, the newest first, as text, JSON or CSV. A request must match ' +
+        'all filters. With an id, show that request whole; a running daemon adds the messages that people have ' +
+        'decided on. The command needs no passphrase and no daemon.',
+    )
+    .argument('[id]', 'the id of a request, or its first digits')
+    .option(
+      '--since <time>',
+      'only requests that ended from then on: 2026-11, 2026-11-22 or 2026-11-22T10:02 (UTC, unless a zone follows), or 24h or 7d ago',
+      once,
+    )
+    .option('--until <time>', 'only requests that ended until then; a day or a month counts whole', once)
+    .option('--key <key>', 'only requests for this key: its name, or the first digits of its id', once)
+    .option('--person <name>', 'only requests that this person has approved or rejected', once)
+    .option('--payee <address>', 'only payments to this address, in any case', once);
+  const wantedState = stateFilter(
+    program,
+    command,
+    'only requests that are done, rejected, cancelled, expired, failed or undecided',
+  );
+  command
+    .option(
+      '--limit <count>',
+      `at most so many requests, or "all" (default: ${LISTED_ENDS} as text, and all as JSON or CSV)`,
+      limitOption,
+    )
+    .option('--csv', 'print CSV for a spreadsheet, with a row for each message')
+    .action(async (id: string | undefined, _options, self: Command) => {
+      const wanted = wantedState();
+      const { history } = await import('../actions/history.js');
+      await history({ id, state: wanted }, self.optsWithGlobals(), context);
+    });
+  return addExamples(command, EXAMPLES);
+}

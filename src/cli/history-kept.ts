@@ -1,0 +1,27 @@
+/** What people saw of a request that they have decided on, from the daemon that keeps it. */
+import { loadSettings, type SettingsSource } from '../config/settings.js';
+import { describe } from '../content/content.js';
+import { folded, printable, quoted } from '../core/untrusted.js';
+import { runCommand } from '../doors/control/client.js';
+import type { CommandResult } from '../service/schemas.js';
+
+export type Kept = Omit<CommandResult<'kept-request'>, 'event' | 'party' | 'id'>;
+
+/** Throws `UNREACHABLE` when no daemon is up, and `USAGE` when the daemon does not keep the request. */
+export async function askForKept(id: string, source: SettingsSource, signal: AbortSignal): Promise<Kept> {
+  const socket = loadSettings(source).control;
+  const { summary, note, messages } = await runCommand({ socket, signal }, 'kept-request', { id });
+  return { summary, note, messages };
+}
+
+const WHOLE = Number.POSITIVE_INFINITY;
+
+export const keptLines = ({ summary, note, messages }: Kept): string[] => [
+  'What people saw:',
+  ...folded(printable(summary, WHOLE), '  ', '    > '),
+  ...(note === undefined ? [] : folded(`note of the asker: ${quoted(note, WHOLE)}`, '  ', '    > ')),
+  ...messages.flatMap((message) => [
+    `  ${message.kind}${message.path === undefined ? '' : `, signed by the derived key ${message.path}`}`,
+    ...describe(message, 76).map((line) => `    ${line}`),
+  ]),
+];

@@ -1,0 +1,31 @@
+/** `--state` names the state folder for the whole program. Commands that list requests also take the state of a request there. */
+import { type Command, Option } from 'commander';
+import { MpcError } from '../core/errors.js';
+
+const STATES = /^(waiting|running|done|rejected|cancelled|expired|failed|undecided)$/i;
+
+/**
+ * Gives `command` the filter `--state`. The program takes that flag first. So the action calls the result before it
+ * reads its options: the call returns the state of requests, and leaves only the folder to the program.
+ */
+export function stateFilter(
+  program: Command,
+  command: Command,
+  description: string,
+): () => string | undefined {
+  const values: string[] = [];
+  program.on('option:state', (value: string) => values.push(value));
+  command.addOption(new Option('--state <state>', `${description}; any other value names the state folder`));
+  return () => {
+    const [states, folders] = [true, false].map((isState) =>
+      values.filter((value) => STATES.test(value) === isState),
+    ) as [string[], string[]];
+    if (states.length > 1 || folders.length > 1)
+      throw new MpcError('USAGE', '--state is given too often, or names no state', {
+        hint: `give one state of requests and one state folder at most; see \`ecdsa-mpc ${command.name()} --help\``,
+      });
+    // The program has kept the last value of either kind.
+    program.setOptionValue('state', folders[0]);
+    return states[0];
+  };
+}

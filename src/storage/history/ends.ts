@@ -1,0 +1,209 @@
+/** Makes the lines of the history from the records of an audit log, of any format. */
+import type { AuditRecord } from '../audit/record.js';
+import { type Entry, HISTORY_VERSION, type Line } from './entry.js';
+
+type RecordOf<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
+type Asked = RecordOf<'requested' | 'carried' | 'rejection'>;
+type End = Pick<Entry, 'state' | 'code' | 'reason' | 'unneeded' | 'signatures'>;
+
+/** What is known of a request so far. */
+type Draft = Omit<Entry, keyof End | 'time'> & { readonly newName: string | undefined };
+
+/** A line that has no place in a file yet. */
+export type NewLine = Omit<Line, 'n'>;
+
+/** The present name of a key, for records before format 4, which tell none. */
+export type KeyNames = (key: string) => string | undefined;
+
+/** Finds a record that ends a request in the text of a log. */
+export const ENDING =
+  /"event":"(?:done|signed|refreshed|generated|failed|undecided|rejection)"|"decision":"rejected"/;
+
+/** So many ended requests are remembered, and so many with all that was known of them. */
+const REMEMBERED = 50_000;
+const REMEMBERED_WHOLE = 1_000;
+
+/** A number takes less memory than an id. Ids of format 1 may begin alike, so both ends count. */
+const shortId = (id: string): number => Number.parseInt(id.slice(0, 6) + id.slice(-7), 16);
+
+/** A map that has at least its newest `size` entries, and at most twice as many. */
+class Recent<V> {
+  #newer = new Map<number, V>();
+  #older = new Map<number, V>();
+
+  constructor(private readonly size: number) {}
+
+  get(id: string): V | undefined {
+    const key = shortId(id);
+    return this.#newer.get(key) ?? this.#older.get(key);
+  }
+
+  set(id: string, value: V): void {
+    if (this.#newer.size >= this.size) [this.#older, this.#newer] = [this.#newer, new Map()];
+    this.#newer.set(shortId(id), value);
+  }
+}
+
+export class Ends {
+  readonly #nameOf: KeyNames;
+  readonly #open = new Map<string, Draft>();
+  /** Whether a person's rejection that comes late changes the end of a request. */
+  readonly #mayBeRejected = new Recent<boolean>(REMEMBERED / 2);
+  /** Requests that have ended here without a result: an initiator may make them again. */
+  readonly #failed = new Recent<Draft>(REMEMBERED_WHOLE / 2);
+
+  /** Whether the settings let the log record facts. */
+  #recordsFacts = false;
+
+  constructor(nameOf: KeyNames = () => undefined) {
+    this.#nameOf = nameOf;
+  }
+
+  /** Takes the next record of a log. Returns the line of the request that the record ends. */
+  take(record: AuditRecord): NewLine | undefined {
+    if (record.event === 'opened') this.#recordsFacts = false;
+    if (record.event === 'settings') this.#recordsFacts = record.facts;
+    if (!('id' in record)) return undefined;
+    const { id } = record;
+    if (record.event === 'rejection') return this.#rejected(record);
+    if (record.event === 'requested' || record.event === 'carried') {
+      if (!this.#open.has(id)) this.#open.set(id, this.#draftOf(record));
+      return undefined;
+    }
+    const draft = this.#open.get(id);
+    if (draft === undefined) return undefined;
+    complete(draft, record);
+    const end = endOf(record, draft);
+    return end && this.#end(draft, end, record);
+  }
+
+  #draftOf(asked: Asked): Draft {
+    const { id, from, client, operation, key, quorum, receivers, time } = asked;
+    const earlier = this.#failed.get(id);
+    if (earlier?.id === id) return { ...earlier, quorum, receivers, by: undefined, rule: undefined };
+    const carried = asked.event === 'carried' ? asked : undefined;
+    const messages = messagesOf(asked);
+    return {
+      since:
+        asked.event === 'requested' || asked.made === undefined ? time : new Date(asked.made).toISOString(),
+      id,
+      from,
+      client,
+      operation,
+      key,
+      keyName: asked.nonce === undefined && key !== undefined ? this.#nameOf(key) : asked.keyName,
+      newName: asked.newName,
+      quorum,
+      receivers,
+      by: carried?.by,
+      rule: carried?.rule,
+      messages,
+      lacksFacts: (asked.operation === 'sign' && !this.#recordsFacts) || undefined,
+    };
+  }
+
+  /** A person has rejected a request that is not open here. */
+  #rejected(record: RecordOf<'rejection'>): NewLine | undefined {
+    if (this.#mayBeRejected.get(record.id) === false) return undefined;
+    const draft = this.#draftOf(record);
+    addPerson(draft, record);
+    const reason = `${record.person} has rejected the request`;
+    return this.#end(draft, { state: 'rejected', code: 'REJECTED', reason }, record);
+  }
+
+  #end(draft: Draft, end: End, { time, n, hash }: AuditRecord): NewLine {
+    const { id, key, messages, people } = draft;
+    const isAgain = this.#mayBeRejected.get(id) !== undefined;
+    const mayBeSigned = end.state === 'done' || end.state === 'undecided';
+    this.#open.delete(id);
+    this.#mayBeRejected.set(id, !mayBeSigned && !people?.some(({ decision }) => decision === 'rejected'));
+    if (!mayBeSigned) this.#failed.set(id, draft);
+    const payees = messages?.flatMap(({ facts }) => (Array.isArray(facts?.to) ? facts.to : [])) ?? [];
+    return {
+      version: HISTORY_VERSION,
+      time,
+      since: draft.since,
+      id,
+      from: draft.from,
+      client: draft.client,
+      operation: draft.operation,
+      key,
+      keyName: end.state === 'done' ? (draft.newName ?? draft.keyName) : draft.keyName,
+      state: end.state,
+      code: end.code,
+      reason: end.reason,
+      quorum: draft.quorum,
+      receivers: draft.receivers,
+      unneeded: end.unneeded,
+      by: draft.by,
+      rule: draft.rule,
+      people,
+      note: draft.note,
+      messages,
+      lacksFacts: draft.lacksFacts,
+      signatures: end.signatures,
+      payees: payees.length === 0 ? undefined : [...new Set(payees.map((to) => String(to).toLowerCase()))],
+      replacesEarlier: isAgain || undefined,
+      record: [n, hash.slice(0, 16)],
+    };
+  }
+}
+
+function messagesOf({ items, messageHash, messageBytes = 0 }: Asked): Entry['messages'] {
+  if (messageHash !== undefined) return [{ kind: 'bytes', hash: messageHash, bytes: messageBytes }];
+  return items?.map((item) => {
+    const [kind = '', hash = '', bytes, path] = item.split(' ');
+    return { kind, hash, bytes: Number(bytes), path };
+  });
+}
+
+/** Adds what a record tells of its request. */
+function complete(draft: Draft, record: AuditRecord): void {
+  if (record.event === 'approval') addPerson(draft, record);
+  if (record.event === 'facts') {
+    draft.note = record.note;
+    draft.messages = draft.messages?.map((message, at) => ({ ...message, facts: record.facts[at] }));
+    draft.lacksFacts = record.omitted !== undefined || undefined;
+  }
+  if (record.event === 'decided') Object.assign(draft, { by: record.by, rule: record.rule });
+  if (record.event === 'proposed' || record.event === 'signing') {
+    draft.quorum = record.quorum ?? draft.quorum;
+    draft.receivers = record.receivers ?? draft.receivers;
+  }
+  if (record.event === 'done' || record.event === 'generated') draft.key ??= record.key;
+}
+
+/** A person may decide at several consoles, and each file of the log repeats the decisions on open requests. */
+function addPerson(
+  draft: Draft,
+  { person, decision, time, reason }: RecordOf<'approval' | 'rejection'>,
+): void {
+  const { people = [] } = draft;
+  if (people.some((each) => each.person === person && each.decision === decision)) return;
+  draft.people = [...people, { person, decision, time, reason }];
+}
+
+function endOf(record: AuditRecord, { people }: Draft): End | undefined {
+  switch (record.event) {
+    case 'done':
+      return { state: 'done', unneeded: record.unneeded, signatures: record.signatures };
+    case 'signed':
+      return { state: 'done', signatures: record.signature === undefined ? undefined : [record.signature] };
+    case 'refreshed':
+    case 'generated':
+      return { state: 'done' };
+    case 'undecided':
+      return { state: 'undecided', code: 'UNDECIDED', reason: record.reason, unneeded: record.unneeded };
+    case 'decided':
+      return record.decision === 'rejected'
+        ? { state: 'rejected', code: 'REJECTED', reason: record.reason }
+        : undefined;
+    case 'failed': {
+      const { state, code, reason } = record;
+      const isRejected = code === 'REJECTED' || people?.some(({ decision }) => decision === 'rejected');
+      return { state: state ?? (isRejected ? 'rejected' : 'failed'), code, reason };
+    }
+    default:
+      return undefined;
+  }
+}

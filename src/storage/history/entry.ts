@@ -1,0 +1,105 @@
+/** One line of the history: all that a party knows of a request that has ended. Lines are JSON in ASCII. */
+import { z } from 'zod';
+import { compiled } from '../../core/codec.js';
+import { jsonOf } from '../../core/json.js';
+import { asciiJson } from '../../core/untrusted.js';
+import { FAILED_STATES } from '../audit/record.js';
+
+export const HISTORY_VERSION = 1;
+
+export const END_STATES = ['done', ...FAILED_STATES, 'undecided'] as const;
+export type EndState = (typeof END_STATES)[number];
+
+const time = z.string().length(24);
+const text = z.string().optional();
+const texts = z.array(z.string()).optional();
+const flag = z.literal(true).optional();
+
+/** An ended request, as users get it. */
+export const entrySchema = z.strictObject({
+  /** When the request ended here, and when it came. */
+  time,
+  since: time,
+  id: z.string(),
+  from: z.string(),
+  client: text,
+  operation: z.string(),
+  key: text,
+  keyName: text,
+  state: z.enum(END_STATES),
+  code: text,
+  reason: text,
+  /** The parties that have signed, or were asked to. */
+  quorum: texts,
+  receivers: texts,
+  /** Other parties have carried out the request without this one. */
+  unneeded: flag,
+  /** Who has decided for this party, as the audit log names it, and by which rule. */
+  by: text,
+  rule: text,
+  people: z
+    .array(
+      z.strictObject({ person: z.string(), decision: z.enum(['approved', 'rejected']), time, reason: text }),
+    )
+    .optional(),
+  note: text,
+  messages: z
+    .array(
+      z.strictObject({
+        kind: z.string(),
+        /** SHA-256, hex. */
+        hash: z.string(),
+        bytes: z.number(),
+        path: text,
+        facts: z.record(z.string(), z.unknown()).optional(),
+      }),
+    )
+    .optional(),
+  /** The audit log lacks facts of the messages: it records none, or had no room for all. */
+  lacksFacts: flag,
+  /** DER, hex. Only receivers have them. */
+  signatures: texts,
+});
+export type Entry = z.output<typeof entrySchema>;
+
+export const lineSchema = z.strictObject({
+  version: z.literal(HISTORY_VERSION),
+  ...entrySchema.shape,
+  /** The payees of all messages in lower case, so that a search need not parse a line. */
+  payees: texts,
+  /** This line replaces earlier lines of its id: the request had ended here, and was made again. */
+  replacesEarlier: flag,
+  /** Number and first digits of the hash of the audit record that has ended the request. */
+  record: z.tuple([z.number(), z.string().min(16)]),
+  /** The place of the line among all lines, from 1. Times cannot tell it: clocks jump. */
+  n: z.number(),
+});
+export type Line = z.output<typeof lineSchema>;
+
+/** How each line begins, up to its time. */
+export const LINE_START = `{"version":${HISTORY_VERSION},"time":"`;
+
+export const textOf = (line: Line): string => `${asciiJson(line)}\n`;
+
+/** The line in `text`, or `undefined` for a damaged one. */
+export function lineIn(text: string): Line | undefined {
+  try {
+    // A byte order mark may stand before the brace.
+    const json = jsonOf(text.slice(Math.max(0, text.indexOf('{'))), 'the history', 'FILE');
+    return compiled(lineSchema).safeParse(json).data;
+  } catch {
+    return undefined;
+  }
+}
+
+export function entryOf(line: Line): Entry {
+  const {
+    version: _version,
+    payees: _payees,
+    replacesEarlier: _again,
+    record: _record,
+    n: _n,
+    ...entry
+  } = line;
+  return entry;
+}

@@ -1,0 +1,121 @@
+/** What a search of the history asks for. */
+import { z } from 'zod';
+import { MpcError } from '../../core/errors.js';
+import { quoted } from '../../core/untrusted.js';
+import { END_STATES, type EndState } from './entry.js';
+
+const given = z.string().max(200).optional();
+
+/** A filter, as users write it. */
+export const filterSchema = z.strictObject({
+  /** The id of a request, or its first digits. */
+  id: given,
+  /** A month, a day, a time, or so long before now. Both limits count whole: `until` a day includes that day. */
+  since: given,
+  until: given,
+  /** The name of a key, or the first digits of its id. */
+  key: given,
+  person: given,
+  payee: given,
+  state: given,
+});
+export type WrittenFilter = z.output<typeof filterSchema>;
+
+/** A checked filter. Times are ISO 8601 with milliseconds, and all other texts are in lower case. */
+export interface Filter extends WrittenFilter {
+  readonly state?: EndState | undefined;
+}
+
+const UNIT_MILLIS: Readonly<Record<string, number>> = { s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 7 * 864e5 };
+const AGO = /^(\d{1,5})([smhdw])$/;
+const MOMENT = /^(\d{4}-\d\d(?:-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?)?)?) ?(Z|UTC|[+-]\d\d:\d\d)?$/i;
+const FIRST = '0000-01-01T00:00:00.000';
+const LAST = '0000-01-01T23:59:59.999';
+
+const bad = (name: string, value: string, what: string, hint: string): MpcError =>
+  new MpcError('USAGE', `the filter ${name} is ${quoted(value, 80)}, which is ${what}`, { hint });
+
+/** The first or the last millisecond that `text` means. `NaN` for a text that is no time. */
+function millisOf(text: string, limit: 'since' | 'until', now: Date): number {
+  const [, count, unit] = AGO.exec(text) ?? [];
+  if (unit !== undefined) return now.getTime() - Number(count) * UNIT_MILLIS[unit]!;
+  const [, written, zone = 'Z'] = MOMENT.exec(text) ?? [];
+  if (written === undefined) return Number.NaN;
+  const start = written.toUpperCase().replace(' ', 'T').slice(0, FIRST.length);
+  const first = start + FIRST.slice(start.length);
+  // `Date` takes 30 February for a day in March.
+  if (new Date(`${first}Z`).toJSON() !== `${first}Z`) return Number.NaN;
+  const last = new Date(`${start}${LAST.slice(start.length)}Z`);
+  if (start.length === 7) last.setUTCMonth(last.getUTCMonth() + 1, 0);
+  const local = limit === 'since' ? first : last.toISOString().slice(0, -1);
+  return Date.parse(local + (/^[+-]/.test(zone) ? zone : 'Z'));
+}
+
+function timeOf(text: string | undefined, limit: 'since' | 'until', now: Date): string | undefined {
+  if (text === undefined) return undefined;
+  const time: string | null = new Date(millisOf(text.trim(), limit, now)).toJSON();
+  if (time?.length === FIRST.length + 1) return time;
+  throw bad(limit, text, 'no time', 'write for example 2026-11, 2026-11-22, 2026-11-22T10:02Z, 24h or 7d');
+}
+
+const NAME = /^[a-z][a-z0-9-]{0,39}$/;
+
+/** Whether a filter names a key by its id. No name of a key is all hex digits. */
+export const isKeyId = (key: string): boolean => /^[0-9a-f]{1,32}$/.test(key);
+
+export const isEndState = (text: string): text is EndState => END_STATES.some((state) => state === text);
+
+function stateOf(written: string | undefined): EndState | undefined {
+  const state = written?.toLowerCase();
+  if (state === undefined || isEndState(state)) return state;
+  const hint = `use one of ${END_STATES.join(', ')}; \`ecdsa-mpc requests\` lists the open requests`;
+  throw bad('state', state, 'no state of an ended request', hint);
+}
+
+/** Checks a filter. Throws `USAGE`. */
+export function filterOf(written: WrittenFilter, now: Date): Filter {
+  const checked = (
+    name: keyof WrittenFilter,
+    fits: (text: string) => boolean,
+    what: string,
+    hint: string,
+  ) => {
+    const text = written[name]?.trim().toLowerCase();
+    if (text === undefined || fits(text)) return text;
+    throw bad(name, written[name]!, what, hint);
+  };
+  const [since, until] = [timeOf(written.since, 'since', now), timeOf(written.until, 'until', now)];
+  if (since !== undefined && until !== undefined && since > until)
+    throw new MpcError('USAGE', `the filter since (${since}) is later than the filter until (${until})`, {
+      hint: 'swap the two times',
+    });
+  return {
+    since,
+    until,
+    state: stateOf(written.state),
+    id: checked(
+      'id',
+      (id) => /^[0-9a-f]{4,64}$/.test(id),
+      'not the id of a request',
+      'give 4 to 64 of the first hex digits of the id',
+    ),
+    key: checked(
+      'key',
+      (key) => isKeyId(key) || NAME.test(key),
+      'neither the name nor the id of a key',
+      'list the keys: ecdsa-mpc keys',
+    ),
+    person: checked(
+      'person',
+      (person) => NAME.test(person),
+      'not the name of a person',
+      'list the people: ecdsa-mpc approvals show',
+    ),
+    payee: checked(
+      'payee',
+      (payee) => (payee.startsWith('0x') ? /^0x[0-9a-f]{40}$/ : /^[0-9a-z]{20,120}$/).test(payee),
+      'not a whole address',
+      'give one address of Ethereum or Bitcoin, in any case',
+    ),
+  };
+}

@@ -1,0 +1,55 @@
+/** The files of the history: `history/2026-11.jsonl` in the state folder has the requests that ended in that month, UTC. */
+import { join } from 'node:path';
+import { BlockFile } from '../files/blocks.js';
+import { exists, listFolder } from '../files/files.js';
+import { type Line, lineIn } from './entry.js';
+
+export const historyFolder = (stateFolder: string): string => join(stateFolder, 'history');
+
+/** The month of a time in ISO 8601. */
+export const monthOf = (time: string): string => time.slice(0, 7);
+
+export const monthFile = (stateFolder: string, month: string): string =>
+  join(historyFolder(stateFolder), `${month}.jsonl`);
+
+/** Is told why a file or the folder cannot be read, and may throw. */
+type Unreadable = (error: unknown) => void;
+
+/** The months that have a file, the newest first. */
+export function monthsIn(stateFolder: string, unreadable: Unreadable): string[] {
+  const folder = historyFolder(stateFolder);
+  try {
+    return (exists(folder) ? listFolder(folder) : [])
+      .filter((name) => /^\d{4}-\d\d\.jsonl$/.test(name))
+      .map(monthOf)
+      .sort()
+      .reverse();
+  } catch (error) {
+    unreadable(error);
+    return [];
+  }
+}
+
+/** The last sound line of a file. Throws `FILE`. */
+function lastLineOf(path: string): Line | undefined {
+  using file = new BlockFile(path);
+  for (const block of file.backwards())
+    for (const text of block.toString().split('\n').reverse()) {
+      const line = lineIn(text);
+      if (line !== undefined) return line;
+    }
+  return undefined;
+}
+
+/** The line that was written last. */
+export function newestLine(stateFolder: string, unreadable: Unreadable): Line | undefined {
+  let newest: Line | undefined;
+  for (const month of monthsIn(stateFolder, unreadable))
+    try {
+      const last = lastLineOf(monthFile(stateFolder, month));
+      if (last !== undefined && last.n > (newest?.n ?? 0)) newest = last;
+    } catch (error) {
+      unreadable(error);
+    }
+  return newest;
+}

@@ -1,0 +1,186 @@
+/**
+ * Searches the history, the newest request first. Parsing all lines would be slow. So a search looks for the bytes that a
+ * matching line must have, and parses only the lines that have them.
+ */
+import { setImmediate } from 'node:timers/promises';
+import { asMpcError, throwIfAborted } from '../../core/errors.js';
+import { BlockFile } from '../files/blocks.js';
+import { displayPath } from '../files/files.js';
+import type { KeyNames } from './ends.js';
+import { type Entry, entryOf, LINE_START, type Line, lineIn, textOf } from './entry.js';
+import { type Filter, isKeyId } from './filter.js';
+import { unwrittenLines } from './from-logs.js';
+import { monthFile, monthOf, monthsIn, newestLine } from './months.js';
+
+export interface SearchOptions {
+  /** The state folder. */
+  readonly folder: string;
+  /** Told once of each cause for which the result may lack requests. */
+  readonly warn: (warning: string) => void;
+  readonly signal?: AbortSignal | undefined;
+  readonly nameOf?: KeyNames | undefined;
+}
+
+const NO_FACTS =
+  'some requests were not searched by payee, because the audit log lacks their facts: ' +
+  'a daemon records facts only with "audit": {"facts": true} in its settings, and at most 4 KiB of them for one request';
+
+const LF = 10;
+const TIME_BYTES = 24;
+
+/** A matching line has one text of each group. */
+type Needles = readonly (readonly string[])[];
+
+const field = (name: keyof Line | 'person', value: string): string => `"${name}":"${value}`;
+const flag = (name: keyof Line): string => `"${name}":true`;
+const REPLACES = [[flag('replacesEarlier')]];
+
+/** The requests that match the filter. Throws the reason of the signal. */
+export async function* search(filter: Filter, options: SearchOptions): AsyncGenerator<Entry> {
+  const warned = new Set<string>();
+  const warn = (warning: string): void => {
+    if (!warned.has(warning)) options.warn(warning);
+    warned.add(warning);
+  };
+  const source = { ...options, warn };
+  const { key, payee } = filter;
+  const name = key === undefined || isKeyId(key) ? undefined : key;
+  const named = name === undefined ? undefined : await lastNamed(name, source);
+  if (name !== undefined && named === undefined)
+    return warn(`no request in the history names a key ${name}: check the name, or give the id of the key`);
+  const keyId = named === undefined ? key : named.key;
+  const isOfKey = (line: Line): boolean =>
+    key === undefined ||
+    line.keyName === key ||
+    (keyId !== undefined && line.key?.startsWith(keyId) === true);
+  const needles = (): Needles =>
+    [
+      filter.id && [field('id', filter.id)],
+      payee && [`"${payee}"`, ...(warned.has(NO_FACTS) ? [] : [flag('lacksFacts')])],
+      filter.person && [field('person', `${filter.person}"`)],
+      filter.state && [field('state', `${filter.state}"`)],
+      key &&
+        [keyId && field('key', keyId), name && field('keyName', `${name}"`)].filter(
+          (text) => text !== undefined,
+        ),
+    ].filter((group) => typeof group === 'object');
+  // A request that is done is never made again.
+  for await (const line of linesWith(needles, filter, filter.state !== 'done', source)) {
+    if (!isOfKey(line) || !matches(line, filter)) continue;
+    if (payee === undefined || line.payees?.includes(payee)) yield entryOf(line);
+    else if (line.lacksFacts) warn(NO_FACTS);
+  }
+}
+
+/** The newest line of a key with this name. A search by name also finds what that key did under other names. */
+async function lastNamed(name: string, source: SearchOptions): Promise<Line | undefined> {
+  let unmade: Line | undefined;
+  for await (const line of linesWith(() => [[field('keyName', `${name}"`)]], {}, false, source)) {
+    if (line.keyName !== name) continue;
+    if (line.key !== undefined) return line;
+    unmade = line;
+  }
+  return unmade;
+}
+
+const isWithin = (time: string, { since = time, until = time }: Filter): boolean =>
+  since <= time && time <= until;
+
+const matches = (line: Line, filter: Filter): boolean =>
+  isWithin(line.time, filter) &&
+  line.id.startsWith(filter.id ?? '') &&
+  line.state === (filter.state ?? line.state) &&
+  (filter.person === undefined || line.people?.some(({ person }) => person === filter.person) === true);
+
+/** At least the lines that have the needles and lie within the times, the newest first. */
+async function* linesWith(
+  needles: () => Needles,
+  times: Filter,
+  skipsReplaced: boolean,
+  source: SearchOptions,
+): AsyncGenerator<Line> {
+  const newest = newestLine(source.folder, () => {});
+  /** For requests with several lines, what tells the newest line. */
+  const latest = new Map<string, string>();
+  for (const { block, path } of blocksOf(newest, times, source)) {
+    await setImmediate();
+    throwIfAborted(source.signal);
+    // Another program may have written the JSON anew, with spaces.
+    const isAsWritten = block.subarray(0, 2 * LINE_START.length).includes(LINE_START);
+    const linesOf = function* (wanted: Needles, within: Filter): Generator<Line> {
+      for (const text of textsWith(block, isAsWritten ? wanted : [], within).reverse()) {
+        const line = lineIn(text);
+        // A daemon may have written lines since this search has read their records in the audit log.
+        if (line !== undefined && line.n <= (newest?.n ?? 0)) yield line;
+        // The daemon may be writing the last line.
+        if (line === undefined && /\w/.test(text) && text.endsWith('\n'))
+          source.warn(`${displayPath(path)} has damaged lines, which were passed over`);
+      }
+    };
+    if (skipsReplaced)
+      for (const { id, record, replacesEarlier } of linesOf(REPLACES, {}))
+        if (replacesEarlier && !latest.has(id)) latest.set(id, record[1]);
+    for (const line of linesOf(needles(), times))
+      if ((latest.get(line.id) ?? line.record[1]) === line.record[1]) yield line;
+  }
+}
+
+/** Blocks of lines, the newest first: what only the audit log tells so far, and then the files of the months. */
+function* blocksOf(
+  newest: Line | undefined,
+  { since, until }: Filter,
+  { folder, warn, nameOf }: SearchOptions,
+): Generator<{ readonly block: Buffer; readonly path: string }> {
+  const unreadable = (error: unknown): void => warn(`${asMpcError(error).message}, and was passed over`);
+  const months = monthsIn(folder, unreadable).filter((month) =>
+    isWithin(month, { since: since && monthOf(since), until: until && monthOf(until) }),
+  );
+  try {
+    for (const lines of unwrittenLines(folder, newest, nameOf)) {
+      const texts = lines.map((line) => textOf({ ...line, n: 0 }));
+      yield { block: Buffer.from(texts.join('')), path: folder };
+    }
+  } catch (error) {
+    unreadable(error);
+  }
+  for (const path of months.map((month) => monthFile(folder, month)))
+    try {
+      using file = new BlockFile(path);
+      for (const block of file.backwards()) yield { block, path };
+    } catch (error) {
+      unreadable(error);
+    }
+}
+
+/** The lines of a block that have the needles, and whose times are not plainly outside those of the filter. */
+function textsWith(block: Buffer, needles: Needles, times: Filter): string[] {
+  const groups = needles.map((group) => group.map((text) => ({ bytes: Buffer.from(text), at: -1 })));
+  const hasTimes = times.since !== undefined || times.until !== undefined;
+  const texts: string[] = [];
+  for (let start = 0; start < block.length; ) {
+    // No line matches before the place where the rarest group stands next.
+    let furthest = start;
+    for (const group of groups) {
+      let nearest = block.length;
+      for (const needle of group) {
+        if (needle.at < start) needle.at = block.indexOf(needle.bytes, start);
+        if (needle.at < 0) needle.at = block.length;
+        nearest = Math.min(nearest, needle.at);
+      }
+      if (nearest === block.length) return texts;
+      furthest = Math.max(furthest, nearest);
+    }
+    const end = block.indexOf(LF, start) + 1 || block.length;
+    if (furthest >= end) start = block.lastIndexOf(LF, furthest) + 1;
+    else {
+      if (!hasTimes || mayBeWithin(block, start, times)) texts.push(block.toString('utf8', start, end));
+      start = end;
+    }
+  }
+  return texts;
+}
+
+function mayBeWithin(block: Buffer, start: number, times: Filter): boolean {
+  const head = block.toString('latin1', start, start + LINE_START.length + TIME_BYTES);
+  return !head.startsWith(LINE_START) || isWithin(head.slice(LINE_START.length), times);
+}
