@@ -2,6 +2,7 @@
 import { availableParallelism, cpus } from 'node:os';
 import { benchCommands } from './commands.js';
 import { benchGrowth } from './growth.js';
+import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
 import { benchDefaults, benchLeaks, benchService } from './service.js';
 
@@ -13,6 +14,7 @@ const TABLES: Benches = {
   growth: benchGrowth,
   keys: benchKeys,
   commands: benchCommands,
+  history: benchHistory,
 };
 /** The search for leaks takes an hour, and runs only when it is named. */
 const ALL: Benches = { ...TABLES, leaks: benchLeaks };
