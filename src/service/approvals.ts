@@ -6,6 +6,7 @@ import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/requests/validate-request.js';
+import { findRequest, notOpen } from './open-requests.js';
 import type { CommandOrder, CommandResult } from './schemas.js';
 
 interface Target {
@@ -62,20 +63,17 @@ const consolesOf = ({ exchange }: Daemon, parties: readonly PartyName[]): [Party
   });
 
 /** An open request that this party has read. Throws `USAGE` when there is none of that id. */
-function openRequest(daemon: Daemon, id: string): ApprovalRequest {
-  const own = daemon.initiator.list().find(({ request }) => request.id === id)?.request;
-  const valid = own ?? daemon.participant.list().find(({ request }) => request.id === id)?.valid;
-  if (valid !== undefined) return approvalRequest(valid);
-  throw new MpcError('USAGE', 'there is no open request of that id', {
-    hint: 'list the open requests: ecdsa-mpc requests',
-  });
+function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalRequest {
+  const valid = findRequest(daemon, self, id)?.valid;
+  if (valid === undefined) throw notOpen();
+  return approvalRequest(valid);
 }
 
 export function explain(
   { context: { self, policyApprovals }, daemon }: Target,
   { id }: CommandOrder<'explain'>,
 ): CommandResult<'explain'> {
-  const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, id));
+  const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
   const rejection = policyApprovals.rejection(id);
   return {
     event: 'explanation',
@@ -99,7 +97,7 @@ export function giveApproval(
   { id, approval }: CommandOrder<'give-approval'>,
 ): CommandResult<'give-approval'> {
   // A person can also reject what this party has not read yet, or has replaced by a request to another quorum.
-  const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, id);
+  const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, self, id);
   daemon.exchange.decide(id, approval);
   const decision =
     request === undefined || policyApprovals.rejection(id)

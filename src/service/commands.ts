@@ -13,8 +13,9 @@ import {
 } from './approvals.js';
 import { secretText } from './clients/clients.js';
 import { createBackup } from './create-backup.js';
-import { describeKeys, describePublicKey, describeRequests, describeWholeRequest } from './describe.js';
+import { describeKeys, describePublicKey, describeRequest, describeWholeRequest } from './describe.js';
 import { keptRequest, searchHistory } from './history.js';
+import { findRequest, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { ServiceParts, User } from './parts.js';
 import { COMMANDS, type CommandName, type CommandOrder, type CommandResult } from './schemas.js';
@@ -48,7 +49,9 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   requests: ({ context: { self }, daemon }, { from }) => ({
     event: 'requests',
     party: self,
-    requests: describeRequests(daemon, self).filter((each) => from === undefined || each.from === from),
+    requests: listRequests(daemon, self)
+      .filter(({ request }) => from === undefined || request.from === from)
+      .map(describeRequest),
   }),
   request: ({ context: { self }, daemon }, { id }) => describeWholeRequest(daemon, self, id),
   async forget({ context: { self, store }, daemon }, { key }, { signal }) {
@@ -83,7 +86,8 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     return { event: 'client-removed', party: self, name };
   },
   approve({ context: { self }, daemon, approvals }, { id }, { client }) {
-    const request = describeRequests(daemon, self).find((each) => each.id === id);
+    const listed = findRequest(daemon, self, id);
+    const request = listed && describeRequest(listed);
     approvals.approve(id, client);
     return { event: 'approved', party: self, id, request };
   },
@@ -96,13 +100,12 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   'install-approvals': installApprovals,
   suspend,
   reject({ context: { self }, daemon, approvals }, order, { client }) {
-    const { waiting } = approvals;
     const ids =
       'id' in order
         ? [order.id]
         : daemon.participant
             .list()
-            .filter(({ request: { id, from } }) => from === order.from && waiting.includes(id))
+            .filter(({ request: { id, from } }) => from === order.from && approvals.isWaiting(id))
             .map(({ request }) => request.id);
     const { reason } = order;
     // An approval that is taken back is on record as a failure, whose reason has to name the client.

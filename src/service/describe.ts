@@ -2,7 +2,7 @@
 import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
 import { equalBytes, toHex } from '../core/bytes.js';
-import { MpcError, type PartyName } from '../core/errors.js';
+import type { PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
 import { publicKeyPem } from '../crypto/curve/ecdsa.js';
@@ -10,18 +10,18 @@ import { describeMessage } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
-import type { AnyRequest } from '../daemon/requests/validate-request.js';
 import type { PeerFacts } from '../network/tls-transport.js';
 import type { MadeBackupFile } from '../party/backups/stored-backup.js';
 import { checkComplete } from '../party/choose-key.js';
 import { inForce, isPending } from '../party/key-ring.js';
-import type { Outcome, ReadMessage } from '../party/operations/operation.js';
+import type { Outcome } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import { rootKeyOf } from '../party/root-key.js';
 import { factsOf } from '../party/sharing-facts.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import type { Keystore, ListedKey, ListedSharing, StoredKey } from '../storage/keystore/keystore.js';
+import { findRequest, type ListedRequest, listRequests, notOpen } from './open-requests.js';
 import {
   type CommandResult,
   type KeyDescription,
@@ -144,56 +144,50 @@ export function describeKeys(
 const LISTED = 3;
 
 /** Requests that have not ended, the oldest first. */
-export function describeRequests({ initiator, participant }: Daemon, self: PartyName): RequestDescription[] {
-  const own = initiator.list().map(({ request, since, waitingFor, isRunning, keyTakenBy }) => {
-    const state = isRunning ? 'running' : waitingFor.length > 0 ? 'waiting' : 'approved';
-    const described = describeRequest(request, request.messages, since, state, waitingFor);
-    return { ...described, keyTakenBy: state === 'approved' ? keyTakenBy?.id : undefined };
-  });
-  const others = participant.list().map(({ request, valid, since, isApproved, until, isRunning }) => {
-    const state = isRunning ? 'running' : isApproved ? 'approved' : 'waiting';
-    const messages = valid?.messages ?? [];
-    const described = describeRequest(request, messages, since, state, isApproved ? [] : [self]);
-    return { ...described, until: state === 'approved' ? until?.toISOString() : undefined };
-  });
-  return [...own, ...others].sort((a, b) => a.since.localeCompare(b.since));
-}
+export const describeRequests = (daemon: Daemon, self: PartyName): RequestDescription[] =>
+  listRequests(daemon, self).map(describeRequest);
 
-const describeRequest = (
-  { id, from, operation, facts: { summary, client, note, key, quorum, receivers } }: AnyRequest,
-  messages: readonly ReadMessage[],
-  since: Date,
-  state: RequestDescription['state'],
-  waitingFor: readonly PartyName[],
-): RequestDescription => ({
-  id,
-  from,
-  client,
-  note,
-  since: since.toISOString(),
-  state,
-  waitingFor: [...waitingFor],
-  operation: operation.name,
-  summary,
-  key,
-  quorum,
-  receivers,
-  contents: messages.slice(0, LISTED).map(({ summary }) => printable(summary, 200)),
-  more: messages.length > LISTED ? messages.length - LISTED : undefined,
-});
+export function describeRequest(listed: ListedRequest): RequestDescription {
+  const { request, valid, since, state, waitingFor, until, keyTakenBy } = listed;
+  const { id, from, operation, facts } = request;
+  const { summary, client, note, key, quorum, receivers } = facts;
+  const messages = valid?.messages ?? [];
+  return {
+    id,
+    from,
+    client,
+    note,
+    since: since.toISOString(),
+    state,
+    waitingFor: [...waitingFor],
+    operation: operation.name,
+    summary,
+    key,
+    quorum,
+    receivers,
+    contents: messages.slice(0, LISTED).map(({ summary }) => printable(summary, 200)),
+    more: messages.length > LISTED ? messages.length - LISTED : undefined,
+    until: until?.toISOString(),
+    keyTakenBy,
+  };
+}
 
 /** One request with all that it says. Throws `USAGE` for an id that is not open. */
 export function describeWholeRequest(daemon: Daemon, self: PartyName, id: string): CommandResult<'request'> {
-  const request = describeRequests(daemon, self).find((each) => each.id === id);
-  if (request === undefined)
-    throw new MpcError('USAGE', 'there is no open request of that id', {
-      hint: 'list the open requests: ecdsa-mpc requests',
-    });
-  const own = daemon.initiator.list().find((each) => each.request.id === id)?.request;
-  const other = daemon.participant.list().find((each) => each.request.id === id)?.valid;
-  const messages = (own ?? other)?.messages ?? [];
-  return { event: 'request-details', party: self, request, messages: messages.map(describeMessage) };
+  const listed = findRequest(daemon, self, id);
+  if (listed === undefined) throw notOpen();
+  const messages = listed.valid?.messages.map(describeMessage) ?? [];
+  return { event: 'request-details', party: self, request: describeRequest(listed), messages };
 }
+
+/** How many requests are open, and how many of them wait for a decision of this party. */
+export const countRequests = (
+  requests: readonly ListedRequest[],
+  self: PartyName,
+): Pick<Status, 'requests' | 'waitingHere'> => ({
+  requests: requests.length,
+  waitingHere: requests.filter(({ waitingFor }) => waitingFor.includes(self)).length,
+});
 
 export interface StatusSources {
   readonly context: DaemonContext;
@@ -206,8 +200,6 @@ export interface StatusSources {
 
 export function describeStatus({ context, daemon, party, version, since, approval }: StatusSources): Status {
   const { self, cluster, store, audit, running, pool, settings, locks } = context;
-  const own = daemon.initiator.list();
-  const others = daemon.participant.list();
   const { n, hash } = audit.head;
   const listed = store.list();
   return {
@@ -234,10 +226,7 @@ export function describeStatus({ context, daemon, party, version, since, approva
       from,
       since: since.toISOString(),
     })),
-    requests: own.length + others.length,
-    waitingHere:
-      own.filter(({ waitingFor }) => waitingFor.includes(self)).length +
-      others.filter(({ isApproved }) => !isApproved).length,
+    ...countRequests(listRequests(daemon, self), self),
     ...describeKeys(
       store,
       listed.filter(({ terms }) => terms.state !== 'archived'),

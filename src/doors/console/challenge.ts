@@ -3,15 +3,23 @@ import { z } from 'zod';
 import { approvalChallenge, type PersonalApproval } from '../../approvals/assertion.js';
 import { enrolmentId, passkeyField, personField } from '../../approvals/people.js';
 import { MpcError } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { parse } from '../../service/parse.js';
 
+/** The most characters of the reason of a rejection. */
+const MAX_REASON = 200;
+
 const schema = z.union([
-  z.strictObject({ id: z.string().regex(/^[0-9a-f]{64}$/), decision: z.enum(['approved', 'rejected']) }),
+  z.strictObject({
+    id: z.string().regex(/^[0-9a-f]{64}$/),
+    decision: z.enum(['approved', 'rejected']),
+    reason: z.string().optional(),
+  }),
   z.strictObject({ person: personField, passkey: passkeyField }),
 ]);
 
-export interface Challenge extends Pick<PersonalApproval, 'decision' | 'until' | 'policy'> {
+export interface Challenge extends Pick<PersonalApproval, 'decision' | 'until' | 'policy' | 'reason'> {
   /** Base64url. */
   readonly challenge: string;
   /** The domain of the passkeys. */
@@ -30,8 +38,22 @@ export function challengeFor({ policyApprovals, settings, clock }: DaemonContext
     decision: 'decision' in order ? order.decision : 'approved',
     until: clock.now().getTime() + settings.requestTimeoutMillis,
     policy: policy.hash,
+    reason: 'id' in order && order.decision === 'rejected' ? reasonOf(order.reason) : undefined,
   } as const;
   const id = 'id' in order ? order.id : enrolmentId(order.person, order.passkey);
   const challenge = Buffer.from(approvalChallenge(id, signed)).toString('base64url');
   return { ...signed, challenge, rpId: policy.rpId };
+}
+
+/** Other parties show and record the reason of a rejection, so the person signs it in printable ASCII. */
+function reasonOf(typed = ''): string | undefined {
+  const reason = printable(typed.trim().replaceAll(/\s+/g, ' '), Number.POSITIVE_INFINITY);
+  if (reason.length <= MAX_REASON) return reason || undefined;
+  throw new MpcError(
+    'USAGE',
+    `the reason has ${reason.length} characters in ASCII, and ${MAX_REASON} are allowed`,
+    {
+      hint: 'shorten the reason',
+    },
+  );
 }

@@ -12,30 +12,32 @@ import type { HttpBindings } from '@hono/node-server';
 import { type Context, Hono } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { secureHeaders } from 'hono/secure-headers';
+import { z } from 'zod';
 import type { ConsoleAddress } from '../../config/settings.js';
-import { pause } from '../../core/clock.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
+import { parse } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
 import type { Service } from '../../service/service.js';
 import { listFolder, readText } from '../../storage/files/files.js';
 import { HttpServer, type TlsIdentity } from '../http/http-server.js';
 import { challengeFor } from './challenge.js';
 import { DOCUMENT, ICON } from './document.js';
+import { News } from './news.js';
 import type { Sessions } from './sessions.js';
-import { stateOf } from './state.js';
 import { STYLE } from './style.js';
 
 const MAX_BODY_BYTES = 16 * 1024;
 /** Connections that answer nothing to a session. Further ones push out older ones: see network/strangers.ts. */
 const MAX_STRANGERS = 256;
 const STRANGER_MILLIS = 30_000;
-/** The page asks for news, and gets an answer after so long at the latest. */
-const WAIT_MILLIS = 25_000;
-/** News are looked for so often while somebody waits for them. */
-const LOOK_MILLIS = 1_000;
+
+const viewSchema = z.object({
+  page: z.coerce.number().int().min(1).default(1),
+  find: z.string().max(100).default(''),
+});
 
 /** The commands of the page. A person proves each with a passkey. */
 const DECISIONS = ['give-approval', 'enrol'] as const;
@@ -115,7 +117,8 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
     }
   });
   app.get('/state', async (call) => {
-    const state = await news.after(Number(call.req.query('seen')), call.req.raw.signal, () =>
+    const view = parse(viewSchema, { ...call.req.query() });
+    const state = await news.after(Number(call.req.query('seen')), view, call.req.raw.signal, () =>
       checkSession(call),
     );
     return call.body(state, 200, JSON_TYPE);
@@ -179,45 +182,4 @@ function* pages(): Iterable<readonly [path: string, page: { readonly type: strin
   const scripts = fileURLToPath(new URL('./page/', import.meta.url));
   for (const name of listFolder(scripts).filter((name) => name.endsWith('.js')))
     yield [`/page/${name}`, { type: 'text/javascript', text: readText(scripts + name) }];
-}
-
-/** The state of the daemon, for all who look at it. */
-class News {
-  readonly #service: Service;
-  #looked = Number.NEGATIVE_INFINITY;
-  #look = Promise.resolve();
-  /** Counts the changes, so that a page can say what it has seen. */
-  #change = 0;
-  #state = '';
-
-  constructor(service: Service) {
-    this.#service = service;
-  }
-
-  /**
-   * The state once it is another than `seen`, or after {@link WAIT_MILLIS}. Rejects with the reason of `signal`, and when
-   * `check` throws.
-   */
-  async after(seen: number, signal: AbortSignal, check: () => void): Promise<string> {
-    const { clock } = this.#service.context;
-    const end = clock.millis() + WAIT_MILLIS;
-    for (;;) {
-      if (clock.millis() - this.#looked >= LOOK_MILLIS) {
-        this.#looked = clock.millis();
-        this.#look = this.#renew();
-      }
-      await this.#look;
-      check();
-      if (this.#change !== seen || clock.millis() >= end)
-        return `{"change":${this.#change},"state":${this.#state}}`;
-      await pause(clock, LOOK_MILLIS, signal);
-    }
-  }
-
-  async #renew(): Promise<void> {
-    const state = asciiJson(await stateOf(this.#service));
-    if (state === this.#state) return;
-    this.#state = state;
-    this.#change += 1;
-  }
 }

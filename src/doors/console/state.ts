@@ -1,29 +1,34 @@
 /** What the console shows, but for the messages of requests. The page in ./page draws it. */
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { asMpcError } from '../../core/errors.js';
+import { visible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
-import { describeRequests } from '../../service/describe.js';
+import { describeRequest } from '../../service/describe.js';
+import { type ListedRequest, listRequests } from '../../service/open-requests.js';
 import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
-
-/** So many requests of one asker are shown, so that none can hide what others ask for. */
-const SHOWN = 5;
+import { pageOf, type View } from './paging.js';
 
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
 
 export interface ShownRequest extends RequestDescription {
+  /** Whether any quorum may sign. `quorum` is then the asker's proposal. */
+  readonly isAnyQuorum: boolean;
   /** The verdict of the approval policy, if the policy decides here. */
   readonly explanation?: CommandResult<'explain'> | undefined;
 }
 
-export interface ConsoleState {
+export interface ConsoleState extends View {
   readonly status: Status;
-  /** The requests, the oldest first, and at most {@link SHOWN} of one asker. */
+  /** The requests of this page, the oldest first. */
   readonly requests: readonly ShownRequest[];
-  /** How many requests are not shown. */
+  readonly pages: number;
+  /** How many open requests are not on this page. */
   readonly moreRequests: number;
+  /** How many requests wait for a decision, on all pages. */
+  readonly waiting: number;
   /** The approval policy, but for its text. */
   readonly approvals: Omit<CommandResult<'approval-policy'>, 'text'>;
   /** The newest records of the audit log, the oldest first. */
@@ -32,22 +37,35 @@ export interface ConsoleState {
   readonly words: Readonly<Record<string, string>>;
 }
 
-export async function stateOf(service: Service): Promise<ConsoleState> {
+export async function stateOf(service: Service, view: View): Promise<ConsoleState> {
   const { context, daemon } = service;
   const { links, ...status } = await service.status();
-  const requests = describeRequests(daemon, context.self);
-  const shown = requests.filter(
-    (request, index) => requests.slice(0, index).filter(({ from }) => from === request.from).length < SHOWN,
-  );
+  const requests = listRequests(daemon, context.self);
+  const { shown, page, pages } = pageOf(requests, view);
   const { text: _, ...approvals } = describeApprovalPolicy(service);
   return {
     // Round trips change all the time.
     status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
-    requests: shown.map((request) => ({ ...request, explanation: explanationOf(service, request) })),
+    requests: shown.map((listed) => show(service, listed)),
+    page,
+    pages,
+    find: view.find,
+    waiting: requests.filter(({ state }) => state === 'waiting').length,
     moreRequests: requests.length - shown.length,
     approvals,
     records: context.audit.newest.map(withoutText),
     words: WORDS,
+  };
+}
+
+function show(service: Service, listed: ListedRequest): ShownRequest {
+  const described = describeRequest(listed);
+  const { note, receiver } = listed.request.facts;
+  return {
+    ...described,
+    note: note && visible(note),
+    isAnyQuorum: receiver !== undefined,
+    explanation: explanationOf(service, described),
   };
 }
 

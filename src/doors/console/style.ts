@@ -40,6 +40,7 @@ code { font: 0.875em ui-monospace, monospace; }
 dl { display: grid; grid-template-columns: 6rem 1fr; gap: 0.125rem 1rem; margin: 0.5rem 0; }
 dt { color: var(--quiet); }
 dd { margin: 0; white-space: pre-wrap; }
+blockquote { margin: 0; padding-left: 0.75rem; border-left: 3px solid var(--line); }
 
 .request { padding: 1.25rem 0; }
 .content { max-height: 40rem; overflow: auto; }
@@ -62,6 +63,7 @@ button:disabled { opacity: 0.5; cursor: default; }
 :focus-visible { outline: 3px solid var(--accent); outline-offset: 2px; }
 [tabindex='-1']:focus { outline: none; }
 .enrol { display: grid; grid-template-columns: 1fr auto; gap: 0.25rem 0.75rem; max-width: 28rem; margin-top: 1rem; }
+#search { margin-bottom: 1rem; }
 .enrol label { grid-column: 1 / -1; }
 summary { cursor: pointer; }
 progress { display: block; width: 100%; accent-color: var(--accent); }

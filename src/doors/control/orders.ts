@@ -5,11 +5,11 @@
 import { MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
-import type { Daemon } from '../../daemon/daemon.js';
 import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import { hashFields, messageFields, SignatureTeller } from '../../party/one-message.js';
 import { isOperation, type OperationName } from '../../party/operations/table.js';
 import { isCommand } from '../../service/commands.js';
+import { findRequest, listRequests } from '../../service/open-requests.js';
 import { ORDER_HINT } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
 import type { CommandName, OperationResult, RequestDescription } from '../../service/schemas.js';
@@ -51,7 +51,7 @@ async function run(service: Service, name: CommandName, order: Order, user: User
   if (name === 'reject') return { ...(await service.run(name, order, user)), id: order.id };
   if (name !== 'requests' && name !== 'request') return await service.run(name, order, user);
   // The answer waits for the disk, and a listed request may end in that time.
-  const open = openRequests(service.daemon);
+  const open = openRequests(service, order.id);
   if (name === 'requests') {
     const result = await service.run(name, order, user);
     return { ...result, requests: withMessages(open, result.requests) };
@@ -75,8 +75,14 @@ async function signMessage(
   return { ...result, signature: result.signatures?.[0]?.der };
 }
 
-const openRequests = ({ initiator, participant }: Daemon): ReadonlyMap<string, AnyRequest> =>
-  new Map([...initiator.list(), ...participant.list()].map(({ request }) => [request.id, request]));
+/** The open requests by their ids: all of them, or only the request `id`. */
+function openRequests({ daemon, context }: Service, id: unknown): ReadonlyMap<string, AnyRequest> {
+  const listed =
+    typeof id === 'string'
+      ? [findRequest(daemon, context.self, id) ?? []].flat()
+      : listRequests(daemon, context.self);
+  return new Map(listed.map(({ request }) => [request.id, request]));
+}
 
 /** A list must not grow with the messages that peers send: it has room for those of the largest request. */
 function withMessages(

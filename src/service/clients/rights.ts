@@ -5,6 +5,7 @@
 import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
 import { printable } from '../../core/untrusted.js';
 import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
+import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { isCommand } from '../commands.js';
@@ -176,17 +177,18 @@ function listRequests(view: ClientView, asked: Order): CommandResult<'requests'>
 }
 
 /** Throws the same for a request that the client does not see as for one that there is not. */
-function checkSeen(view: ClientView, id: string): void {
-  if (!view.requests().some((each) => each.id === id)) throw notWaiting(id);
+function seenRequest(view: ClientView, id: string): AnyRequest {
+  const listed = view.request(id);
+  if (listed === undefined) throw notWaiting(id);
+  return listed.request;
 }
 
 /** To approve a signing is to have something signed: so its kinds must be the client's, too. */
 function approve(view: ClientView, asked: Order, run: Run<'approve'>): Promise<CommandResult<'approve'>> {
   const { client, service } = view;
   const { id } = parse(COMMANDS.approve.order, asked);
-  checkSeen(view, id);
-  const content = service.daemon.participant.list().find(({ request }) => request.id === id)?.request.content;
-  if (content?.operation !== 'sign') return run({ id });
+  const { from, content } = seenRequest(view, id);
+  if (from === service.context.self || content.operation !== 'sign') return run({ id });
   const other = content.items.find(({ kind }) => !allowsKind(client, content.key, kind));
   if (other !== undefined) throw forbidden(client, `approve ${other.kind}, only ${client.kinds.join(', ')}`);
   return run({ id });
@@ -195,14 +197,13 @@ function approve(view: ClientView, asked: Order, run: Run<'approve'>): Promise<C
 async function reject(view: ClientView, asked: Order, run: Run<'reject'>): Promise<CommandResult<'reject'>> {
   const order = parse(COMMANDS.reject.order, asked);
   if ('id' in order) {
-    checkSeen(view, order.id);
+    seenRequest(view, order.id);
     return await run(order);
   }
   const { self } = view.service.context;
-  const waiting = new Set(view.service.approvals.waiting);
   const ids = view
     .requests()
-    .filter(({ id, from }) => from === order.from && from !== self && waiting.has(id))
+    .filter(({ id, from }) => from === order.from && from !== self && view.service.approvals.isWaiting(id))
     .map(({ id }) => id);
   await Promise.all(ids.map((id) => run({ id, reason: order.reason })));
   return { event: 'rejected', party: self, ids };

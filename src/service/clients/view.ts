@@ -3,7 +3,8 @@ import { MpcError } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
-import { describeBackups, describeKeys, describeRequests } from '../describe.js';
+import { countRequests, describeBackups, describeKeys, describeRequest } from '../describe.js';
+import { findRequest, type ListedRequest, listRequests } from '../open-requests.js';
 import type { ServiceParts } from '../parts.js';
 import type { CommandName, CommandResult, RequestDescription, Status } from '../schemas.js';
 import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
@@ -44,22 +45,23 @@ export class ClientView {
     return { keys: keys.map((key) => ({ ...key, backups: [] })), moreKeys };
   }
 
-  /** The open requests that the client sees. One without a key, such as `keygen`, is seen by the client that made it only. */
+  /** The open requests that the client sees. */
   requests(): readonly RequestDescription[] {
-    const { context, daemon } = this.service;
-    const isOwnKey = this.#isOwnKey();
-    // The name of a client is the word of the party that asks.
-    const seen = describeRequests(daemon, context.self).filter(
-      (each) => isOwnKey(each) || (each.from === context.self && each.client === this.client.name),
-    );
+    const seen = this.#listed().map(describeRequest);
     return seen.map((each) => (each.key === undefined ? { ...each, keyTakenBy: undefined } : each));
+  }
+
+  /** The open request `id`, if the client sees it. */
+  request(id: string): ListedRequest | undefined {
+    const { context, daemon } = this.service;
+    const listed = findRequest(daemon, context.self, id);
+    return listed !== undefined && this.#isSeen()(listed) ? listed : undefined;
   }
 
   /** The client's part of the daemon's status. Each field is named here, so that no new one reaches a client by itself. */
   status(whole: Status): Status {
     const isOwnKey = this.#isOwnKey();
     const { keys } = this;
-    const requests = this.requests();
     const { hash, otherAt, consolesElsewhere } = whole.approvalPolicy;
     return {
       event: whole.event,
@@ -74,13 +76,26 @@ export class ClientView {
       links: whole.links,
       operations: whole.operations.filter(isOwnKey),
       reservations: whole.reservations.filter(isOwnKey),
-      requests: requests.length,
-      waitingHere: requests.filter(({ waitingFor }) => waitingFor.includes(whole.party)).length,
+      ...countRequests(this.#listed(), whole.party),
       ...this.describeKeys(keys.filter(({ terms }) => terms.state !== 'archived')),
       backups: describeBackups(this.service.daemon.coverage.missing(keys), keys.length),
       presignatures: whole.presignatures.filter(isOwnKey),
       audit: whole.audit,
     };
+  }
+
+  #listed(): readonly ListedRequest[] {
+    const { context, daemon } = this.service;
+    return listRequests(daemon, context.self).filter(this.#isSeen());
+  }
+
+  /** Tells whether the client sees a request. One without a key, such as `keygen`, is seen by the client that made it only. */
+  #isSeen(): (listed: ListedRequest) => boolean {
+    const { self } = this.service.context;
+    const isOwnKey = this.#isOwnKey();
+    // The name of a client is the word of the party that asks.
+    return ({ request: { from, facts } }) =>
+      isOwnKey(facts) || (from === self && facts.client === this.client.name);
   }
 
   /** Tells whether something is about one of the client's keys. */

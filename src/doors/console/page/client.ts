@@ -24,8 +24,9 @@ export async function signIn(link: string): Promise<void> {
 }
 
 /** With `order` a POST, else a GET. Throws {@link Refusal}, or what `fetch` throws when the daemon cannot be reached. */
-export async function ask<T>(path: string, order?: object): Promise<T> {
+export async function ask<T>(path: string, order?: object, signal: AbortSignal | null = null): Promise<T> {
   const response = await fetch(path, {
+    signal,
     method: order === undefined ? 'GET' : 'POST',
     headers: {
       authorization: `Bearer ${sessionStorage.getItem(KEPT) ?? ''}`,

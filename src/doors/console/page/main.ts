@@ -1,14 +1,15 @@
 /** The console: shows the state of the daemon as it changes, and lets people decide with their passkeys. */
 import type { CommandResult } from '../../../service/schemas.js';
+import type { View } from '../paging.js';
 import type { ConsoleState } from '../state.js';
 import { ask, isSignedIn, Refusal, signIn } from './client.js';
 import { confirm } from './dialogue.js';
 import { element, type Part, update } from './elements.js';
 import { overview } from './overview.js';
+import { pager, search } from './paging.js';
 import { decide, enrol, useFirst } from './passkeys.js';
 import { people } from './people.js';
 import { content, explanation, type Messages, type Request, stateText, title } from './requests.js';
-import { count } from './words.js';
 
 /** Between two tries to reach the daemon. */
 const RETRY_MILLIS = 2_000;
@@ -32,13 +33,23 @@ function tell(text: string): void {
 }
 
 let latest: ConsoleState | undefined;
+let view: View = { page: 1, find: '' };
+/** Aborted when the person wants another view. */
+let looking = new AbortController();
+
+function turnTo(wanted: View): undefined {
+  view = wanted;
+  known = undefined;
+  looking.abort();
+  looking = new AbortController();
+}
+
 /** The messages of open requests by the id of their request, which is a hash of them. */
 const read = new Map<string, Messages>();
 
 function draw(state: ConsoleState): void {
-  const { status, requests, moreRequests } = state;
+  const { status, requests, waiting, find } = state;
   const focused = document.activeElement;
-  const waiting = requests.filter((request) => request.state === 'waiting').length;
   document.title = `${waiting === 0 ? '' : `(${waiting}) `}${status.party} – ecdsa-mpc`;
   show(
     element('h1', {}, status.party, element('span', { class: 'quiet' }, ' console')),
@@ -46,16 +57,19 @@ function draw(state: ConsoleState): void {
       'section',
       { 'aria-labelledby': 'requests' },
       element('h2', { id: 'requests', tabindex: '-1' }, 'Requests'),
+      search(state),
       requests.length === 0
-        ? element('p', { class: 'quiet' }, 'No requests are open.')
+        ? element(
+            'p',
+            { class: 'quiet' },
+            find === '' ? 'No requests are open.' : 'No open request has that text.',
+          )
         : element(
             'ul',
-            {},
+            { id: 'open' },
             requests.map((request) => item(request, state)),
           ),
-      moreRequests === 0
-        ? undefined
-        : element('p', {}, `${count(moreRequests, 'other request')} of the same parties: ecdsa-mpc requests`),
+      pager(state),
       status.approval === 'policy'
         ? undefined
         : element(
@@ -98,6 +112,10 @@ const contentOf = (request: Request, { status: { keys } }: ConsoleState): Part =
 const ACTIONS: Readonly<Record<string, (value: string, state: ConsoleState) => Promise<void> | undefined>> = {
   approved: (id, state) => askToDecide(id, 'approved', state),
   rejected: (id, state) => askToDecide(id, 'rejected', state),
+  page(page) {
+    document.getElementById('requests')?.focus();
+    return turnTo({ ...view, page: Number(page) });
+  },
   confirm(fingerprint, { approvals, status }) {
     const enrolment = approvals.enrolments.find((each) => each.fingerprint === fingerprint);
     if (enrolment === undefined) return undefined;
@@ -124,11 +142,15 @@ function askToDecide(
   const request = state.requests.find((each) => each.id === id);
   if (request === undefined) return undefined;
   const verb = decision === 'approved' ? 'Approve' : 'Reject';
+  const reason = element('input', { id: 'reason', maxlength: '200', autocomplete: 'off' });
   return confirm({
     title: `${verb} this request?`,
     content: [
       element('h3', {}, title(request)),
       contentOf(request, state),
+      decision === 'rejected'
+        ? element('label', {}, 'Reason (optional; the asker and all holders see it)', reason)
+        : undefined,
       element(
         'p',
         { class: 'quiet' },
@@ -137,7 +159,7 @@ function askToDecide(
     ],
     verb: `${verb} with passkey`,
     async act() {
-      const { decision: stand } = await decide(id, decision, state.approvals.people);
+      const { decision: stand } = await decide(id, decision, state.approvals.people, reason.value);
       tell(
         `${verb === 'Approve' ? 'Approved' : 'Rejected'}: ${title(request)}.${stand === 'waiting' ? ' The request needs more approvals.' : ''}`,
       );
@@ -152,6 +174,8 @@ main.addEventListener('click', ({ target }) => {
 
 main.addEventListener('submit', (event) => {
   event.preventDefault();
+  if ((event.target as Element).id === 'search')
+    return turnTo({ page: 1, find: (document.getElementById('find') as HTMLInputElement).value.trim() });
   const { approvals } = latest!;
   const field = document.getElementById('person') as HTMLInputElement;
   const person = field.value;
@@ -171,11 +195,15 @@ main.addEventListener('submit', (event) => {
 });
 
 let known: ReadonlyMap<string, Request> | undefined;
+/** When the newest request came that was shown. */
+let newest = '';
 
 /** Tells those who do not look what is new. */
 function announce({ requests, records }: ConsoleState): void {
   const open = new Map(requests.map((request) => [request.id, request]));
-  const added = known === undefined ? [] : requests.filter(({ id }) => !known?.has(id));
+  // An older request has only moved up from another page.
+  const added =
+    known === undefined ? [] : requests.filter(({ id, since }) => !known?.has(id) && since >= newest);
   const done = records.flatMap((record) => (record.event === 'done' ? (known?.get(record.id) ?? []) : []));
   const told = [
     ...added.map((request) => `New request: ${title(request)}.`),
@@ -183,6 +211,7 @@ function announce({ requests, records }: ConsoleState): void {
   ];
   if (told.length > 0) tell(told.join(' '));
   known = open;
+  for (const { since } of requests) if (since > newest) newest = since;
 }
 
 /** Reads the messages of new requests, and forgets those of old ones. */
@@ -201,8 +230,16 @@ async function readMessages({ requests }: ConsoleState): Promise<void> {
 
 async function follow(): Promise<never> {
   for (let seen = 0; ; ) {
+    const { signal } = looking;
     try {
-      const { change, state } = await ask<{ change: number; state: ConsoleState }>(`/state?seen=${seen}`);
+      const query = new URLSearchParams({ seen: String(seen), page: String(view.page), find: view.find });
+      const { change, state } = await ask<{ change: number; state: ConsoleState }>(
+        `/state?${query}`,
+        undefined,
+        signal,
+      );
+      // The last page may have gone.
+      view = { page: state.page, find: state.find };
       seen = change;
       latest = state;
       if (main.classList.contains('stale')) {
@@ -215,6 +252,7 @@ async function follow(): Promise<never> {
       draw(state);
     } catch (error) {
       if (error instanceof Refusal && error.code === 'FORBIDDEN') throw error;
+      if (signal.aborted) continue;
       main.classList.add('stale');
       tell(error instanceof Refusal ? error.message : 'No connection to the daemon. Trying again…');
       await new Promise((resolve) => setTimeout(resolve, RETRY_MILLIS));

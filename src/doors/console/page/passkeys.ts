@@ -41,15 +41,16 @@ async function sign({ challenge, rpId, ...signed }: Challenge, passkeys: Readonl
   };
 }
 
-/** Has a person decide on the request `id`, and hands that in. */
+/** Has a person decide on the request `id`, and hands that in. A rejection may have a reason. */
 export async function decide(
   id: string,
   decision: Challenge['decision'],
   people: People,
+  reason?: string,
 ): Promise<CommandResult<'give-approval'>> {
   const passkeys = new Map(people.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
   if (passkeys.size === 0) throw new Error('nobody has a passkey yet: make one below');
-  const approval = await sign(await ask<Challenge>('/challenge', { id, decision }), passkeys);
+  const approval = await sign(await ask<Challenge>('/challenge', { id, decision, reason }), passkeys);
   return await ask('/give-approval', { id, approval });
 }
 

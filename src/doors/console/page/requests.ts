@@ -9,7 +9,7 @@ export type Messages = CommandResult<'request'>['messages'];
 
 /** What a request says: each message as this daemon has read it, and who asks for it. `keyName` is that of its key. */
 export function content(request: Request, messages: Messages | undefined, keyName?: string): Part {
-  const { from, client, key, quorum, receivers, since } = request;
+  const { from, client, note, key, since } = request;
   const [only] = messages ?? [];
   return [
     messages === undefined
@@ -29,9 +29,22 @@ export function content(request: Request, messages: Messages | undefined, keyNam
       {},
       fact('asked by', [`${from}${client === undefined ? '' : ` (client ${client})`}, `, time(since)]),
       key === undefined ? undefined : fact('key', keyName ?? element('code', {}, key)),
-      quorum === undefined ? undefined : fact('signed by', `${list(quorum)}, for ${list(receivers ?? [])}`),
+      signers(request),
+      note === undefined
+        ? undefined
+        : fact('note', [
+            element('span', { class: 'quiet' }, 'The asker’s own word, which nobody has checked:'),
+            element('blockquote', {}, note),
+          ]),
     ),
   ];
+}
+
+/** Who is to sign. This party may be outside the proposed quorum: what people decide here counts all the same. */
+function signers({ quorum, receivers = [], isAnyQuorum }: Request): Part {
+  if (quorum === undefined) return undefined;
+  const named = `${list(quorum)}, for ${list(receivers)}`;
+  return fact('signed by', isAnyQuorum ? `any quorum that has approved; proposed: ${named}` : named);
 }
 
 const messageFacts = ({ kind, path, fields }: Messages[number]): Part => [

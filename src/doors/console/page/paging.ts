@@ -1,0 +1,38 @@
+/** The controls that lead to every open request, also among thousands. */
+import type { ConsoleState } from '../state.js';
+import { element, type Part } from './elements.js';
+import { count } from './words.js';
+
+/** A search field, where the requests do not fit on one page or a search is on. */
+export const search = ({ pages, find }: ConsoleState): Part =>
+  pages === 1 && find === ''
+    ? undefined
+    : element(
+        'form',
+        { id: 'search', class: 'enrol', role: 'search' },
+        element('label', { for: 'find' }, 'Find requests by id, asker, note or title'),
+        element('input', { id: 'find', type: 'search', maxlength: '100', autocomplete: 'off' }),
+        element('button', {}, 'Find'),
+      );
+
+export function pager({ page, pages, moreRequests, find }: ConsoleState): Part {
+  if (moreRequests === 0) return undefined;
+  const others = `${count(moreRequests, 'other request')} ${moreRequests === 1 ? 'is' : 'are'} open.`;
+  const button = (text: string, to: number): Part =>
+    to === page || to < 1 || to > pages
+      ? undefined
+      : element('button', { id: `page-${text.toLowerCase()}`, 'data-do': 'page', value: String(to) }, text);
+  return element(
+    'nav',
+    { id: 'pages', 'aria-label': 'Pages of requests' },
+    element('p', {}, `Page ${page} of ${pages}${find === '' ? '' : ' of the search'}. ${others}`),
+    element(
+      'div',
+      { class: 'buttons' },
+      button('First', 1),
+      button('Previous', page - 1),
+      button('Next', page + 1),
+      button('Last', pages),
+    ),
+  );
+}

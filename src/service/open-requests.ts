@@ -1,0 +1,68 @@
+/** The requests that have not ended at this party: its own and those of its peers, in one form. */
+import { MpcError, type PartyName } from '../core/errors.js';
+import type { Daemon } from '../daemon/daemon.js';
+import type { OwnRequestState } from '../daemon/requests/initiator.js';
+import type { PeerRequestState } from '../daemon/requests/participant.js';
+import type { AnyRequest, ValidRequest } from '../daemon/requests/validate-request.js';
+import type { RequestDescription } from './schemas.js';
+
+/** An open request. Nothing in it is formatted yet, so a list of thousands is cheap. */
+export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTakenBy'> {
+  readonly request: AnyRequest;
+  /** Missing until this party has read the request. */
+  readonly valid: ValidRequest | undefined;
+  readonly since: Date;
+  readonly waitingFor: readonly PartyName[];
+  /** The end of this party's approval of a peer's request. */
+  readonly until: Date | undefined;
+}
+
+/** All open requests, the oldest first. */
+export const listRequests = ({ initiator, participant }: Daemon, self: PartyName): ListedRequest[] =>
+  [...initiator.list().map(ofOwn), ...participant.list().map((open) => ofPeer(open, self))].sort(
+    (a, b) => a.since.getTime() - b.since.getTime(),
+  );
+
+/** The open request `id`, found in constant time. */
+export function findRequest(
+  { initiator, participant }: Daemon,
+  self: PartyName,
+  id: string,
+): ListedRequest | undefined {
+  const own = initiator.list().find(({ request }) => request.id === id);
+  if (own !== undefined) return ofOwn(own);
+  const other = participant.list().find(({ request }) => request.id === id);
+  return other && ofPeer(other, self);
+}
+
+export const notOpen = (): MpcError =>
+  new MpcError('USAGE', 'there is no open request of that id', {
+    hint: 'list the open requests: ecdsa-mpc requests',
+  });
+
+function ofOwn({ request, since, waitingFor, isRunning, keyTakenBy }: OwnRequestState): ListedRequest {
+  const state = isRunning ? 'running' : waitingFor.length > 0 ? 'waiting' : 'approved';
+  return {
+    request,
+    valid: request,
+    since,
+    state,
+    waitingFor,
+    until: undefined,
+    keyTakenBy: state === 'approved' ? keyTakenBy?.id : undefined,
+  };
+}
+
+function ofPeer(open: PeerRequestState, self: PartyName): ListedRequest {
+  const { request, valid, since, isApproved, until, isRunning } = open;
+  const state = isRunning ? 'running' : isApproved ? 'approved' : 'waiting';
+  return {
+    request,
+    valid,
+    since,
+    state,
+    waitingFor: isApproved ? [] : [self],
+    until: state === 'approved' ? until : undefined,
+    keyTakenBy: undefined,
+  };
+}
