@@ -1,15 +1,17 @@
 /**
- * Checks again, offline, what the audit log of a party says of people: that each approval was signed by the passkey of the
- * person, and that enough of them stand before each request that the approval policy has approved. Whether the request
- * itself fitted the rule cannot be checked any more: the log has no messages, only their hashes.
+ * Checks again, offline, what the audit log of a party says of people. Each approval must be signed by the passkey of the person,
+ * for the id of the recorded request. Where the approval policy decides, each approved request must meet a rule, with enough
+ * approvals. docs/audit.md says what a rewritten log can still claim.
  */
 
 import { asMpcError, type PartyName } from '../core/errors.js';
-import type { AuditRecord } from '../storage/audit/record.js';
+import type { AuditEventOf, AuditRecord } from '../storage/audit/record.js';
+import { RecordedIds } from '../storage/audit/recorded-ids.js';
 import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
 import { guardedNames } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
+import { type ToldRequest, unmetConditions } from './recorded-conditions.js';
 import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 
 /** One approval that was checked again. */
@@ -27,42 +29,99 @@ function holds(policy: ApprovalPolicy, id: string, rejection: PersonalApproval):
   }
 }
 
+/** An open request. */
+interface Open {
+  readonly request: ToldRequest['request'];
+  readonly given: Given[];
+  keyNames: ToldRequest['keyNames'];
+  read?: AuditEventOf<'facts'> | undefined;
+  /** Whether the approval policy has decided, and whether facts were recorded, all the time since the request came. */
+  needsPolicy: boolean;
+  hasFacts: boolean;
+  rejectedBy?: string;
+}
+
 /** What one log has told so far. Its files must come in order. */
 export class RecordedApprovals {
   #policy: ApprovalPolicy | undefined;
   readonly #policies = new Map<string, ApprovalPolicy>();
-  /** The open requests, by their ids: who has asked for what, and who has approved. */
-  readonly #open = new Map<
-    string,
-    { readonly from: PartyName; readonly operation: string; readonly given: Given[] }
-  >();
+  #settings: Partial<Pick<AuditEventOf<'opened'>, 'approval' | 'facts'>> = {};
+  readonly #ids = new RecordedIds();
+  readonly #open = new Map<string, Open>();
+  /** The hash of the last record, and whether all records before it were given. */
+  #last: string | undefined;
+  #isWhole = false;
 
   /** What is wrong with the record, in words. */
   faultOf(record: AuditRecord): string | undefined {
+    if (record.event === 'opened' || record.event === 'continued') this.#begin(record);
+    this.#last = record.hash;
+    const open = 'id' in record ? this.#open.get(record.id) : undefined;
+    const ofId = this.#ids.faultOf(record, open?.request);
     try {
-      return this.#take(record);
+      const fault = this.#take(record, open);
+      return ofId ?? fault;
     } catch (error) {
-      return `is ${record.event}, and ${asMpcError(error).message}`;
+      return ofId ?? `is ${record.event}, and ${asMpcError(error).message}`;
     }
   }
 
-  #take(record: AuditRecord): string | undefined {
+  #begin({ event, n, previous }: AuditRecord): void {
+    if (previous === this.#last) return;
+    this.#isWhole = event === 'opened' && n === 1;
+    this.#open.clear();
+    this.#policy = undefined;
+    this.#settings = {};
+  }
+
+  #take(record: AuditRecord, open: Open | undefined): string | undefined {
     switch (record.event) {
       case 'continued':
-        // What is in force comes next. Perhaps an earlier file was not given, or the clock by which files are named was wrong.
+        // What is in force comes next.
         this.#policy = undefined;
         return undefined;
+      case 'opened':
+      case 'settings':
+        this.#settings = record;
+        for (const each of this.#open.values()) {
+          each.needsPolicy &&= this.#decidesByPolicy();
+          each.hasFacts &&= record.facts === true;
+        }
+        return undefined;
       case 'requested':
-      case 'carried':
-        this.#open.set(record.id, { from: record.from, operation: record.operation, given: [] });
+        this.#open.set(record.id, {
+          request: record,
+          given: [],
+          keyNames: [record.keyName],
+          needsPolicy: this.#decidesByPolicy(),
+          hasFacts: this.#settings.facts === true,
+        });
+        return undefined;
+      case 'carried': {
+        const before = open ?? { keyNames: undefined, needsPolicy: false, hasFacts: false };
+        this.#open.set(record.id, { ...before, request: record, given: [] });
+        return undefined;
+      }
+      case 'facts':
+        if (open !== undefined) open.read = record;
+        return undefined;
+      case 'terms':
+      case 'holders':
+        for (const each of this.#open.values())
+          if (each.request.key === record.key) each.keyNames &&= [...each.keyNames, record.name];
         return undefined;
       case 'approval':
-        this.#check(record);
-        return undefined;
+        return this.#faultOfApproval(record, open);
+      case 'rejection':
+        return this.#faultOfRejection(record);
       case 'decided':
-        return record.decision === 'approved' && record.by === 'policy'
-          ? this.#faultOfDecision(record)
-          : undefined;
+        if (record.decision === 'approved') return this.#faultOfDecision(record, open);
+        this.#open.delete(record.id);
+        return undefined;
+      case 'signing':
+        return open?.rejectedBy === undefined || !hasId(open)
+          ? undefined
+          : `signs ${record.id}, which ${open.rejectedBy} has rejected`;
       case 'approval-policy':
         return this.#faultOfPolicy(record);
       case 'done':
@@ -75,26 +134,64 @@ export class RecordedApprovals {
     }
   }
 
-  /** Throws `FORBIDDEN` when the approval does not hold. */
-  #check({ id, ...approval }: AuditRecord & { event: 'approval' }): void {
-    const { person, decision, until, policy: hash } = approval;
-    const policy = this.#policies.get(hash);
-    // The file stands in an earlier part of the log, which was not given. The approval does not count any more.
-    if (policy === undefined) return;
-    // A daemon checks a rejection by a file of its own, which need not be the one that the rejection names.
-    if (decision === 'rejected' && [...this.#policies.values()].some((each) => holds(each, id, approval)))
-      return;
-    const console = checkPersonalApproval(policy, id, approval);
-    this.#open.get(id)?.given.push({ person, until, policy: hash, console });
+  /** A log that has an approval policy and names no approval mode is judged by that policy. */
+  #decidesByPolicy(): boolean {
+    const { approval } = this.#settings;
+    return approval === undefined ? this.#policy !== undefined : approval === 'policy';
   }
 
-  #faultOfDecision({ id, rule: name, names, time }: AuditRecord & { event: 'decided' }): string | undefined {
+  /** A daemon checks a rejection by a file of its own, which need not be the one that the rejection names. */
+  #isRejection(id: string, decided: PersonalApproval): boolean {
+    return (
+      decided.decision === 'rejected' && [...this.#policies.values()].some((each) => holds(each, id, decided))
+    );
+  }
+
+  /** Throws `FORBIDDEN` when the approval does not hold. */
+  #faultOfApproval(
+    { id, ...approval }: AuditEventOf<'approval'>,
+    open: Open | undefined,
+  ): string | undefined {
+    const { person, until, policy: hash } = approval;
+    if (this.#isRejection(id, approval)) {
+      if (open !== undefined) open.rejectedBy = person;
+      return undefined;
+    }
+    const policy = this.#policies.get(hash);
+    // Otherwise the file may stand in an earlier part of the log, which was not given. The approval does not count any more.
+    if (policy === undefined)
+      return this.#isWhole
+        ? `has a decision of ${person} that no approval policy of the log proves`
+        : undefined;
+    const console = checkPersonalApproval(policy, id, approval);
+    open?.given.push({ person, until, policy: hash, console });
+    return undefined;
+  }
+
+  #faultOfRejection(rejection: AuditEventOf<'rejection'>): string | undefined {
+    const { id, person } = rejection;
+    return this.#isRejection(id, rejection)
+      ? undefined
+      : `has a rejection of ${id} that no passkey of ${person} in the approval policy has signed`;
+  }
+
+  #faultOfDecision(
+    { id, by, rule: name, names, time }: AuditRecord & { event: 'decided' },
+    open: Open | undefined,
+  ): string | undefined {
+    if (by !== 'policy')
+      return open?.needsPolicy && hasId(open)
+        ? `approves ${id} by ${by}, while the approval policy decides`
+        : undefined;
     const policy = this.#policy;
     const rule = policy?.rules.find((each) => each.name === name);
     if (policy === undefined || rule === undefined)
       return `approves ${id} by a rule that the approval policy does not have`;
-    const { from = '', operation = rule.operation, given = [] } = this.#open.get(id) ?? {};
+    const { from = '', operation = rule.operation } = open?.request ?? {};
     if (operation !== rule.operation) return `approves ${id} by "${name}", which is no rule for ${operation}`;
+    const unmet = open && hasId(open) ? unmetConditions(rule, policy, toldOf(open), Date.parse(time)) : [];
+    if (unmet.length > 0) return `approves ${id} by "${name}", which does not allow it: ${unmet.join(', ')}`;
+    const given = open?.given ?? [];
     const counted = given.filter((each) => each.policy === policy.hash && each.until > Date.parse(time));
     const judgeBy = (each: Rule): RuleJudgement =>
       judgeApprovals(each, { policy, request: { from }, given: counted });
@@ -135,3 +232,13 @@ export class RecordedApprovals {
     return isAllowed ? undefined : 'changes the approval policy without enough approvals';
   }
 }
+
+/** Whether the request is of format 4 or later. Earlier formats tell too little for some checks. */
+const hasId = ({ request }: Open): boolean => request.nonce !== undefined;
+
+/** A request without a note and without facts has no record of them. */
+const toldOf = ({ request, keyNames, hasFacts, read }: Open): ToldRequest => ({
+  request,
+  keyNames,
+  facts: hasFacts && read?.omitted === undefined ? (read?.facts ?? []) : undefined,
+});

@@ -1,6 +1,6 @@
 /**
  * When this party got its keys. A manifest holds no date, and a refresh replaces the file of a share. The audit log tells the
- * date of a key that a daemon has made. For any other key, the date is its oldest trace: in the log, or as a file.
+ * date of a key that was made here. For any other key, the date is its oldest trace: in the log, or as a file.
  */
 import { basename, join } from 'node:path';
 import { toHex } from '../core/bytes.js';
@@ -12,7 +12,7 @@ import { shareFile } from '../storage/keystore/manifest.js';
 /** The first record that names a key. */
 interface Mention {
   readonly time: number;
-  /** A request for a new key names none, so the key first stands in the record of the result. */
+  /** A request for a new key names none, so the key first stands in the record of its holders, or of the result. */
   readonly isMaking: boolean;
 }
 
@@ -60,7 +60,7 @@ export class KeyDates {
       if (key === undefined || this.#mentions.has(key) || Number.isNaN(Date.parse(time))) return;
       this.#mentions.set(key, {
         time: Date.parse(time),
-        isMaking: event === 'done' || event === 'generated',
+        isMaking: event === 'done' || event === 'generated' || line.includes(',"origin":"keygen"'),
       });
     });
     if (isWhole && basename(path) !== AUDIT_FILE) this.#read.add(path);

@@ -9,6 +9,7 @@ import type { ClusterConfig } from '../config/cluster.js';
 import { equalBytes } from '../core/bytes.js';
 import type { Clock } from '../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
+import { formatPolicy } from '../crypto/access/policy.js';
 import {
   type AgreedSharing,
   agreeOnSharing,
@@ -106,11 +107,45 @@ export class KeyRing {
 
   /** All parties have confirmed this sharing, which this party has stored or noted: what it replaces is erased. */
   confirm(sharing: Sharing, confirmation?: Confirmation): void {
+    this.#recordHolders(sharing);
     this.#eraser.replaced(sharing, confirmation);
     this.#changed(sharing.keyId);
   }
 
+  /** Records who holds a new or reshared key, before this party can use its share. */
+  #recordHolders({ keyId, shid, epoch, parties, policy }: Sharing): void {
+    const key = this.store.key(keyId);
+    const info = key?.sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));
+    if (key === undefined || info === undefined || info.confirmed) return;
+    const { origin } = info;
+    if (origin === 'refresh' || origin === 'backup') return;
+    const { name, kinds } = key.terms;
+    this.#log.record({
+      event: 'holders',
+      key: printId(keyId),
+      origin,
+      name: name ?? undefined,
+      kinds: [...kinds],
+      epoch,
+      holders: [...parties],
+      policy: formatPolicy(policy),
+    });
+    this.#log.sync();
+  }
+
   changeTerms(keyId: Uint8Array, terms: KeyTerms): void {
+    const { name, kinds, state, deletedAt } = terms;
+    const former = this.stored(keyId).terms.name;
+    this.#log.record({
+      event: 'terms',
+      key: printId(keyId),
+      name: name ?? undefined,
+      formerName: former === null || former === name ? undefined : former,
+      kinds: [...kinds],
+      state,
+      deletedAt: deletedAt ?? undefined,
+    });
+    this.#log.sync();
     this.store.changeTerms(keyId, terms);
     this.#changed(keyId);
   }

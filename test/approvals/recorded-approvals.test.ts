@@ -75,8 +75,12 @@ test('approvals in a log are verified again, and must be enough for what they ha
       /^changes the approval policy without enough approvals$/,
     ],
     [
-      change('approval-policy', (event) => [{ ...event, text: policyWith(TWO_PEOPLE) }]),
+      change('approval-policy', (event) => [{ ...event, text: policyWith(TWO_PEOPLE), nonce: undefined }]),
       /^has an approval policy of another hash/,
+    ],
+    [
+      change('approval-policy', (event) => [{ ...event, text: policyWith(TWO_PEOPLE) }]),
+      /^has an approval policy that the request \w+ did not ask for$/,
     ],
   ] as const)
     assert.match((await faultsIn(records))[0] ?? '', fault);

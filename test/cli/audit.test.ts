@@ -4,13 +4,13 @@ import { appendFileSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } 
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { AuditLog } from '#src/storage/audit/log.js';
+import type { AuditEvent } from '#src/storage/audit/record.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command, type Ended } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import {
   everything,
   linesIn,
-  opened,
   requestId,
   signature,
   textOf,
@@ -27,11 +27,14 @@ const path = (...names: string[]): string => join(cwd, ...names);
 const stateOf = (party: string): string => path('state', party);
 const run = (...args: string[]): Promise<Ended> => command(['audit', ...args], { cwd });
 
+/** The ids in these logs are made up, as only earlier formats allow. */
+const openedOld = (party: string): AuditEvent => ({ event: 'opened', party, version: '0.2.1', format: 3 });
+
 before(async () => {
   ({ cwd } = await makeFolder('audit', PARTIES));
   for (const party of PARTIES) {
     mkdirSync(stateOf(party), { recursive: true, mode: 0o700 });
-    writeLog(stateOf(party), party, everything(party));
+    writeLog(stateOf(party), party, everything(party).with(0, openedOld(party)));
   }
 });
 
@@ -47,13 +50,15 @@ async function ends(ended: Promise<Ended>, status: number) {
 
 test('verify: the log of this party, also while its daemon writes', async () => {
   using daemon = AuditLog.open(stateOf('alice'), 'alice');
-  daemon.append(opened('alice'));
+  daemon.append(openedOld('alice'));
   daemon.sync();
   const { out, err } = await ends(run('verify', '--self=alice'), 0);
   assert.deepEqual(err, []);
   assert.deepEqual(out, [
     ...['state/alice/audit.log', '  Party:       alice', '  Records:     18', '  Requests:    5'],
-    ...['  Signatures:  1', `  Head:        18 ${daemon.head.hash}`, '✓ The log is sound'],
+    ...['  Signatures:  1', '  Approved:    1 by "approval": "auto"'],
+    '  Older:       5 requests of versions before 0.3, whose ids cannot be computed again',
+    ...[`  Head:        18 ${daemon.head.hash}`, '✓ The log is sound'],
   ]);
   copyFileSync(path('state', 'alice', 'audit.log'), path('copy.log'));
   appendFileSync(path('copy.log'), '{"n":1');

@@ -5,8 +5,14 @@ import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
 import { Chain, readLog } from '../../storage/audit/chain.js';
 import { auditFiles } from '../../storage/audit/log.js';
-import type { AuditRecord } from '../../storage/audit/record.js';
-import { type Fault, type LogReport, type Verdict, verifyLogs } from '../../storage/audit/verify.js';
+import type { AuditEventOf, AuditRecord } from '../../storage/audit/record.js';
+import {
+  type Approved,
+  type Fault,
+  type LogReport,
+  type Verdict,
+  verifyLogs,
+} from '../../storage/audit/verify.js';
 import { displayPath } from '../../storage/files/files.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
@@ -82,12 +88,28 @@ function tellVerdict({ logs, faults, missing, signatures }: Verdict): void {
     printLine(logs.length > 1 ? '✓ The logs are sound, and agree' : '✓ The log is sound');
 }
 
+const DECIDERS = {
+  asker: 'the user or client that asked',
+  user: 'the operator',
+  rule: '"approval": "auto"',
+  command: 'the program',
+  policy: 'the approval policy',
+} satisfies Record<NonNullable<Approved['by']>, string>;
+
+function deciderOf({ by, rule }: Approved): string {
+  if (by === 'policy' && rule !== undefined) return `the rule ${JSON.stringify(rule)}`;
+  return by === undefined ? 'a decision in an earlier file' : DECIDERS[by];
+}
+
 const factsOf = ({
   party,
   records,
   requests,
   signatures,
   undecided,
+  approved,
+  installed,
+  olderRequests,
   head,
   unfinishedBytes,
 }: LogReport): string[][] => [
@@ -96,6 +118,11 @@ const factsOf = ({
   ['Requests', String(requests)],
   ['Signatures', String(signatures)],
   ...(undecided === 0 ? [] : [['Undecided', `${undecided}: another party may have a signature`]]),
+  ...approved.map((each) => ['Approved', `${each.count} by ${deciderOf(each)}`]),
+  ...installed.map((hash) => ['Installed', `the approval policy ${hash}, by hand`]),
+  ...(olderRequests === 0
+    ? []
+    : [['Older', `${olderRequests} requests of versions before 0.3, whose ids cannot be computed again`]]),
   ...(head === undefined ? [] : [['Head', `${head.n} ${head.hash}`]]),
   ...(unfinishedBytes === 0
     ? []
@@ -136,10 +163,31 @@ const LONG: ReadonlySet<string> = new Set([
   'clientData',
 ]);
 
+/** Fields with free text. */
+const TEXTS: ReadonlySet<string> = new Set(['reason', 'note']);
+
+/** A fact that cannot be mistaken for further fields. */
+const PLAIN = /^[\w.:*@/-]+$/;
+const factText = (value: unknown): string =>
+  PLAIN.test(String(value)) ? String(value) : JSON.stringify(value);
+
+/** The facts of each message, such as `to=0x12… amount=7`. Of several messages, `2.to` is the payee of the second. */
+const factsText = (facts: AuditEventOf<'facts'>['facts']): string[] =>
+  facts.flatMap((each, at) =>
+    Object.entries(each).map(
+      ([name, value]) => `${facts.length > 1 ? `${at + 1}.` : ''}${name}=${[value].flat().map(factText)}`,
+    ),
+  );
+
 /** A record in a line for people; texts in quotation marks. */
-function lineOf({ n, time, event, previous: _previous, hash: _hash, ...fields }: AuditRecord): string {
+function lineOf(record: AuditRecord): string {
+  const { n, time, event, previous: _previous, hash: _hash, ...fields } = record;
   const told = Object.entries(fields)
     .filter(([name]) => !LONG.has(name))
-    .map(([name, value]) => `${name}=${name === 'reason' ? JSON.stringify(value) : String(value)}`);
+    .flatMap(([name, value]) =>
+      record.event === 'facts' && name === 'facts'
+        ? factsText(record.facts)
+        : `${name}=${TEXTS.has(name) ? JSON.stringify(value) : String(value)}`,
+    );
   return [n, time, event, ...told].join(' ');
 }

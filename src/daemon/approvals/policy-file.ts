@@ -18,9 +18,12 @@ import { savedText } from '../../core/saved-text.js';
 import { printable } from '../../core/untrusted.js';
 import type { EventSink } from '../../party/events.js';
 import { refused } from '../../party/operations/fields.js';
+import { requestSchema } from '../../party/operations/table.js';
+import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { CONTROL_SCHEMAS, type ControlBody } from '../control-messages.js';
 import type { Recording } from '../recorder.js';
+import { describeRequest, identityOf } from '../requests/validate-request.js';
 
 const MAX_CHANGE_BYTES = 1024 * 1024;
 
@@ -132,7 +135,15 @@ export class PolicyFile {
     const { hash, text, previous } = policy;
     const { from } = change;
     const approvals = [...change.approvals];
-    this.#context.record({ event: 'approval-policy', policy: hash, text, request: id, from, approvals });
+    this.#context.record({
+      event: 'approval-policy',
+      policy: hash,
+      text,
+      request: id,
+      from,
+      approvals,
+      ...proofOf(id, change),
+    });
     this.#recorded = hash;
     this.#write(policy, { name: changeFile(previous!), change });
     this.#made.add(id);
@@ -204,6 +215,17 @@ export class PolicyFile {
     this.#context.record({ event: 'approval-policy', policy: hash, text });
     this.#recorded = hash;
   }
+}
+
+/** The fields by which `audit verify` computes the id of a change from its text. None for a change that version 0.2 has made. */
+function proofOf(
+  id: string,
+  { from, request }: PolicyChange,
+): Pick<AuditEventOf<'approval-policy'>, 'nonce' | 'client' | 'noteHash'> {
+  const asked = describeRequest(from, decodeAs(requestSchema, request, request.length));
+  if (asked.id !== id) return {};
+  const { nonce, client, noteHash } = identityOf(asked);
+  return { nonce, client, noteHash };
 }
 
 export const INSTALL = 'install the file that the other parties have: ecdsa-mpc approvals install FILE';

@@ -8,7 +8,6 @@
  * that the daemon has to know of it, so that no daemon reads the earlier files again.
  */
 import { dirname, join } from 'node:path';
-import { concatBytes } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { AppendedFile } from '../files/append.js';
 import { displayPath, listFolder, newerVersion } from '../files/files.js';
@@ -98,7 +97,9 @@ export class AuditLog implements Disposable {
       this.#requests.take(record);
       this.#keep(record);
       this.#head = { n: record.n, hash: record.hash };
-      if (CARRIED.has(record.event)) this.#carriedBytes = line.end;
+      if (!CARRIED.has(record.event)) continue;
+      this.#carriedBytes = line.end;
+      this.#newest.length = 0;
     }
     return 0;
   }
@@ -156,7 +157,7 @@ export class AuditLog implements Disposable {
     const fault = this.#requests.faultOf(event);
     invariant(fault === undefined, `audit log: the record ${fault}`);
     invariant(event.event !== 'opened' || event.party === this.party, 'audit log: of another party');
-    if (this.#file.length - this.#carriedBytes >= this.fullBytes) {
+    if (this.#isFull()) {
       beforeWriting?.();
       this.#continue();
     }
@@ -181,6 +182,12 @@ export class AuditLog implements Disposable {
     return this.#file.syncInBackground(first);
   }
 
+  /** With many open requests a file takes more, so that at most half of all that is written is a repetition. */
+  #isFull(): boolean {
+    const limit = this.#carriedBytes > FULL_BYTES ? this.#carriedBytes : this.fullBytes;
+    return this.#file.length - this.#carriedBytes >= limit;
+  }
+
   /** Begins the next file. */
   #continue(): void {
     const events = this.#requests.continued(this.party);
@@ -200,7 +207,7 @@ export class AuditLog implements Disposable {
       head = made.head;
       return [made.line, NEWLINE];
     });
-    return { bytes: concatBytes(...parts), head };
+    return { bytes: Buffer.concat(parts), head };
   }
 
   [Symbol.dispose](): void {

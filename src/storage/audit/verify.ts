@@ -5,10 +5,19 @@
 import type { PartyName } from '../../core/errors.js';
 import { Agreement, type Fault, type Missing, type SignatureCounts } from './agreement.js';
 import { Chain, type LogLine, readLog } from './chain.js';
-import type { AuditRecord, Head } from './record.js';
+import type { AuditEventOf, AuditRecord, Head } from './record.js';
+import { FORMAT_WITH_IDS } from './recorded-ids.js';
 import { RequestTracker } from './request-tracker.js';
 
 export type { Fault, Missing } from './agreement.js';
+
+/** How many requests this party has signed on the word of one decider, or by one rule of the approval policy. */
+export interface Approved {
+  /** Not known for a request that a file of format 2 or 3 has taken over. */
+  readonly by?: AuditEventOf<'decided'>['by'] | undefined;
+  readonly rule?: string | undefined;
+  readonly count: number;
+}
 
 /** What one file holds. */
 export interface LogReport {
@@ -20,6 +29,12 @@ export interface LogReport {
   readonly signatures: number;
   /** Requests that ended while another party may have a signature that this log does not know. */
   readonly undecided: number;
+  // The next three tell what stands on the word of the log alone.
+  readonly approved: readonly Approved[];
+  /** Hashes of the approval policies that came into force without approvals that prove it. */
+  readonly installed: readonly string[];
+  /** Requests of the formats 1 to 3, whose ids cannot be computed again. */
+  readonly olderRequests: number;
   /** The last record. `undefined` when it cannot be read, or there is none. */
   readonly head?: Head | undefined;
   /** Bytes of a last line without end: it is being written, or its writer was killed. */
@@ -77,7 +92,8 @@ export async function verifyLogs(
     fault: `there is no record with the hash ${head}: the log was rewritten or cut, or the record is in another file`,
   }));
   const parties = [...new Set(logs.flatMap(({ chain }) => chain.party ?? []))];
-  const ends = new Set(logs.map(({ chain }) => chain.head?.hash));
+  const ends = new Map(logs.map((log) => [log.chain.head?.hash, log]));
+  for (const log of logs) log.follows(log.before && ends.get(log.before.hash));
   const gaps = logs.flatMap(({ before }) => (before === undefined || ends.has(before.hash) ? [] : [before]));
   return {
     logs: logs.map((log) => log.report()),
@@ -90,6 +106,14 @@ export async function verifyLogs(
   };
 }
 
+/** A request as a file takes it over, and where. */
+interface Carried extends Pick<AuditEventOf<'carried'>, 'id' | 'approved' | 'signing' | 'by' | 'rule'> {
+  readonly line: number;
+}
+
+const goesBack = (before: number, format: number): boolean => before >= FORMAT_WITH_IDS && format < before;
+const GOES_BACK = 'goes back to an earlier format, which no daemon does';
+
 /** Reads one of the files. */
 class FileReader {
   readonly faults: Fault[] = [];
@@ -99,7 +123,18 @@ class FileReader {
   readonly #requests = new RequestTracker();
   #records = 0;
   #requested = 0;
+  #olderRequests = 0;
   #unfinishedBytes = 0;
+  readonly #approved = new Map<string, Approved>();
+  readonly #installed: string[] = [];
+  /** The format of the first record, and that of the latest. */
+  #firstFormat: number | undefined;
+  #format = 1;
+  /** Whether an approval policy is in force whose people can prove a change. */
+  #hasPolicy = false;
+  /** What the file claims to take over from the one before. */
+  #carriedPolicy: string | undefined;
+  readonly #carried: Carried[] = [];
 
   constructor(
     private readonly file: string,
@@ -134,6 +169,7 @@ class FileReader {
       this.before = { n, hash, party: record.party, what, until: record.time };
     }
     const fault = this.#requests.faultOf(record);
+    if (isInPlace && fault === undefined) this.#note(line, record);
     this.#requests.take(record);
     // A record in the wrong place is one fault. Its consequences are not reported as well.
     if (isInPlace) this.#add(line, fault);
@@ -141,6 +177,61 @@ class FileReader {
     if (party === undefined || fault !== undefined) return;
     this.#add(line, this.checkerOf(party)?.faultOf(record));
     this.#add(line, this.agreement?.take(record, party, { file: this.file, line }));
+  }
+
+  /** Notes what the report or {@link follows} needs of a record that the requests have not taken yet. */
+  #note(line: number, record: AuditRecord): void {
+    switch (record.event) {
+      case 'opened':
+      case 'continued': {
+        const { format = 1 } = record;
+        if (goesBack(this.#format, format)) this.#add(line, GOES_BACK);
+        this.#firstFormat ??= format;
+        this.#format = format;
+        if (record.event === 'continued') this.#hasPolicy = false;
+        break;
+      }
+      case 'requested':
+        if (record.nonce === undefined) this.#olderRequests += 1;
+        break;
+      case 'carried': {
+        const { id, approved, signing, by, rule } = record;
+        this.#carried.push({ line, id, approved, signing, by, rule });
+        break;
+      }
+      case 'signing': {
+        const { by, rule } = this.#requests.unfinished.get(record.id) ?? {};
+        const name = `${by} ${rule}`;
+        this.#approved.set(name, { by, rule, count: (this.#approved.get(name)?.count ?? 0) + 1 });
+        break;
+      }
+      case 'approval-policy': {
+        const { policy, request, nonce } = record;
+        const isTied = nonce !== undefined || this.#format < FORMAT_WITH_IDS;
+        const isProved = this.#hasPolicy && request !== undefined && isTied;
+        if (this.before !== undefined && this.#records === 2) this.#carriedPolicy = policy;
+        else if (!isProved && policy !== this.#requests.approvalPolicy) this.#installed.push(policy);
+        this.#hasPolicy = true;
+      }
+    }
+  }
+
+  /** Checks what this file has taken over. `earlier` is the file that ends where this one begins, if it was given. */
+  follows(earlier: FileReader | undefined): void {
+    // That file is missing.
+    if (this.before !== undefined && earlier === undefined) return;
+    if (earlier && goesBack(earlier.#format, this.#firstFormat ?? earlier.#format)) this.#add(1, GOES_BACK);
+    const requests = earlier === undefined ? undefined : earlier.#requests;
+    if (this.#carriedPolicy !== undefined && this.#carriedPolicy !== requests?.approvalPolicy)
+      this.#installed.unshift(this.#carriedPolicy);
+    for (const { line, id, approved, signing, by, rule } of this.#carried) {
+      if (this.faults.length >= MAX_FAULTS) return;
+      const open = requests?.unfinished.get(id);
+      const isSame = open?.isApproved === approved && open.hasBegun === signing;
+      // Formats 2 and 3 do not carry who has decided.
+      if (!isSame || (open.request.nonce !== undefined && (by !== open.by || rule !== open.rule)))
+        this.#add(line, `takes over ${id} in a state in which no earlier file has left it`);
+    }
   }
 
   #add(line: number, fault: string | undefined): void {
@@ -156,6 +247,9 @@ class FileReader {
       requests: this.#requested,
       signatures,
       undecided,
+      approved: [...this.#approved.values()],
+      installed: this.#installed,
+      olderRequests: this.#olderRequests,
       head: this.chain.head,
       unfinishedBytes: this.#unfinishedBytes,
     };

@@ -64,6 +64,9 @@ test('a sound log is told in figures', async () => {
     requests: 5,
     signatures: 1,
     undecided: 0,
+    approved: [{ by: 'rule', rule: undefined, count: 1 }],
+    installed: [],
+    olderRequests: 5,
     head: { n: lines.length, hash },
     unfinishedBytes: 0,
   };

@@ -26,6 +26,7 @@ import type { Request } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { Clients } from '#src/service/clients/clients.js';
 import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
+import { FORMAT_VERSION } from '#src/storage/audit/record.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
@@ -117,7 +118,7 @@ export class Daemons {
       warn: ({ message }) => settings.warned?.(message),
     });
     const audit = AuditLog.open(homes.folderOf(self), self);
-    audit.append({ event: 'opened', party: self, version: '0.0.0' });
+    audit.append({ event: 'opened', party: self, version: '0.0.0', format: FORMAT_VERSION });
     for (const ended of [...audit.unfinished()].map(cutOff(self))) audit.append(ended);
     audit.sync();
     const end = new AbortController();
