@@ -271,6 +271,18 @@ export const settingsSchema = (folder: string) =>
         'how long the messages of a request that people have decided on are kept, sealed: `"forever"`, a time such as `"90d"`, ' +
           'or `"0d"` for not at all; see docs/history.md',
       ),
+    audit: z
+      .strictObject({
+        facts: z
+          .boolean()
+          .default(false)
+          .describe(
+            'whether the log records the note of each request, and the facts that rules judge, such as payee and amount. ' +
+              '`init` writes `true`',
+          ),
+      })
+      .prefault({})
+      .describe('what the audit log records; see docs/audit.md'),
     presignatures: z
       .number()
       .refine(

@@ -1,5 +1,6 @@
 /** A daemon on a real machine: with TLS links, an audit log on the disk, and settings that can be read again. */
 import { setImmediate } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { type ClusterConfig, clusterParty, partiesOf } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import { fromHex, randomBytes } from '../core/bytes.js';
@@ -11,6 +12,7 @@ import { ONE_SHOT } from '../party/one-shot.js';
 import { tellsOfShares } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import type { AuditLog } from '../storage/audit/log.js';
+import type { AuditEventOf } from '../storage/audit/record.js';
 import { displayPath } from '../storage/files/files.js';
 import { folderOnDisk } from '../storage/files/folder.js';
 import type { Journal } from '../storage/journal/journal.js';
@@ -117,6 +119,9 @@ export class Host implements Disposable {
     const backups = new Backups(settings.backup, self, this.context);
     if (await party.renew(cluster)) this.#tellRenewed();
     this.context.policyApprovals.read();
+    const recorded = recordedSettings(settings);
+    if (!isDeepStrictEqual(recorded, recordedSettings(this.#settings)))
+      this.context.record({ event: 'settings', ...recorded });
     this.#settings = settings;
     this.#useApproval(this.context.policyApprovals);
     this.#notifier.program = settings.notify;
@@ -173,6 +178,12 @@ function nameOfKey(store: Keystore, key: string): string | undefined {
     return undefined;
   }
 }
+
+/** The settings that the audit log records. */
+export const recordedSettings = ({ approval, audit }: Settings): Omit<AuditEventOf<'settings'>, 'event'> => ({
+  approval: approval.by,
+  facts: audit.facts,
+});
 
 const peersOf = (party: Party): Peers => ({
   get cluster(): ClusterConfig {

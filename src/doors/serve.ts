@@ -9,7 +9,7 @@ import { systemClock } from '../core/clock.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import { cutOff } from '../daemon/assemble.js';
-import { Host, type HostOptions } from '../daemon/host.js';
+import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
 import { checkKeys } from '../daemon/keys/check-keys.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { Clients } from '../service/clients/clients.js';
@@ -73,7 +73,13 @@ export async function serve(options: ServeOptions): Promise<void> {
   using audit = AuditLog.open(store.folder, self);
   if (audit.head.n === 0 && store.list().length > 0)
     options.logger.warn({ reason: 'there are keys, and no audit log: a new one begins' }, 'audit');
-  audit.append({ event: 'opened', party: self, version, format: FORMAT_VERSION });
+  audit.append({
+    event: 'opened',
+    party: self,
+    version,
+    format: FORMAT_VERSION,
+    ...recordedSettings(options.settings),
+  });
   for (const ended of [...audit.unfinished()].map(cutOff(self))) audit.append(ended);
   audit.sync();
   // Aborted when nothing may go on: after a stop that took too long, or when something cannot be recorded.

@@ -61,8 +61,7 @@ export class Ends {
 
   /** Takes the next record of a log. Returns the line of the request that the record ends. */
   take(record: AuditRecord): NewLine | undefined {
-    if (record.event === 'opened') this.#recordsFacts = false;
-    if (record.event === 'settings') this.#recordsFacts = record.facts;
+    if (record.event === 'opened' || record.event === 'settings') this.#recordsFacts = record.facts === true;
     if (!('id' in record)) return undefined;
     const { id } = record;
     if (record.event === 'rejection') return this.#rejected(record);

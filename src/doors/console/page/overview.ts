@@ -174,11 +174,30 @@ function sentence(record: AuditRecord, words: Words): string {
     case 'signing':
       return 'this party gives out its share of the signature';
     case 'done':
+      if (record.unneeded) return 'done without this party';
       return record.signatures === undefined ? 'done' : 'done, and signed';
     case 'failed':
       return `ended without result${because(record)}`;
     case 'undecided':
       return `perhaps signed${because(record)}`;
+    case 'settings':
+      return `the approval mode is ${record.approval}, and facts are ${record.facts ? '' : 'not '}recorded`;
+    case 'facts':
+      return 'this party has read the request';
+    case 'lasting':
+      return 'the request outlives restarts';
+    case 'proposed':
+      return record.quorum === undefined ? 'asked again' : `asked again, for ${list(record.quorum)}`;
+    case 'rejection':
+      return `${record.person} has rejected the request${because(record)}`;
+    case 'holders':
+      return `the key ${record.name ?? record.key.slice(0, 8)} is held by ${list(record.holders)}`;
+    case 'terms':
+      return `the key ${record.name ?? record.key.slice(0, 8)} has new terms, and is ${record.state}`;
+    case 'client-added':
+      return `the client ${record.client} was added`;
+    case 'client-removed':
+      return `the client ${record.client} was removed`;
     case 'backup':
       return 'backs up its share';
     case 'share-erased':
