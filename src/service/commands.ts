@@ -12,6 +12,7 @@ import {
   suspend,
 } from './approvals.js';
 import { secretText } from './clients/clients.js';
+import { webhookSecretText } from './clients/webhook.js';
 import { createBackup } from './create-backup.js';
 import { describeKeys, describePublicKey, describeRequest, describeWholeRequest } from './describe.js';
 import { keptRequest, searchHistory } from './history.js';
@@ -78,8 +79,15 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   }),
   'add-client'({ context: { self }, clients }, order) {
     const client = clients.add(order);
-    const { name, accessKeyId } = client;
-    return { event: 'client-added', party: self, name, accessKeyId, secretAccessKey: secretText(client) };
+    const { name, accessKeyId, webhook } = client;
+    return {
+      event: 'client-added',
+      party: self,
+      name,
+      accessKeyId,
+      secretAccessKey: secretText(client),
+      webhookSecret: webhook ? webhookSecretText(webhook) : undefined,
+    };
   },
   'remove-client'({ context: { self }, clients }, { name }) {
     clients.remove(name);

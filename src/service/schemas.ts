@@ -266,6 +266,8 @@ export const COMMANDS = {
           keys: z.array(z.string()),
           kinds: z.array(z.string()),
           may: z.array(z.string()),
+          /** Its URL. */
+          webhook: z.string().optional(),
         }),
       ),
     }),
@@ -279,6 +281,8 @@ export const COMMANDS = {
       accessKeyId: z.string(),
       /** The secret is shown only in this result. */
       secretAccessKey: z.string(),
+      /** So is the secret of its webhook. */
+      webhookSecret: z.string().optional(),
     }),
   },
   'remove-client': {

@@ -73,6 +73,7 @@ test('a client finds its keys by name and whole id, and no others, also if one i
     made: [],
     begun: [],
     limitsMade: true,
+    webhook: null,
   };
   const found = (text: string) => keyNamed(client, store, text)?.keyId;
   assert.deepEqual(found(own!.terms.name!), own!.keyId);

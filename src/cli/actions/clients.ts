@@ -3,6 +3,7 @@
 import type { KindName } from '../../content/content.js';
 import type { Permission } from '../../service/clients/clients.js';
 import type { CommandResult } from '../../service/schemas.js';
+import { readPem } from '../../storage/files/files.js';
 import { askDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
@@ -11,19 +12,23 @@ interface AddOptions extends SharedOptions {
   readonly keys?: string[];
   readonly kinds?: KindName[];
   readonly may: Permission[];
+  readonly webhook?: string;
+  readonly webhookCa?: string;
 }
 
 export async function add(name: string, options: AddOptions, context: CommandContext): Promise<void> {
-  const { keys = [], kinds, may } = options;
+  const { keys = [], kinds, may, webhook } = options;
+  const webhookCa = options.webhookCa === undefined ? undefined : readPem(options.webhookCa);
   const added = await askDaemon(
     'add-client',
-    { name, keys, kinds: kinds && [...kinds], may },
+    { name, keys, kinds: kinds && [...kinds], may, webhook, webhookCa },
     options,
     context,
   );
   if (options.json) return printJson(added);
   printLine(`access key id:      ${added.accessKeyId}`);
   printLine(`secret access key:  ${added.secretAccessKey}`);
+  if (added.webhookSecret !== undefined) printLine(`webhook secret:     ${added.webhookSecret}`);
 }
 
 export async function list(options: SharedOptions, context: CommandContext): Promise<void> {
@@ -38,5 +43,12 @@ export async function remove(name: string, options: SharedOptions, context: Comm
   else printLine(`removed ${name}`);
 }
 
-const clientLine = ({ name, accessKeyId, keys, kinds, may }: CommandResult<'clients'>['clients'][number]) =>
-  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ')}`;
+const clientLine = ({
+  name,
+  accessKeyId,
+  keys,
+  kinds,
+  may,
+  webhook,
+}: CommandResult<'clients'>['clients'][number]) =>
+  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ')}${webhook ? `; webhook ${webhook}` : ''}`;

@@ -55,6 +55,12 @@ export function clientsCommand(context: CommandContext): Command {
         .argParser(rightsArgument)
         .default(['sign'], 'sign'),
     )
+    .option(
+      '--webhook <url>',
+      "post each end of the program's lasting requests to this URL, signed with a secret that is shown only once; " +
+        'https, or http on this machine; see docs/webhooks.md',
+    )
+    .option('--webhook-ca <file>', "the only authority that is trusted for the webhook's certificate, PEM")
     .action(async (name: string, _options, self: Command) =>
       (await actions()).add(name, self.optsWithGlobals(), context),
     );

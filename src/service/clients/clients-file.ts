@@ -6,6 +6,7 @@ import { MpcError } from '../../core/errors.js';
 import { clientNameField, kindsField } from '../../party/operations/fields.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
+import { webhookFields, webhookSchema } from './webhook.js';
 
 /** What a client may be allowed to do. Every client may list its keys. */
 export const PERMISSIONS = [
@@ -51,6 +52,7 @@ const clientSchema = clientOfFormat1.extend({
   begun: keyIds.max(MAX_MADE),
   /** Whether `kinds` also holds for the keys that it has made. */
   limitsMade: z.boolean(),
+  webhook: webhookSchema.nullable().default(null),
 });
 export type Client = z.output<typeof clientSchema>;
 
@@ -69,7 +71,7 @@ export function readClients(store: Keystore): readonly Client[] {
   if (content === undefined) return [];
   const { clients } = decodeAs(anyFormat, content.bytes, CONTENT_MAX_BYTES, Infinity);
   // Format 1 does not tell whether the operator has chosen the kinds. So they hold for all keys.
-  return clients.map((client) => ({ made: [], begun: [], limitsMade: true, ...client }));
+  return clients.map((client) => ({ made: [], begun: [], limitsMade: true, webhook: null, ...client }));
 }
 
 /** Throws `USAGE`, and writes nothing, when the file would be too large to be read again. */
@@ -93,4 +95,5 @@ export const newClient = z.strictObject({
   /** Default: all that these keys sign, and all that a key of its own making signs. */
   kinds: kindsField.optional(),
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
+  ...webhookFields,
 });

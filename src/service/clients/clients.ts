@@ -25,6 +25,7 @@ import {
   SECRET_BYTES,
   writeClients,
 } from './clients-file.js';
+import { newWebhook } from './webhook.js';
 
 export { type Client, clientsSchema, PERMISSIONS, type Permission, SSH_AGENT } from './clients-file.js';
 
@@ -47,12 +48,13 @@ export class Clients {
 
   /** All clients, without their secrets. */
   describe() {
-    return this.#clients.map(({ name, accessKeyId, keys, made, kinds, may }) => ({
+    return this.#clients.map(({ name, accessKeyId, keys, made, kinds, may, webhook }) => ({
       name,
       accessKeyId,
       keys: [...keys, ...made].map((keyId) => this.#store.list([keyId])[0]?.terms.name ?? printId(keyId)),
       kinds,
       may,
+      webhook: webhook?.url,
     }));
   }
 
@@ -68,8 +70,8 @@ export class Clients {
     return removal.signal;
   }
 
-  /** Throws `USAGE` for a name that is taken, for a key that is not here, and for one client or key too many. */
-  add({ name, keys, kinds, may }: z.output<typeof newClient>): Client {
+  /** Throws `USAGE` for a name that is taken, for a key that is not here, for a faulty webhook, and for one client or key too many. */
+  add({ name, keys, kinds, may, webhook, webhookCa }: z.output<typeof newClient>): Client {
     if (this.#clients.some((client) => client.name === name))
       throw new MpcError('USAGE', `there is a client ${name} already`, {
         hint: `take another name, or remove that client first: ecdsa-mpc clients remove ${name}`,
@@ -98,6 +100,7 @@ export class Clients {
       made: [],
       begun: [],
       limitsMade: kinds !== undefined,
+      webhook: newWebhook(webhook, webhookCa),
     };
     this.#write([...this.#clients, client]);
     return client;
