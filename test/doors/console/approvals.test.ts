@@ -1,7 +1,7 @@
 // People approve at the consoles of real daemons, with passkeys in a real browser.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { Locator, Page } from 'playwright-core';
@@ -119,8 +119,35 @@ test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => 
   const cleo = people[2]!;
   const refused = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected the request/);
   await visit(cleo, 'bob');
-  await cleo.decide('Reject', /^The text "nonsense"/);
+  await cleo.decide('Reject', /^The text "nonsense"/, ' not for M\u00fcller ');
   await refused;
+  const log = readFileSync(join(daemons.stateOf('bob'), 'audit.log'), 'utf8');
+  assert.ok(log.includes(JSON.stringify('not for M\\u{fc}ller')));
+});
+
+test('each of many requests can be reached and approved', { skip: NO_BROWSER }, async () => {
+  const ann = people[0]!;
+  const { page } = ann;
+  const results: Promise<unknown>[] = [];
+  for (let number = 1; number <= 22; number += 1) {
+    results.push(signed('text', Buffer.from(`bill ${number}.`)).catch(() => 'rejected'));
+    await until(async () => (await daemons.requests('bob')).length === number, 'the request at bob');
+  }
+  await visit(ann, 'bob');
+  await page.getByText('Page 1 of 2. 2 other requests are open.').waitFor();
+  assert.deepEqual(await namelessControls(page), []);
+  await page.getByRole('button', { name: 'Next' }).click();
+  await ann.decide('Approve', /bill 22\./);
+  assert.notEqual(await results[21], 'rejected');
+  await page.getByRole('searchbox').fill('BILL 7.');
+  await page.keyboard.press('Enter');
+  await page.getByText('Page 1 of 1 of the search.').waitFor();
+  await ann.decide('Approve', /bill 7\./);
+  assert.notEqual(await results[6], 'rejected');
+  await page.getByText('No open request has that text.').waitFor();
+  await daemons.order('bob', 'reject', { from: 'alice' });
+  await Promise.all(results);
+  assert.deepEqual(faults, []);
 });
 
 test('a console that lies gets one approval, which counts for that console alone', {

@@ -54,12 +54,13 @@ export class Approver {
   }
 
   /** Decides on the request with this title, at the console that is open. */
-  async decide(verb: 'Approve' | 'Reject', title: RegExp): Promise<void> {
+  async decide(verb: 'Approve' | 'Reject', title: RegExp, reason?: string): Promise<void> {
     const { page } = this;
     const request = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: title }) });
     await request.getByRole('button', { name: verb }).click();
     const dialogue = page.getByRole('dialog', { name: `${verb} this request?` });
     await dialogue.getByRole('heading', { name: title }).waitFor();
+    if (reason !== undefined) await dialogue.getByLabel('Reason').fill(reason);
     await dialogue.getByRole('button', { name: `${verb} with passkey` }).click();
     await dialogue.waitFor({ state: 'detached' });
   }
