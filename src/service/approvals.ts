@@ -70,7 +70,7 @@ function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalReque
 }
 
 export function explain(
-  { context: { self, policyApprovals }, daemon }: Target,
+  { context: { self, policyApprovals, earlierRejections }, daemon }: Target,
   { id }: CommandOrder<'explain'>,
 ): CommandResult<'explain'> {
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
@@ -89,6 +89,7 @@ export function explain(
       until: new Date(approval.until).toISOString(),
     })),
     otherAt: [...daemon.exchange.otherAt()],
+    earlierRejections: earlierRejections.of(id, findRequest(daemon, self, id)!.request.facts),
   };
 }
 

@@ -14,7 +14,13 @@ import {
 import { secretText } from './clients/clients.js';
 import { webhookSecretText } from './clients/webhook.js';
 import { createBackup } from './create-backup.js';
-import { describeKeys, describePublicKey, describeRequest, describeWholeRequest } from './describe.js';
+import {
+  describeForApprovers,
+  describeKeys,
+  describePublicKey,
+  describeRequest,
+  describeWholeRequest,
+} from './describe.js';
 import { keptRequest, searchHistory } from './history.js';
 import { findRequest, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
@@ -47,14 +53,14 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   'public-key': ({ context: { self, store } }, { key, path }) =>
     describePublicKey(self, chooseKey(store, key), path),
   status: ({ status }) => status(),
-  requests: ({ context: { self }, daemon }, { from }) => ({
+  requests: ({ context, daemon }, { from }) => ({
     event: 'requests',
-    party: self,
-    requests: listRequests(daemon, self)
+    party: context.self,
+    requests: listRequests(daemon, context.self)
       .filter(({ request }) => from === undefined || request.from === from)
-      .map(describeRequest),
+      .map((listed) => describeForApprovers(context, listed)),
   }),
-  request: ({ context: { self }, daemon }, { id }) => describeWholeRequest(daemon, self, id),
+  request: ({ context, daemon }, { id }) => describeWholeRequest(daemon, context, id),
   async forget({ context: { self, store }, daemon }, { key }, { signal }) {
     const stored = chooseKey(store, key);
     await daemon.confirmations.forget(stored, signal);

@@ -172,12 +172,23 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
   };
 }
 
+/** A request for those who decide on it at this party. Clients are not told what people have rejected. */
+export const describeForApprovers = (context: DaemonContext, listed: ListedRequest): RequestDescription => ({
+  ...describeRequest(listed),
+  earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
+});
+
 /** One request with all that it says. Throws `USAGE` for an id that is not open. */
-export function describeWholeRequest(daemon: Daemon, self: PartyName, id: string): CommandResult<'request'> {
+export function describeWholeRequest(
+  daemon: Daemon,
+  context: DaemonContext,
+  id: string,
+): CommandResult<'request'> {
+  const { self } = context;
   const listed = findRequest(daemon, self, id);
   if (listed === undefined) throw notOpen();
   const messages = listed.valid?.messages.map(describeMessage) ?? [];
-  return { event: 'request-details', party: self, request: describeRequest(listed), messages };
+  return { event: 'request-details', party: self, request: describeForApprovers(context, listed), messages };
 }
 
 /** How many requests are open, and how many of them wait for a decision of this party. */

@@ -1,7 +1,11 @@
 /** The commands on requests that have ended, as rows of the table in schemas.ts. */
 import { z } from 'zod';
+import { earlierRejectionSchema } from '../daemon/history/earlier-rejections.js';
 import { entrySchema } from '../storage/history/entry.js';
 import { filterSchema } from '../storage/history/filter.js';
+
+/** People's rejections of other requests that had a message of this one, for the same key. */
+export const earlierRejections = z.array(earlierRejectionSchema).optional();
 
 /** `id` is the schema of a request's id, and `message` that of a message as this party has read it. */
 export const historyCommands = <M extends z.ZodType>(id: z.ZodString, message: M) =>

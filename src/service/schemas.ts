@@ -11,7 +11,7 @@ import { keyField } from '../party/operations/fields.js';
 import { madeBackupField, resultHead, sharingFields } from '../party/operations/results.js';
 import { KEY_STATES } from '../storage/keystore/terms.js';
 import { newClient } from './clients/clients-file.js';
-import { historyCommands } from './history-schemas.js';
+import { earlierRejections, historyCommands } from './history-schemas.js';
 
 export type { DescribedSignature } from '../party/operations/sign.js';
 export type { OperationResult } from './operation-result.js';
@@ -95,6 +95,7 @@ const requestDescription = z.strictObject({
   /** One line for each of the first messages to sign, made by this party's own reader, and how many more there are. */
   contents: z.array(z.string()),
   more: z.int().optional(),
+  earlierRejections,
   /** The messages, for the user of the daemon; see party/one-message.ts. `shortened`: the list has no room for the last two. */
   items: z.array(z.string()).optional(),
   messageHash: z.string().optional(),
@@ -386,6 +387,7 @@ export const COMMANDS = {
       ),
       /** Peers with another approval policy, or none: they judge otherwise. */
       otherAt: parties,
+      earlierRejections,
     }),
   },
   /** Hands in what a person has decided with a passkey. */

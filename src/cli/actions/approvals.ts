@@ -2,6 +2,7 @@
 
 import { terminalSafe } from '../../core/untrusted.js';
 import { askDaemon } from '../daemon.js';
+import { earlierRejectionLines } from '../earlier-rejections.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { printFolded, printJson, printLine } from '../ui.js';
 
@@ -54,6 +55,7 @@ export async function explainRequest(
   const found = await askDaemon('explain', { id }, options, context);
   if (options.json) return printJson(found);
   printLine(found.decision);
+  earlierRejectionLines(found).forEach(printLine);
   for (const { person, console, decision, until } of found.given)
     printLine(`${person} has ${decision} the request at the console of ${console}, until ${until}`);
   for (const { rule, state, reasons } of found.verdicts) {

@@ -6,6 +6,7 @@ import { asciiJson, folded } from '../../core/untrusted.js';
 import type { CommandResult, RequestDescription } from '../../service/schemas.js';
 import { Answers } from '../answers.js';
 import { askDaemon } from '../daemon.js';
+import { earlierRejectionLines } from '../earlier-rejections.js';
 import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
 import { askerOf, noteLines, printJson, printLine } from '../ui.js';
 
@@ -122,6 +123,7 @@ const requestLines = (request: RequestDescription): string[] => [
   request.id,
   ...askedLines(request),
   `  ${stateText(request)}, since ${request.since}`,
+  ...earlierRejectionLines(request, '  '),
   ...contentLines(request),
 ];
 

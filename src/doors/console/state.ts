@@ -4,7 +4,7 @@ import { asMpcError } from '../../core/errors.js';
 import { visible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
-import { describeRequest } from '../../service/describe.js';
+import { describeForApprovers } from '../../service/describe.js';
 import { type ListedRequest, listRequests } from '../../service/open-requests.js';
 import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
@@ -59,11 +59,15 @@ export async function stateOf(service: Service, view: View): Promise<ConsoleStat
 }
 
 function show(service: Service, listed: ListedRequest): ShownRequest {
-  const described = describeRequest(listed);
+  const described = describeForApprovers(service.context, listed);
   const { note, receiver } = listed.request.facts;
   return {
     ...described,
     note: note && visible(note),
+    earlierRejections: described.earlierRejections?.map((each) => ({
+      ...each,
+      reason: each.reason && visible(each.reason),
+    })),
     isAnyQuorum: receiver !== undefined,
     explanation: explanationOf(service, described),
   };

@@ -3,11 +3,10 @@ import { z } from 'zod';
 import { compiled } from '../../core/codec.js';
 import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
-import { FAILED_STATES } from '../audit/record.js';
 
 export const HISTORY_VERSION = 1;
 
-export const END_STATES = ['done', ...FAILED_STATES, 'undecided'] as const;
+export const END_STATES = ['done', 'rejected', 'cancelled', 'expired', 'failed', 'undecided'] as const;
 export type EndState = (typeof END_STATES)[number];
 
 const time = z.string().length(24);

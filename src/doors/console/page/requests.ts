@@ -12,6 +12,7 @@ export function content(request: Request, messages: Messages | undefined, keyNam
   const { from, client, note, key, since } = request;
   const [only] = messages ?? [];
   return [
+    earlierRejections(request),
     messages === undefined
       ? element('p', { class: 'quiet' }, 'Reading…')
       : messages.length === 1
@@ -39,6 +40,18 @@ export function content(request: Request, messages: Messages | undefined, keyNam
     ),
   ];
 }
+
+const earlierRejections = (request: Request): Part =>
+  request.earlierRejections?.map(({ id, person, time: when, reason }) =>
+    element(
+      'p',
+      { class: 'warning' },
+      element('strong', {}, person),
+      ` rejected the same message in the request ${id.slice(0, 16)}, `,
+      time(when),
+      reason === undefined ? '.' : [': ', element('q', {}, reason)],
+    ),
+  );
 
 /** Who is to sign. This party may be outside the proposed quorum: what people decide here counts all the same. */
 function signers({ quorum, receivers = [], isAnyQuorum }: Request): Part {
