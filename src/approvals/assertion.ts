@@ -11,7 +11,7 @@ import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { quoted } from '../core/untrusted.js';
 import { personalApproval, personalDecision } from '../storage/audit/record.js';
-import type { ApprovalPolicy } from './policy.js';
+import type { ApprovalPolicy, Passkey } from './policy.js';
 
 /** An approval as it travels and is stored. Texts without another description are base64url. */
 export interface PersonalApproval {
@@ -52,20 +52,40 @@ export function approvalChallenge(
  * Throws `FORBIDDEN`, which says what is wrong.
  */
 export function checkPersonalApproval(
-  { hash: inForce, people, rpId, consoles }: ApprovalPolicy,
+  policy: ApprovalPolicy,
   id: string,
   approval: PersonalApproval,
 ): PartyName {
-  const { person, policy, credential } = approval;
+  const { person } = approval;
+  passkeyOf(policy, approval);
+  if (approval.policy !== policy.hash) throw refused(person, 'has decided under another approval policy');
+  if (approval.reason !== undefined && approval.decision !== 'rejected')
+    throw refused(person, 'has given a reason, which only a rejection can have');
+  return checkAssertion(policy, approval, approvalChallenge(id, approval));
+}
+
+/** What a passkey and a browser have made of a challenge. */
+type Assertion = Pick<PersonalApproval, 'person' | 'credential' | Encoded>;
+
+function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion): Passkey {
   const passkey = people.get(person)?.passkeys.find((each) => each.id === credential);
   if (!people.has(person)) throw refused(person, 'is not named in the approval policy');
   if (passkey === undefined) throw refused(person, 'has no such passkey in the approval policy');
-  if (policy !== inForce) throw refused(person, 'has decided under another approval policy');
-  if (approval.reason !== undefined && approval.decision !== 'rejected')
-    throw refused(person, 'has given a reason, which only a rejection can have');
+  return passkey;
+}
+
+/** Checks that the person has signed `challenge` at a console. Returns and throws as {@link checkPersonalApproval}. */
+export function checkAssertion(
+  policy: ApprovalPolicy,
+  approval: Assertion,
+  challenge: Uint8Array,
+): PartyName {
+  const { rpId, consoles } = policy;
+  const { person } = approval;
+  const passkey = passkeyOf(policy, approval);
   const clientData = bytesOf(approval, 'clientData');
   const authenticatorData = bytesOf(approval, 'authenticatorData');
-  const party = checkClientData(approval, id, clientData, consoles);
+  const party = checkClientData(person, challenge, clientData, consoles);
   checkAuthenticatorData(person, authenticatorData, rpId);
   const signed = concatBytes(authenticatorData, sha256(clientData));
   const key = createPublicKey({ key: Buffer.from(passkey.key, 'base64url'), type: 'spki', format: 'der' });
@@ -88,7 +108,7 @@ const refused = (person: string, what: string): MpcError =>
 type Encoded = 'clientData' | 'authenticatorData' | 'signature';
 
 /** Throws `FORBIDDEN` for a text that is not the one encoding of its bytes. */
-function bytesOf(approval: PersonalApproval, field: Encoded): Uint8Array {
+function bytesOf(approval: Assertion, field: Encoded): Uint8Array {
   const bytes = Buffer.from(approval[field], 'base64url');
   if (bytes.toString('base64url') === approval[field]) return new Uint8Array(bytes);
   throw refused(approval.person, `has sent a ${field} that is not encoded as base64url`);
@@ -96,15 +116,14 @@ function bytesOf(approval: PersonalApproval, field: Encoded): Uint8Array {
 
 /** What the browser has signed for: purpose, request and page. Returns the party whose page it was. */
 function checkClientData(
-  approval: PersonalApproval,
-  id: string,
+  person: string,
+  wanted: Uint8Array,
   bytes: Uint8Array,
   consoles: ApprovalPolicy['consoles'],
 ): PartyName {
-  const { person } = approval;
   const { type, challenge, origin, crossOrigin, topOrigin } = readClientData(person, bytes);
   if (type !== 'webauthn.get') throw refused(person, 'has used the passkey for something else');
-  if (challenge !== Buffer.from(approvalChallenge(id, approval)).toString('base64url'))
+  if (challenge !== Buffer.from(wanted).toString('base64url'))
     throw refused(person, 'has signed another request, decision or time');
   if ((crossOrigin ?? false) !== false || topOrigin !== undefined)
     throw refused(person, 'was asked by a page inside the page of another server');

@@ -12,6 +12,7 @@ import { guardedNames } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { type ToldRequest, unmetConditions } from './recorded-conditions.js';
+import { faultOfFreeze } from './recorded-freezes.js';
 import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 
 /** One approval that was checked again. */
@@ -122,6 +123,9 @@ export class RecordedApprovals {
         return open?.rejectedBy === undefined || !hasId(open)
           ? undefined
           : `signs ${record.id}, which ${open.rejectedBy} has rejected`;
+      case 'freeze':
+      case 'unfreeze':
+        return faultOfFreeze(this.#policy, record);
       case 'approval-policy':
         return this.#faultOfPolicy(record);
       case 'done':

@@ -190,6 +190,7 @@ export class Narrator {
       case 'approval-policy-differs':
       case 'request-ended':
       case 'key-erased':
+      case 'freeze':
       case 'setup-void':
       case 'reloaded':
       case 'renewed':
@@ -294,6 +295,12 @@ function daemonLines(event: DaemonEvent): string[] {
       ];
     case 'key-erased':
       return [`✓ Key ${event.name ?? event.keyId} deleted: this party has erased its share`];
+    case 'freeze':
+      return [
+        event.frozen
+          ? `! Key ${event.keyId} frozen by ${event.person ?? 'the operator'}: this party does not sign with it`
+          : `✓ Key ${event.keyId}: the freeze by ${event.person ?? 'the operator'} is lifted`,
+      ];
     case 'setup-void':
       return [
         `✗ ${event.peer} has failed a check with the key ${event.keyId}: the set-up is void`,

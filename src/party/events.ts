@@ -335,6 +335,15 @@ export type DaemonEvent =
       readonly keyId: string;
       readonly name?: string | undefined;
     }
+  /** A key is frozen at this party, or a freeze is lifted: that of its operator, or the freeze `id` of `person`. */
+  | {
+      readonly event: 'freeze';
+      readonly party: PartyName;
+      readonly keyId: string;
+      readonly frozen: boolean;
+      readonly person?: string | undefined;
+      readonly id?: string | undefined;
+    }
   /** A check of oblivious transfers has failed: `peer` has cheated, or is broken. The set-up is never used again. */
   | {
       readonly event: 'setup-void';

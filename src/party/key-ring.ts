@@ -5,6 +5,7 @@
  * A party tells its peers nothing before it has stored it, and erases nothing before all have confirmed what replaces
  * it. So this party, or any other, may end at any moment and go on later.
  */
+
 import type { ClusterConfig } from '../config/cluster.js';
 import { equalBytes } from '../core/bytes.js';
 import type { Clock } from '../core/clock.js';
@@ -39,6 +40,7 @@ import type {
 import type { KeyTerms } from '../storage/keystore/terms.js';
 import { ShareEraser } from './erasure.js';
 import type { EventSink, PartyEvent } from './events.js';
+import { Freezer } from './freezes/freezer.js';
 import type { KeyLog } from './key-log.js';
 import { openSession, type SessionContext } from './session.js';
 
@@ -76,6 +78,7 @@ export interface WorkAhead extends Disposable {
 /** A process has one key ring for a key store, and several operations may use it at once. */
 export class KeyRing {
   readonly store: Keystore;
+  readonly freezer: Freezer;
   readonly #log: KeyLog;
   readonly #eraser: ShareEraser;
   readonly #changed: (keyId: Uint8Array) => void;
@@ -86,9 +89,10 @@ export class KeyRing {
   /** Void set-ups that could not be erased, by identifier. The audit log tells later processes. */
   readonly #void = new Set<string>();
 
-  /** `changed` is told of a key whose sharings or terms may have become others. */
+  /** `changed` is told of a key whose sharings, terms or freezes may have become others. */
   constructor(store: Keystore, log: KeyLog, changed: (keyId: Uint8Array) => void = () => {}) {
     this.store = store;
+    this.freezer = new Freezer(store, log, changed);
     this.#log = log;
     this.#eraser = new ShareEraser(store, log);
     this.#changed = changed;

@@ -133,6 +133,6 @@ test('the client after the last that fits is refused in plain words', () => {
   const client = new Clients(store).add(order);
   const clients = Array.from({ length: 1_000 }, (_, i) => ({ ...client, name: `shop-${i}` }));
   using content = Secret.own(encodeAs(clientsSchema, { version: 2, clients }));
-  store.writeClients(content);
+  store.writeOwn('clients', content);
   assert.throws(() => new Clients(store).add(order), { code: 'USAGE', message: /at most 1000 clients/ });
 });

@@ -116,7 +116,7 @@ test('a client of format 1 keeps its kinds for all keys', () => {
   const { store } = daemons.at('alice').context;
   const { made: _made, begun: _begun, limitsMade: _limitsMade, ...old } = add('old');
   using content = Secret.own(encode({ version: 1, clients: [{ ...old, kinds: ['text'] }] }));
-  store.writeClients(content);
+  store.writeOwn('clients', content);
   const client = new Clients(store).withId(old.accessKeyId)!;
   const key = store.key(fromHex(given)!)!;
   assert.deepEqual(client.keys, old.keys);

@@ -24,6 +24,8 @@ import { type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
 import { backupField } from '../backups/backup-field.js';
 import { backUpStored, type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
+import { carryFreezes } from '../freezes/carry.js';
+import { checkResharing } from '../freezes/check.js';
 import { inForce } from '../key-ring.js';
 import { listOf, openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
@@ -157,6 +159,7 @@ export const reshare: OrderedOperation<
           `${store.party} has other terms for the key: ${textOf(stored.terms)}; give the key to its present holders alone, then change its terms`,
         );
     }
+    checkResharing(store, asked);
     const name = added.includes(store.party) ? terms.name : null;
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
     if (namesake !== undefined && !equalBytes(namesake.keyId, keyId))
@@ -291,6 +294,7 @@ async function change(context: KeyContext & BackupInputs, asked: ReshareRequest)
       newcomers: newcomers.map((each) => `${each.party} ${each.fingerprint}`).join(', '),
     },
   };
+  await carryFreezes(context, { sharing: old, holders, newcomers: newcomers.map(({ party }) => party) });
   using held = holders.includes(self) ? store.loadShare(keyId, shid) : undefined;
   const sharing = await openSession(session, plan, (run) =>
     reshareSession(run, succession, held, toldOfKey(store, keyId), {

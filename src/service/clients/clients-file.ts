@@ -67,7 +67,7 @@ const anyFormat = z.discriminatedUnion('version', [
 ]);
 
 export function readClients(store: Keystore): readonly Client[] {
-  using content = store.readClients();
+  using content = store.readOwn('clients');
   if (content === undefined) return [];
   const { clients } = decodeAs(anyFormat, content.bytes, CONTENT_MAX_BYTES, Infinity);
   // Format 1 does not tell whether the operator has chosen the kinds. So they hold for all keys.
@@ -81,7 +81,7 @@ export function writeClients(store: Keystore, clients: readonly Client[]): void 
     throw new MpcError('USAGE', 'the clients of this daemon have too many keys together', {
       hint: 'remove a client that is not used: ecdsa-mpc clients remove NAME',
     });
-  store.writeClients(content);
+  store.writeOwn('clients', content);
 }
 
 /** The client name under which the ssh-agent asks. */

@@ -60,6 +60,13 @@ export const personalApproval = {
   signature: base64url(512),
 };
 
+const { decision: _decision, until: _until, ...assertion } = personalApproval;
+/** What a person's passkey has signed with, and under which approval policy: approvals/freeze.ts. */
+export const personalAssertion = assertion;
+
+/** 16 bytes: the id of a freeze, or a nonce. */
+export const shortId = hex(16);
+
 /** A rejection may have a reason, which the passkey has signed, too. */
 export const personalDecision = { ...personalApproval, reason: reason.min(1).max(200).optional() };
 

@@ -32,12 +32,14 @@ import {
   parties,
   party,
   personalApproval,
+  personalAssertion,
   personalDecision,
   reason,
   recordable,
   request,
   rule,
   settings,
+  shortId,
   signature,
   time,
   words,
@@ -218,6 +220,34 @@ export const recordSchema = z.discriminatedUnion('event', [
   record('erased', { ...z.strictObject(erasure).partial().shape, key }),
   /** A check of the oblivious transfers of `peer` has failed. The set-up is never used again, even if it is not `erased`. */
   record('setup-void', { key, setup: digest, peer: party, erased: z.boolean() }),
+  /**
+   * The key is frozen here. A person's freeze has its id, and all that it takes to check it again. `parties`: this party cannot
+   * check it, and takes the word of these holders.
+   */
+  record('freeze', {
+    key,
+    by: z.enum(['operator', 'person']),
+    freeze: shortId.optional(),
+    ...z.strictObject(personalAssertion).partial().shape,
+    parties: parties.optional(),
+  }),
+  /**
+   * The operator has lifted their freeze, or people have lifted that of `person` by a request. `parties`: this party has taken no
+   * part, and these have told of it.
+   */
+  record('unfreeze', {
+    key,
+    by: z.enum(['operator', 'people']),
+    freeze: shortId.optional(),
+    person: personalApproval.person.optional(),
+    request: digest.optional(),
+    from: party.optional(),
+    nonce: shortId.optional(),
+    client: client.optional(),
+    noteHash: digest.optional(),
+    approvals: z.array(z.strictObject(personalApproval)).max(MAX_ITEMS).optional(),
+    parties: parties.optional(),
+  }),
   /** The pool has got presignatures. `by` had asked for them. */
   record('presigned', { key, epoch, quorum: parties, count, by: party }),
   /** The rest of a line that a crash had cut off was removed. Nothing was done because of it. */

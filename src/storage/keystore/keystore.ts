@@ -7,6 +7,7 @@
  *     KEY.SHARING.share         this party's share x_i
  *     KEY.SHARING.SETUP.setup   a set-up: the zero seeds of its peers in its order of parties, then the multiplication's state
  *     clients                   who may use the daemon over the network: service/clients
+ *     freezes                   which keys are frozen: party/freezes
  *     journal-N, journal-A-B    what a daemon knows of requests after a restart: storage/journal
  *     lock.N                    which process uses the folder: lock.ts
  *
@@ -88,7 +89,8 @@ const SEED_BYTES = 32;
 /** One set-up for each peer is enough. The others were cut off, as often as a peer likes. */
 const MAX_SETUPS = MAX_PARTIES;
 
-const CLIENTS_FILE = 'clients';
+/** The sealed files that belong to no key. */
+type OwnFile = 'clients' | 'freezes';
 
 export class Keystore implements Disposable {
   readonly #files: KeyFiles;
@@ -358,13 +360,13 @@ export class Keystore implements Disposable {
     this.#files.write({ ...manifest, backups: [...manifest.backups, record].slice(-MAX_BACKUPS) });
   }
 
-  /** What {@link writeClients} has stored. The caller disposes it. */
-  readClients(): Secret | undefined {
-    return this.#files.readOwn(CLIENTS_FILE);
+  /** What {@link writeOwn} has stored. The caller disposes it. */
+  readOwn(file: OwnFile): Secret | undefined {
+    return this.#files.readOwn(file);
   }
 
-  writeClients(content: Secret): void {
-    this.#files.writeOwn(CLIENTS_FILE, content);
+  writeOwn(file: OwnFile, content: Secret): void {
+    this.#files.writeOwn(file, content);
   }
 
   /** A key of this folder for one purpose, which the caller disposes. */

@@ -1,0 +1,41 @@
+/** Checks again, offline, what an audit log says of the freezes of people and of their liftings. */
+import type { AuditRecord } from '../storage/audit/record.js';
+import { approvalsOf, checkFreeze, liftingSchema, personalFreezeSchema, requestIdOf } from './freeze.js';
+import type { ApprovalPolicy } from './policy.js';
+import { judgeApprovals } from './rules.js';
+
+type Of<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
+
+/** What is wrong with the record, in words. `policy` is the file in force. Throws `FORBIDDEN` for a false signature. */
+export function faultOfFreeze(
+  policy: ApprovalPolicy | undefined,
+  record: Of<'freeze' | 'unfreeze'>,
+): string | undefined {
+  if (record.by === 'operator') return undefined;
+  // The party could not check this freeze either.
+  if (record.event === 'freeze' && record.parties !== undefined) return undefined;
+  if (policy === undefined) return `is ${record.event} by people, and no approval policy is in force`;
+  return record.event === 'freeze' ? faultOfSignature(policy, record) : faultOfLifting(policy, record);
+}
+
+function faultOfSignature(inForce: ApprovalPolicy, record: Of<'freeze'>): string | undefined {
+  const { key, freeze: id, person, policy, credential, authenticatorData, clientData, signature } = record;
+  const signed = { key, id, person, policy, credential, authenticatorData, clientData, signature };
+  const { data: freeze } = personalFreezeSchema.safeParse(signed);
+  if (freeze === undefined) return 'is the freeze of a person, and lacks the signature';
+  checkFreeze(inForce, freeze);
+  return undefined;
+}
+
+function faultOfLifting(policy: ApprovalPolicy, record: Of<'unfreeze'>): string | undefined {
+  const { key, freeze: id, person, from, nonce, client = null, noteHash = null, approvals } = record;
+  const fields = { key, id, person, from, nonce, client, noteHash, approvals };
+  const { data: lifting } = liftingSchema.safeParse(fields);
+  if (lifting === undefined || requestIdOf(lifting) !== record.request)
+    return 'lifts a freeze that its request does not name';
+  const asked = { policy, request: { from: lifting.from }, given: approvalsOf(policy, lifting) };
+  const isAllowed = policy.rules.some(
+    (rule) => rule.operation === 'approvals' && judgeApprovals(rule, asked).state === 'allows',
+  );
+  return isAllowed ? undefined : 'lifts a freeze without enough approvals';
+}

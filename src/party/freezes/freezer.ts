@@ -1,0 +1,120 @@
+/**
+ * Freezes keys and lifts freezes, each with its record in the audit log. A freeze holds before it is recorded, and a lifting is
+ * recorded before it holds: a failing disk or a crash leaves a key frozen rather than free.
+ */
+import {
+  type FreezeName,
+  freezeRecord,
+  type Lifting,
+  liftingRecord,
+  type PersonalFreeze,
+} from '../../approvals/freeze.js';
+import { fromHex } from '../../core/bytes.js';
+import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import type { AuditEventOf } from '../../storage/audit/record.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { KeyLog } from '../key-log.js';
+import { freezesOf } from './freezes.js';
+
+export class Freezer {
+  readonly #store: Keystore;
+  readonly #log: KeyLog;
+  readonly #changed: (keyId: Uint8Array) => void;
+
+  /** `changed` is told of a key whose freezes have become others. */
+  constructor(store: Keystore, log: KeyLog, changed: (keyId: Uint8Array) => void) {
+    this.#store = store;
+    this.#log = log;
+    this.#changed = changed;
+  }
+
+  /** This party's operator freezes the key. A repetition only writes the file again. */
+  freeze(key: string, now: Date): void {
+    const freezes = freezesOf(this.#store);
+    const isNew = freezes.byOperator(key) === undefined;
+    if (isNew) freezes.setByOperator(key, now.toISOString());
+    this.#frozen(key, isNew ? [{ event: 'freeze', key, by: 'operator' }] : []);
+  }
+
+  /** This party's operator lifts their own freeze. Returns whether there was one. */
+  unfreeze(key: string): boolean {
+    const freezes = freezesOf(this.#store);
+    const since = freezes.byOperator(key);
+    if (since === undefined) return false;
+    this.#record([{ event: 'unfreeze', key, by: 'operator' }]);
+    freezes.setByOperator(key, undefined);
+    try {
+      freezes.write();
+    } catch (error) {
+      freezes.setByOperator(key, since);
+      throw error;
+    }
+    this.#tell({ key }, false);
+    this.#changed(fromHex(key)!);
+    return true;
+  }
+
+  /** Puts a freeze of a person in force that was found to count. `parties`: on whose word, if it cannot be checked here. */
+  take(freeze: PersonalFreeze, now: Date, parties?: readonly PartyName[]): void {
+    freezesOf(this.#store).add({ freeze, since: now.toISOString() });
+    this.#frozen(freeze.key, [freezeRecord(freeze, parties)]);
+  }
+
+  /** Lifts a freeze by a request that was found to be approved. `parties`: who has told of it, if this party took no part. */
+  lift(lifting: Lifting, parties?: readonly PartyName[]): void {
+    const freezes = freezesOf(this.#store);
+    if (freezes.isLifted(lifting)) return;
+    this.#record([liftingRecord(lifting, parties)]);
+    freezes.lift(lifting, lifting);
+    freezes.write();
+    this.#tell(lifting, false);
+    this.#changed(fromHex(lifting.key)!);
+  }
+
+  /** Takes the freezes of a key that this party is about to get a share of, with the holders that have told of each. */
+  inherit(
+    key: string,
+    standing: readonly { readonly freeze: PersonalFreeze; readonly parties: readonly PartyName[] }[],
+    lifted: readonly FreezeName[],
+    now: Date,
+  ): void {
+    const freezes = freezesOf(this.#store);
+    // A freeze that stands here is lifted only with a proof.
+    const unknown = lifted.filter((name) => !freezes.stands(name) && !freezes.isLifted(name));
+    for (const name of unknown) freezes.lift(name);
+    const added = standing.filter(({ freeze }) => !freezes.stands(freeze) && !freezes.isLifted(freeze));
+    for (const { freeze } of added) freezes.add({ freeze, since: now.toISOString() });
+    if (unknown.length + added.length === 0) return;
+    this.#frozen(
+      key,
+      added.map(({ freeze, parties }) => freezeRecord(freeze, parties)),
+    );
+  }
+
+  /** The key is frozen in memory. Stores and tells that. */
+  #frozen(key: string, records: readonly AuditEventOf<'freeze'>[]): void {
+    try {
+      freezesOf(this.#store).write();
+    } catch (cause) {
+      const { code, message } = asMpcError(cause);
+      const hint = 'the freeze holds only until this process ends: repair the disk, and freeze the key again';
+      throw new MpcError(code, message, { hint, cause });
+    } finally {
+      this.#record(records);
+      for (const { person, freeze: id } of records) this.#tell({ key, person, id }, true);
+      this.#changed(fromHex(key)!);
+    }
+  }
+
+  #record(records: readonly AuditEventOf<'freeze' | 'unfreeze'>[]): void {
+    for (const record of records) this.#log.record(record);
+    this.#log.sync();
+  }
+
+  #tell(
+    { key, person, id }: { key: string; person?: string | undefined; id?: string | undefined },
+    frozen: boolean,
+  ): void {
+    this.#log.emit({ event: 'freeze', party: this.#store.party, keyId: key, frozen, person, id });
+  }
+}

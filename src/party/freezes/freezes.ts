@@ -1,0 +1,201 @@
+/**
+ * Which keys are frozen at this party (docs/freeze.md): the sealed file `freezes` of its state folder, and what its peers have
+ * told. Daemons and one-shot commands read the same file. freezer.ts makes the changes, and records them.
+ */
+import { z } from 'zod';
+import {
+  type FreezeName,
+  freezeNameSchema,
+  type Lifting,
+  liftingSchema,
+  type PersonalFreeze,
+  personalFreezeSchema,
+  textOfName,
+} from '../../approvals/freeze.js';
+import { Secret } from '../../core/bytes.js';
+import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
+import { displayPath } from '../../storage/files/files.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
+
+/** The most freezes that stand: of one person on one key, of one person, and of all people. */
+export const MOST = { onKey: 4, ofPerson: 256, inAll: 2_048 } as const;
+
+/** The proofs of the latest liftings are kept for parties that were away, with so many approvals in all. */
+export const MAX_KEPT_APPROVALS = 512;
+
+/** The most freezes of people on one key that a message tells of. The key is frozen by any one of them. */
+export const MAX_TOLD = 32;
+
+const since = z.iso.datetime();
+
+export const freezesSchema = z.strictObject({
+  version: z.literal(1),
+  /** The freezes of this party's operator. */
+  operator: z.array(z.strictObject({ key: freezeNameSchema.shape.key, since })),
+  /** The freezes of people that stand. `since`: when this party has heard of one. */
+  standing: z.array(z.strictObject({ freeze: personalFreezeSchema, since })),
+  /** The freezes that were lifted, for ever. */
+  lifted: z.array(freezeNameSchema),
+  /** The oldest first. */
+  proofs: z.array(liftingSchema),
+});
+type FreezesFile = z.output<typeof freezesSchema>;
+export type StandingFreeze = FreezesFile['standing'][number];
+
+/** The freezes of one key at a peer, as the peer tells. */
+export interface ToldFreezes {
+  readonly operator: boolean;
+  readonly freezes: readonly PersonalFreeze[];
+}
+
+const NOTHING: FreezesFile = { version: 1, operator: [], standing: [], lifted: [], proofs: [] };
+
+type Store = Pick<Keystore, 'folder' | 'readOwn' | 'writeOwn'>;
+
+/** Keys are named by their ids in hex. A change holds in this process even if {@link write} fails. */
+export class Freezes {
+  /** By peer and key. A peer that is missing has told nothing yet. Only daemons hear of their peers. */
+  readonly told = new Map<PartyName, Map<string, ToldFreezes>>();
+  readonly #store: Store;
+  /** Since when, by key. */
+  readonly #operator: Map<string, string>;
+  /** By key. No list is empty. */
+  readonly #standing = new Map<string, readonly StandingFreeze[]>();
+  /** By the text of the name. */
+  readonly #lifted: Map<string, FreezeName>;
+  #proofs: readonly Lifting[];
+
+  /** Throws `FILE` when the file cannot be read. */
+  constructor(store: Store) {
+    const { operator, standing, lifted, proofs } = readFile(store);
+    this.#store = store;
+    this.#operator = new Map(operator.map(({ key, since }) => [key, since]));
+    for (const each of standing) this.add(each);
+    this.#lifted = new Map(lifted.map((name) => [textOfName(name), name]));
+    this.#proofs = proofs;
+  }
+
+  /** Whether this party gives out no share of a signature with the key. */
+  isFrozen(key: string): boolean {
+    return this.#operator.has(key) || this.#standing.has(key);
+  }
+
+  /** The keys that are frozen here. */
+  get keys(): readonly string[] {
+    return [...new Set([...this.#operator.keys(), ...this.#standing.keys()])];
+  }
+
+  /** Since when this party's operator has frozen the key. */
+  byOperator(key: string): string | undefined {
+    return this.#operator.get(key);
+  }
+
+  /** The freezes of people that stand on the key, the oldest first. */
+  byPeople(key: string): readonly StandingFreeze[] {
+    return this.#standing.get(key) ?? [];
+  }
+
+  /** Whether `peer` has told that the key is frozen there. */
+  isFrozenAt(peer: PartyName, key: string): boolean {
+    return this.told.get(peer)?.has(key) === true;
+  }
+
+  stands({ key, person, id }: FreezeName): boolean {
+    return this.byPeople(key).some(({ freeze }) => freeze.id === id && freeze.person === person);
+  }
+
+  isLifted(name: FreezeName): boolean {
+    return this.#lifted.has(textOfName(name));
+  }
+
+  /** The lifted freezes of the key, the oldest first. */
+  liftedOf(key: string): readonly FreezeName[] {
+    return [...this.#lifted.values()].filter((name) => name.key === key);
+  }
+
+  /** The proofs of the latest liftings. */
+  get proofs(): readonly Lifting[] {
+    return this.#proofs;
+  }
+
+  /** How many freezes of people stand. */
+  get size(): number {
+    return this.#all.length;
+  }
+
+  /** Why no further freeze of this person can be stored. */
+  whyFull({ key, person }: FreezeName): string | undefined {
+    const all = this.#all;
+    const own = all.filter(({ freeze }) => freeze.person === person);
+    if (own.filter(({ freeze }) => freeze.key === key).length >= MOST.onKey)
+      return `${person} has frozen this key ${MOST.onKey} times already`;
+    if (own.length >= MOST.ofPerson) return `${MOST.ofPerson} freezes of ${person} stand already`;
+    return all.length >= MOST.inAll ? `${MOST.inAll} freezes of people stand already` : undefined;
+  }
+
+  /** Sets the operator's freeze, or lifts it if `since` is undefined. */
+  setByOperator(key: string, since: string | undefined): void {
+    if (since === undefined) this.#operator.delete(key);
+    else this.#operator.set(key, since);
+  }
+
+  add(standing: StandingFreeze): void {
+    const { key } = standing.freeze;
+    this.#standing.set(key, [...this.byPeople(key), standing]);
+  }
+
+  /** Lifts a freeze for ever, also one of which this party has not heard. */
+  lift({ key, person, id }: FreezeName, proof?: Lifting): void {
+    const name = { key, person, id };
+    const rest = this.byPeople(key).filter(({ freeze }) => textOfName(freeze) !== textOfName(name));
+    if (rest.length === 0) this.#standing.delete(key);
+    else this.#standing.set(key, rest);
+    this.#lifted.set(textOfName(name), name);
+    if (proof !== undefined) this.#proofs = latestOf([...this.#proofs, proof]);
+  }
+
+  /** Puts all changes on the disk. Throws `FILE` when it cannot. */
+  write(): void {
+    const file: FreezesFile = {
+      version: 1,
+      operator: Array.from(this.#operator, ([key, since]) => ({ key, since })),
+      standing: this.#all,
+      lifted: [...this.#lifted.values()],
+      proofs: [...this.#proofs],
+    };
+    using content = Secret.own(encodeAs(freezesSchema, file));
+    this.#store.writeOwn('freezes', content);
+  }
+
+  get #all(): StandingFreeze[] {
+    return [...this.#standing.values()].flat();
+  }
+}
+
+/** The freezes of an open store, which are read at their first use. Throws `FILE` when the file cannot be read. */
+export const freezesOf = memoized((store: Store) => new Freezes(store));
+
+/** The last of `liftings` that have at most {@link MAX_KEPT_APPROVALS} approvals together. */
+export function latestOf(liftings: readonly Lifting[]): readonly Lifting[] {
+  let approvals = 0;
+  const tooOld = liftings.findLastIndex((each) => {
+    approvals += each.approvals.length;
+    return approvals > MAX_KEPT_APPROVALS;
+  });
+  return liftings.slice(tooOld + 1);
+}
+
+function readFile(store: Store): FreezesFile {
+  using content = store.readOwn('freezes');
+  if (content === undefined) return NOTHING;
+  try {
+    return decodeAs(freezesSchema, content.bytes, CONTENT_MAX_BYTES, Infinity);
+  } catch (cause) {
+    if (!(cause instanceof UndecodableError)) throw cause;
+    const what = `the file freezes in ${displayPath(store.folder)} was written by a newer version of ecdsa-mpc`;
+    throw new MpcError('FILE', what, { hint: 'update ecdsa-mpc', cause });
+  }
+}
