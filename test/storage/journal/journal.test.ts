@@ -12,6 +12,7 @@ import { FILE_HEAD, FRAME_MARK } from '#src/storage/journal/format.js';
 import { COMPACTION_MILLIS, type JournalOptions } from '#src/storage/journal/journal.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { TestClock } from '../../support/daemons/clock.js';
+import { FIXTURES } from '../../support/released/released-formats.js';
 import { temporaryFolder } from '../../support/storage/stored-keys.js';
 import { until } from '../../support/until.js';
 import { contentsOf, keyOfStore, notesOf, openJournal } from './journals.js';
@@ -271,4 +272,16 @@ test('each store and each purpose has a key of its own', () => {
   const keys = [one.deriveKey('a'), one.deriveKey('a'), one.deriveKey('b'), other.deriveKey('a')];
   assert.equal(new Set(keys.map((key) => key.toBigint())).size, 3);
   for (const key of keys) key.dispose();
+});
+
+test('the files of version 1 open', () => {
+  const { open, write } = newFolder();
+  const fixture = join(FIXTURES, 'journal-1');
+  for (const name of fs.readdirSync(fixture)) write(name, fs.readFileSync(join(fixture, name)));
+  using store = Keystore.inMemory('alice', undefined, Secret.own(new Uint8Array(32)));
+  using journal = open({ deriveKey: (purpose) => store.deriveKey(purpose) });
+  assert.deepEqual(contentsOf(journal), [
+    ['a', 'first'],
+    ['c', 'last'],
+  ]);
 });

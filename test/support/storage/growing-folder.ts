@@ -1,4 +1,5 @@
 /** The folder of a journal in memory, on a machine whose power can be cut. */
+import assert from 'node:assert/strict';
 import type { GrowingFile, GrowingFolder } from '#src/storage/files/growing-folder.js';
 
 export interface MachineOfFolder {
@@ -58,7 +59,8 @@ export class FolderInMemory {
       },
       append: (bytes) =>
         write(() => {
-          if (!durable.has(name)) durable.set(name, length());
+          assert.ok(!durable.has(name), 'two writes could be torn at once');
+          durable.set(name, length());
           files.set(name, Buffer.concat([files.get(name)!, bytes]));
         }),
       sync: () => sync(length()),
