@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an approval under another file counts',
     file: 'approvals/assertion',
-    edits: [['policy !== inForce', 'false']],
+    edits: [['approval.policy !== policy.hash', 'false']],
     test: 'approvals/assertion',
     named: 'counts for one request, decision, time',
   },
