@@ -1,7 +1,7 @@
 /** What the console shows, but for the messages of requests. The page in ./page draws it. */
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { asMpcError } from '../../core/errors.js';
-import { visible } from '../../core/untrusted.js';
+import { printable, visible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
 import { describeForApprovers } from '../../service/describe.js';
@@ -66,7 +66,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     note: note && visible(note),
     earlierRejections: described.earlierRejections?.map((each) => ({
       ...each,
-      reason: each.reason && visible(each.reason),
+      reason: each.reason && printable(each.reason, Number.POSITIVE_INFINITY),
     })),
     isAnyQuorum: receiver !== undefined,
     explanation: explanationOf(service, described),

@@ -1,7 +1,7 @@
 // Daemons as processes over TLS that decide by the approval policy, with the commands of their users.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
@@ -82,4 +82,24 @@ test('`audit verify` checks the approvals in the log again', async () => {
   }
   const { stdout } = await daemons.run('bob', 'audit', 'show');
   assert.match(stdout, / approval id=[0-9a-f]{64} person=ann decision=approved /);
+});
+
+test('`history` shows what people saw, and a daemon makes a lost history anew', async () => {
+  const found = await daemons.run('bob', 'history', '--person', 'bea', '--state', 'done', '--json');
+  const { id, rule } = JSON.parse(found.stdout);
+  assert.equal(rule, TWO_PEOPLE.name);
+  const folder = join(daemons.stateOf('bob'), 'history');
+  const written = (): string =>
+    readdirSync(folder)
+      .map((name) => readFileSync(join(folder, name), 'utf8'))
+      .join('');
+  await until(() => written().includes(id), 'the line of the request');
+  assert.doesNotMatch(written(), /first of March/);
+
+  await daemons.kill('bob');
+  rmSync(folder, { recursive: true });
+  await daemons.start('bob');
+  assert.match((await daemons.run('bob', 'history', id)).stdout, /What people saw:.*first of March/s);
+  await daemons.stop('bob');
+  assert.equal(written().split(id).length, 2);
 });

@@ -123,6 +123,13 @@ test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => 
   await refused;
   const log = readFileSync(join(daemons.stateOf('bob'), 'audit.log'), 'utf8');
   assert.ok(log.includes(JSON.stringify('not for M\\u{fc}ller')));
+
+  const again = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected the request/);
+  await cleo.page.getByText(/^cleo rejected the same message in .*not for M\\u\{fc\}ller/).waitFor();
+  const { stdout } = await daemons.run('bob', 'requests');
+  assert.match(stdout, /warning: cleo rejected the same message at .*\n +reason: "not for M\\u\{fc\}ller"/);
+  await cleo.decide('Reject', /^The text "nonsense"/);
+  await again;
 });
 
 test('each of many requests can be reached and approved', { skip: NO_BROWSER }, async () => {

@@ -80,6 +80,22 @@ test('nothing of the daemon is shown without a session, and a session decides no
     assert.match((await ask(`/${command}`, { method: 'POST', headers, body: {} })).body, /no such command/);
 });
 
+test('a session can search the history, and nobody else', async () => {
+  for (const path of ['/history', `/history/${'0'.repeat(64)}`])
+    assert.equal((await ask(path, {})).status, 403);
+  const headers = await newSession();
+  const { body } = await ask('/history?state=expired&limit=5', { headers });
+  assert.deepEqual(JSON.parse(body), {
+    event: 'history',
+    party: 'alice',
+    requests: [],
+    more: false,
+    warnings: [],
+  });
+  assert.match((await ask('/history?since=soon', { headers })).body, /which is no time/);
+  assert.match((await ask(`/history/${'0'.repeat(64)}`, { headers })).body, /does not keep the messages/);
+});
+
 test('a body with a field twice is refused', async () => {
   const { status, body } = await ask('/session', { method: 'POST', body: '{"link":"a","link":"b"}' });
   assert.deepEqual([status, JSON.parse(body).message], [400, 'the body: the field link stands twice']);

@@ -1,0 +1,40 @@
+/** The history, its CSV, and what a daemon keeps of people's decisions. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a formula reaches the spreadsheet',
+    file: 'cli/history-csv',
+    edits: [['FORMULA.test(text) ||', '']],
+    test: 'cli/history',
+    named: 'a spreadsheet neither computes nor rounds a cell',
+  },
+  {
+    name: 'a line is written before its record is on the disk',
+    file: 'storage/history/from-logs',
+    edits: [['record.n > last', 'false']],
+    test: 'storage/history/writing',
+    named: 'no line is written before its record is on the disk',
+  },
+  {
+    name: 'a search by payee hides that facts are missing',
+    file: 'storage/history/search',
+    edits: [['else if (line.lacksFacts)', 'else if (false)']],
+    test: 'storage/history/search',
+    named: 'a search by payee says when facts are missing',
+  },
+  {
+    name: 'messages are kept beyond keepMessages',
+    file: 'daemon/history/kept-requests',
+    edits: [['this.#shelf.delete(shelfKey(id, since));', '']],
+    test: 'daemon/history/decided',
+    named: 'keepMessages ends the keeping',
+  },
+  {
+    name: 'rejected messages are remembered without a limit',
+    file: 'daemon/history/earlier-rejections',
+    edits: [['this.#keys.size <= this.most', 'true']],
+    test: 'daemon/history/decided',
+    named: 'only the newest rejected messages are remembered',
+  },
+];
