@@ -122,13 +122,13 @@ export function assemble(parts: DaemonParts): Assembled {
   return assembled;
 }
 
-/** The record that ends a request which this party's last daemon has left open. */
-export const cutOff =
-  (self: PartyName) =>
-  ([id, { hasBegun, request }]: readonly [string, UnfinishedRequest]): AuditEvent => {
+/** The records that end the requests which this party's last daemon has left open. Lasting requests stay open. */
+export const cutOff = (self: PartyName, unfinished: ReadonlyMap<string, UnfinishedRequest>): AuditEvent[] =>
+  [...unfinished].flatMap(([id, { hasBegun, lasts, request }]): AuditEvent[] => {
+    if (lasts) return [];
     const others = hasBegun ? (request.receivers ?? []).filter((name) => name !== self) : [];
     const reason = 'the daemon ended before the request was done';
     return others.length === 0
-      ? { event: 'failed', id, code: 'INTERRUPTED', reason }
-      : { event: 'undecided', id, reason: `${reason}: ${others.join(' or ')} may have the signature` };
-  };
+      ? [{ event: 'failed', id, code: 'INTERRUPTED', reason }]
+      : [{ event: 'undecided', id, reason: `${reason}: ${others.join(' or ')} may have the signature` }];
+  });

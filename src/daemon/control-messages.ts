@@ -18,7 +18,10 @@ import { toldOf } from '../protocol/session/blame.js';
 import { confirmationSchema } from '../protocol/share-proof.js';
 import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
+import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
+import { request as recorded } from '../storage/audit/fields.js';
 import { BusyError } from './requests/key-lock.js';
+import { END_STATES } from './requests/states.js';
 
 /** Longest request: a message of 1 MiB, which every approver gets, and the names of all parties. */
 export const MAX_REQUEST_BYTES = 1024 * 1024 + 8 * 1024;
@@ -28,21 +31,28 @@ const MAX_CONTROL_BYTES = MAX_REQUEST_BYTES + 1024;
  * What a party may have open at another: requests, and bytes of them. Its daemon keeps further requests until the other
  * party has `ended` earlier ones.
  */
-export const MAX_OPEN = 128;
+export const MAX_OPEN = 24_000;
 export const MAX_OPEN_BYTES = 16 * 1024 * 1024;
 
-/** Whether a request of so many bytes may be open beside others of the sizes `open`. */
-export const hasRoom = (open: readonly number[], bytes: number): boolean =>
-  open.length < MAX_OPEN && open.reduce((sum, each) => sum + each, bytes) <= MAX_OPEN_BYTES;
+/** Some open requests: how many they are, and their bytes. */
+export interface Load {
+  count: number;
+  bytes: number;
+}
+
+/** Whether a request of so many bytes may be open beside others. */
+export const hasRoom = (open: Load, bytes: number): boolean =>
+  open.count < MAX_OPEN && open.bytes + bytes <= MAX_OPEN_BYTES;
 
 /**
- * Whether a client that has requests of the sizes `own` among those that are `open` may have another one. It gets as much room
- * as stays free: then others find some, however much it asks for.
+ * Whether a client that has the requests `own` among those that are `open` may have another one. It gets as much room as stays
+ * free: then others find some, however much it asks for.
  */
-export const leavesRoom = (own: readonly number[], open: readonly number[], bytes: number): boolean => {
-  const sum = (sizes: readonly number[]): number => sizes.reduce((total, each) => total + each, bytes);
-  return own.length + 1 < MAX_OPEN - open.length && sum(own) <= MAX_OPEN_BYTES - sum(open);
-};
+export const leavesRoom = (own: Load, open: Load, bytes: number): boolean =>
+  own.count + 1 < MAX_OPEN - open.count && own.bytes + bytes <= MAX_OPEN_BYTES - open.bytes - bytes;
+
+/** Most requests that one `pending` names. */
+export const MAX_PENDING = 1_000;
 
 /** Most attempts at one request. Each has ended before this party gave out its share of a signature. */
 export const MAX_ATTEMPTS = 64;
@@ -62,9 +72,22 @@ export const MAX_BACKED_UP = 1_000;
 const id = bytesField(32);
 const code = z.string().max(40);
 const reason = z.string().max(MAX_REASON);
-const attempt = z.int().min(1).max(MAX_ATTEMPTS);
+/** Each attempt at a request has a higher number than the one before. */
+const attempt = z.int().min(1);
 /** Counts the reservations of a request: an answer to an earlier one is no answer to the next. */
 const turn = z.int().min(1);
+
+/** `lasts`: the request outlives the daemons. `toAll`: every holder is asked, since the request waits for people. */
+const requestFlags = { lasts: z.boolean().exactOptional(), toAll: z.boolean().exactOptional() };
+
+/** The fields from which the id of a request is computed, as the audit log has them. */
+const identity = z
+  .strictObject(recorded)
+  .pick({
+    ...{ from: true, operation: true, nonce: true, client: true, key: true, items: true },
+    ...{ receiver: true, quorum: true, receivers: true, noteHash: true, details: true },
+  })
+  .required({ nonce: true });
 
 /** The bodies of all control messages, by subject. */
 export const CONTROL_SCHEMAS = {
@@ -78,10 +101,32 @@ export const CONTROL_SCHEMAS = {
     /** People whose approvals the sender does not count. */
     suspended: z.array(personField).max(MAX_SUSPENDED),
   }),
-  /** Asks the receiver to take part. */
-  request: z.strictObject({ content: requestSchema }),
+  /** Asks the receiver to take part, or proposes another quorum to it. */
+  request: z.strictObject({ content: requestSchema, ...requestFlags }),
+  /** The sender's request has become a lasting one. */
+  lasting: z.strictObject({ id }),
   /** Whether the sender takes part in a request of the receiver. */
-  answer: z.strictObject({ id, approved: z.boolean(), reason }),
+  answer: z.strictObject({
+    id,
+    approved: z.boolean(),
+    reason,
+    /** The only quorum that the approval is for. */
+    quorum: partiesField.exactOptional(),
+    /** The sender's rules or settings have refused, and no operator or program. */
+    byRules: z.literal(true).exactOptional(),
+  }),
+  /** The receiver's request has ended at the sender for ever. */
+  withdrawn: z.strictObject({ id, end: z.enum(FINAL_ENDS), reason }),
+  /** The sender has resumed its lasting request. Has the request ended at the receiver? */
+  recall: z.strictObject({ id }),
+  /** The sender has answered `recall`: with `withdrawn` before this message, if the request has ended there. */
+  recalled: z.strictObject({ id }),
+  /** These lasting requests of the receiver are open at the sender. */
+  pending: z.strictObject({ ids: z.array(id).max(MAX_PENDING) }),
+  /** A person has rejected this request at the sender's console. */
+  rejection: z.strictObject({ request: identity, approval: personalDecisionSchema }),
+  /** The sender has stored the rejection, or does not need it. */
+  'rejection-stored': z.strictObject({ id }),
   /** Decisions of people on a request: of the receiver, given at the sender's console, or of the sender, given anywhere. */
   approvals: z.strictObject({ id, approvals: z.array(personalDecisionSchema).min(1).max(MAX_APPROVALS) }),
   /** The change of the approval policy that follows the one in the receiver's greeting, with what proves it. */
@@ -103,14 +148,13 @@ export const CONTROL_SCHEMAS = {
    */
   begin: z.strictObject({
     requests: z.array(z.strictObject({ id, attempt })).min(1).max(MAX_ITEMS),
+    /** The parties of this attempt. Default: those of the receiver's proposal. */
+    parties: partiesField.exactOptional(),
     exclusive: z.boolean(),
     presignatures: z.array(bytesField(32)).max(MAX_ITEMS),
   }),
-  /**
-   * The sender could not begin, or not finish, an attempt; of several requests, the first is named. 0: it takes no part in the
-   * request any more.
-   */
-  failed: z.strictObject({ id, attempt: z.int().min(0).max(MAX_ATTEMPTS), code, reason }),
+  /** The sender could not begin, or not finish, an attempt; of several requests, the first is named. */
+  failed: z.strictObject({ id, attempt: z.int().min(0), code, reason }),
   /** Start nothing new on the key of this request, and report when your own operations on it are over. Or go on. */
   reserve: z.strictObject({ id, turn, on: z.boolean() }),
   /**
@@ -118,8 +162,8 @@ export const CONTROL_SCHEMAS = {
    * approved here (`unknown`).
    */
   reserved: z.strictObject({ id, turn, answer: z.enum(['reserved', 'busy', 'unknown']) }),
-  /** The sender's request is over: done, or given up. */
-  end: z.strictObject({ id, done: z.boolean(), code, reason }),
+  /** The sender's request has ended. `parties` are those of the last proposal or attempt, if the sender still knows them. */
+  end: z.strictObject({ id, state: z.enum(END_STATES), code, reason, parties: partiesField.exactOptional() }),
   /** The request is over at the sender, too, and takes no room there any more. */
   ended: z.strictObject({ id }),
   /** The sender has a verified backup of each of these shares of its own. `anew`: what it told before does not count. */
@@ -151,8 +195,8 @@ export type ControlMessage = {
 }[Subject];
 
 /** The body of `request` for one operation. The union of all is slow to encode, because some have codecs. */
-const requestBody = memoized((content: z.ZodType) => z.strictObject({ content }));
-const signBody = z.strictObject({ content: sign.request });
+const requestBody = memoized((content: z.ZodType) => z.strictObject({ content, ...requestFlags }));
+const signBody = z.strictObject({ content: sign.request, ...requestFlags });
 
 export function encodeControl<S extends Subject>(subject: S, body: ControlBody<S>): Uint8Array {
   const message = { subject, body } as ControlMessage;
@@ -166,8 +210,8 @@ export function encodeControl<S extends Subject>(subject: S, body: ControlBody<S
     case 'request': {
       const { content } = message.body;
       return content.operation === 'sign'
-        ? encodePlain(signBody, { content })
-        : encodeAs(requestBody(operationOf(content.operation).request), { content });
+        ? encodePlain(signBody, { ...message.body, content })
+        : encodeAs(requestBody(operationOf(content.operation).request), message.body);
     }
     default:
       return encodeAs<z.ZodType>(CONTROL_SCHEMAS[subject], body);

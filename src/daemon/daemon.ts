@@ -17,9 +17,8 @@ import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import { Initiator } from './requests/initiator.js';
-import type { Caller } from './requests/own-request.js';
+import type { Caller, OwnRequest } from './requests/own-request.js';
 import { type FailureListener, Participant } from './requests/participant.js';
-import type { RequestSeries } from './requests/request-series.js';
 import type { ValidRequest } from './requests/validate-request.js';
 
 export interface DaemonOptions {
@@ -49,7 +48,7 @@ export class Daemon implements Disposable {
     this.initiator = new Initiator(context);
     this.coverage = new BackupCoverage(context);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
-    this.participant = new Participant(context, approval, failed);
+    this.participant = new Participant(context, { approval, failed, fatal: options.fatal });
     const { initiator, participant } = this;
     this.exchange = new ApprovalExchange({ context, initiator, participant, version, console, logger });
     this.confirmations = new Confirmations(context, logger);
@@ -72,7 +71,7 @@ export class Daemon implements Disposable {
   }
 
   /** Asks the participants: see {@link Initiator.open}. */
-  open(request: ValidRequest, caller: Caller): RequestSeries {
+  open(request: ValidRequest, caller: Caller): OwnRequest {
     try {
       return this.initiator.open(request, caller);
     } catch (error) {
@@ -82,15 +81,11 @@ export class Daemon implements Disposable {
   }
 
   /** Carries out the request that {@link open} has made: see {@link Initiator.run}. */
-  async run(series: RequestSeries): Promise<Outcome> {
-    const content = series.open?.request.content;
-    let isDone = false;
+  async run(own: OwnRequest): Promise<Outcome> {
     try {
-      const outcome = await this.initiator.run(series);
-      isDone = true;
-      return outcome;
+      return await this.initiator.run(own);
     } finally {
-      if (content !== undefined) this.#ended(content, isDone);
+      this.#ended(own.request.content, own.state === 'done');
     }
   }
 
@@ -114,7 +109,8 @@ export class Daemon implements Disposable {
     this.coverage.linkUp(peer);
     this.confirmations.linkUp(peer);
     this.deletions.linkUp(peer);
-    this.initiator.linkUp(peer);
+    this.initiator.answers.linkUp(peer);
+    this.participant.linkUp(peer);
     this.#refiller.look();
   }
 
@@ -123,7 +119,7 @@ export class Daemon implements Disposable {
     this.#guard(() => {
       this.exchange.lost(peer);
       this.#options.context.pool.dropPeer(peer);
-      this.initiator.lost(peer, error);
+      this.initiator.answers.lost(peer, error);
       this.participant.lost(peer, error);
       this.#refiller.lost(peer, error);
     });
@@ -184,7 +180,21 @@ export class Daemon implements Disposable {
       case 'greeting':
         return await this.exchange.greeted(from, body);
       case 'request':
-        return await this.participant.request(from, body.content);
+        return await this.participant.request(from, body);
+      case 'lasting':
+        return this.participant.keep(from, toHex(body.id));
+      case 'recall':
+        return this.participant.recall(from, toHex(body.id));
+      case 'recalled':
+        return this.initiator.answers.recalled(from, toHex(body.id));
+      case 'withdrawn':
+        return this.initiator.answers.withdrawn(from, toHex(body.id), body);
+      case 'pending':
+        return this.initiator.answers.pending(from, body);
+      case 'rejection':
+        return this.exchange.rejected(from, body);
+      case 'rejection-stored':
+        return this.exchange.rejections.acknowledged(from, toHex(body.id));
       case 'approvals':
         return this.exchange.decided(from, toHex(body.id), body.approvals);
       case 'enrolment':
@@ -200,16 +210,16 @@ export class Daemon implements Disposable {
       case 'end':
         return this.confirmations.ended(this.participant.end(from, toHex(body.id), body));
       case 'ended':
-        return this.initiator.ended(from, toHex(body.id));
+        return this.initiator.answers.ended(from, toHex(body.id));
       case 'answer':
-        return this.initiator.answer(from, toHex(body.id), body);
+        return this.initiator.answers.answer(from, toHex(body.id), body);
       case 'reserved':
-        return this.initiator.reserved(from, toHex(body.id), body);
+        return this.initiator.answers.reserved(from, toHex(body.id), body);
       case 'failed':
-        this.initiator.failed(from, toHex(body.id), body);
+        this.initiator.answers.failed(from, toHex(body.id), body);
         return this.#refiller.failed(from, toHex(body.id), body);
       case 'reserve':
-        return await this.participant.reserve(from, toHex(body.id), body);
+        return await this.participant.attempts.reserve(from, toHex(body.id), body);
       case 'unconfirmed':
         return this.confirmations.asked(from, body);
       case 'certificate':
@@ -226,9 +236,7 @@ export class Daemon implements Disposable {
 
   async #takePart(from: PartyName, begin: ControlBody<'begin'>): Promise<void> {
     const id = toHex(begin.requests[0]!.id);
-    const open = begin.exclusive
-      ? this.participant.list().find(({ request }) => request.id === id)
-      : undefined;
+    const open = begin.exclusive ? this.participant.find(id) : undefined;
     await this.participant.begin(from, begin);
     // Its initiator may have cut off this party alone, and need not ever end the request.
     if (open?.isApproved) this.confirmations.ended(open.request.facts.key);

@@ -80,7 +80,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     format: FORMAT_VERSION,
     ...recordedSettings(options.settings),
   });
-  for (const ended of [...audit.unfinished()].map(cutOff(self))) audit.append(ended);
+  for (const ended of cutOff(self, audit.unfinished())) audit.append(ended);
   audit.sync();
   // Aborted when nothing may go on: after a stop that took too long, or when something cannot be recorded.
   const end = new AbortController();

@@ -325,6 +325,8 @@ export type DaemonEvent =
       readonly from: PartyName;
       readonly operation: string;
       readonly done: boolean;
+      /** `done`, `rejected`, `cancelled`, `expired`, `failed` or `undecided`. */
+      readonly state?: string | undefined;
       readonly code?: ErrorCode | undefined;
       readonly reason?: string | undefined;
     }

@@ -56,21 +56,26 @@ interface Wanted {
   readonly receiver?: string | undefined;
 }
 
+/** More than the failures of all parties together. */
+const BEFORE_ALL = 2 ** 40;
+
 /** How reliable the peers of a daemon are. */
 export interface PeerState {
   readonly isUp: (peer: PartyName) => boolean;
   /** How many requests in a row have failed because of `peer`. */
   readonly failuresOf?: ((peer: PartyName) => number) | undefined;
+  /** A peer that is to be chosen if it can be. */
+  readonly first?: PartyName | undefined;
 }
 
 /**
- * The quorum for a daemon's user: the reachable parties that sign with `self`. Parties that have failed
+ * The quorum for a daemon's user: the reachable parties that sign with `self` and the receiver. Parties that have failed
  * lately are chosen last. The receiver is `self` by default. Throws `USAGE` for a quorum that cannot sign or is without `self`, `UNREACHABLE` when too few can be reached.
  */
 export function chooseQuorum(
   { parties, policy }: Pick<Sharing, 'parties' | 'policy'>,
   self: PartyName,
-  { isUp, failuresOf }: PeerState,
+  { isUp, failuresOf, first }: PeerState,
   { quorum: wanted, receiver = self }: Wanted,
 ): Quorum {
   if (wanted !== undefined) {
@@ -86,7 +91,9 @@ export function chooseQuorum(
       hint: 'see `ecdsa-mpc status`, start the missing daemons, or name the quorum to wait for with --quorum',
       culprits: parties.filter((name) => !all.includes(name)),
     });
-  const chosen = around(self, policy, new Set(all), failuresOf) ?? [];
+  const rankOf = (name: PartyName): number =>
+    name === receiver ? -2 * BEFORE_ALL : name === first ? -BEFORE_ALL : (failuresOf?.(name) ?? 0);
+  const chosen = around(self, policy, new Set(all), rankOf) ?? [];
   if (chosen.includes(self)) return resolveQuorum(parties, policy, chosen, receiver);
   throw new MpcError('USAGE', `${self} is not needed by the parties that can be reached: ${all.join(', ')}`, {
     hint: `ask at another party, or name a quorum with ${self} in --quorum`,

@@ -1,8 +1,8 @@
 /** The requests that have not ended at this party: its own and those of its peers, in one form. */
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { Daemon } from '../daemon/daemon.js';
-import type { OwnRequestState } from '../daemon/requests/initiator.js';
-import type { PeerRequestState } from '../daemon/requests/participant.js';
+import type { OwnRequest } from '../daemon/requests/own-request.js';
+import type { PeerRequest } from '../daemon/requests/peer-request.js';
 import type { AnyRequest, ValidRequest } from '../daemon/requests/validate-request.js';
 import type { RequestDescription } from './schemas.js';
 
@@ -19,9 +19,10 @@ export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTa
 
 /** All open requests, the oldest first. */
 export const listRequests = ({ initiator, participant }: Daemon, self: PartyName): ListedRequest[] =>
-  [...initiator.list().map(ofOwn), ...participant.list().map((open) => ofPeer(open, self))].sort(
-    (a, b) => a.since.getTime() - b.since.getTime(),
-  );
+  [
+    ...initiator.list().map((own) => ofOwn(own, initiator)),
+    ...participant.list().map((open) => ofPeer(open, self)),
+  ].sort((a, b) => a.since.getTime() - b.since.getTime());
 
 /** The open request `id`, found in constant time. */
 export function findRequest(
@@ -29,9 +30,9 @@ export function findRequest(
   self: PartyName,
   id: string,
 ): ListedRequest | undefined {
-  const own = initiator.list().find(({ request }) => request.id === id);
-  if (own !== undefined) return ofOwn(own);
-  const other = participant.list().find(({ request }) => request.id === id);
+  const own = initiator.find(id);
+  if (own !== undefined) return ofOwn(own, initiator);
+  const other = participant.find(id);
   return other && ofPeer(other, self);
 }
 
@@ -40,8 +41,9 @@ export const notOpen = (): MpcError =>
     hint: 'list the open requests: ecdsa-mpc requests',
   });
 
-function ofOwn({ request, since, waitingFor, isRunning, keyTakenBy }: OwnRequestState): ListedRequest {
-  const state = isRunning ? 'running' : waitingFor.length > 0 ? 'waiting' : 'approved';
+function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
+  const { request, since, waitingFor, isRunning, isApproved } = own;
+  const state = isRunning ? 'running' : isApproved ? 'approved' : 'waiting';
   return {
     request,
     valid: request,
@@ -49,11 +51,11 @@ function ofOwn({ request, since, waitingFor, isRunning, keyTakenBy }: OwnRequest
     state,
     waitingFor,
     until: undefined,
-    keyTakenBy: state === 'approved' ? keyTakenBy?.id : undefined,
+    keyTakenBy: state === 'approved' ? initiator.keyTakenBy(own) : undefined,
   };
 }
 
-function ofPeer(open: PeerRequestState, self: PartyName): ListedRequest {
+function ofPeer(open: PeerRequest, self: PartyName): ListedRequest {
   const { request, valid, since, isApproved, until, isRunning } = open;
   const state = isRunning ? 'running' : isApproved ? 'approved' : 'waiting';
   return {
@@ -61,7 +63,7 @@ function ofPeer(open: PeerRequestState, self: PartyName): ListedRequest {
     valid,
     since,
     state,
-    waitingFor: isApproved ? [] : [self],
+    waitingFor: open.isUndecided ? [self] : [],
     until: state === 'approved' ? until : undefined,
     keyTakenBy: undefined,
   };

@@ -6,7 +6,6 @@ import { MpcError } from '../core/errors.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { timedOut } from '../daemon/requests/request-errors.js';
-import type { RequestSeries } from '../daemon/requests/request-series.js';
 import type { limitsSchema } from './schemas.js';
 
 type Context = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
@@ -16,7 +15,7 @@ export class TimeLimits implements Disposable {
   readonly signal: AbortSignal;
   readonly #ending: CombinedSignal | undefined;
   readonly #timers: Disposable[] = [];
-  #series: RequestSeries | undefined;
+  #own: OwnRequest | undefined;
 
   /** The time runs from now. */
   constructor(
@@ -32,16 +31,16 @@ export class TimeLimits implements Disposable {
     ] as const) {
       if (millis === undefined) continue;
       const giveUp = (): void => {
-        const error = errorOf(formatDuration(millis), this.#series?.open, context);
+        const error = errorOf(formatDuration(millis), this.#own, context);
         if (error !== undefined) this.#ending?.abort(error);
       };
       this.#timers.push(context.clock.after(millis, giveUp));
     }
   }
 
-  /** From now on the errors name the parties that the open request of `series` waits for. */
-  watch(series: RequestSeries): void {
-    this.#series = series;
+  /** From now on the errors name the parties that `own` waits for. */
+  watch(own: OwnRequest): void {
+    this.#own = own;
   }
 
   [Symbol.dispose](): void {

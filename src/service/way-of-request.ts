@@ -1,6 +1,5 @@
 /** How the order of a user becomes an answer, whichever door it has come through. docs/way-of-a-request.md has a picture. */
 import { compiled } from '../core/codec.js';
-import type { PartyName } from '../core/errors.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { Requester } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
@@ -32,9 +31,7 @@ export async function wayOfRequest<N extends OperationName>(
   using privateKey = operation.privateKey?.(order);
 
   // 3. Read. The order becomes a request with a quorum. This party reads each message as its peers will.
-  const without = (failed: ReadonlySet<PartyName>) =>
-    operation.requestOf(order, requester(parts, client, failed));
-  const content = without(new Set());
+  const content = operation.requestOf(order, requester(parts, client));
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(order);
   if (target !== undefined) context.backups.check(target);
@@ -42,31 +39,26 @@ export async function wayOfRequest<N extends OperationName>(
 
   // 4. Ask. The request is recorded, and goes to each participant, whose rules or people decide.
   const backupTarget = target && (() => target);
-  const series = daemon.open(request, {
+  const own = daemon.open(request, {
     emit,
     signal: limits.signal,
-    without,
     backupTarget,
     privateKey,
     maker,
   });
-  limits.watch(series);
+  limits.watch(own);
   asked(request.id);
 
   // 5. Sign, or run the other operation, once all have approved. If a party fails, another quorum is asked.
-  const outcome = await daemon.run(series);
+  const outcome = await daemon.run(own);
 
   // 6. Answer. Clients are not told where backups are.
   const result = describeOutcome(context.self, name, outcome);
   return client === undefined ? result : { ...result, voided: undefined };
 }
 
-/** What an operation needs to choose a quorum. The `failed` peers count as absent. */
-export function requester(
-  { context, daemon }: ServiceParts,
-  client: string | undefined,
-  failed: ReadonlySet<PartyName> = new Set(),
-): Requester {
+/** What an operation needs to choose a quorum. */
+export function requester({ context, daemon }: ServiceParts, client: string | undefined): Requester {
   const { cluster, store, policyApprovals, fingerprintOf, clock, random } = context;
   return {
     cluster,
@@ -76,7 +68,7 @@ export function requester(
     clock,
     random,
     client,
-    isUp: (peer) => context.isUp(peer) && !failed.has(peer),
+    isUp: context.isUp,
     failuresOf: (peer) => daemon.initiator.failuresOf(peer),
   };
 }

@@ -60,7 +60,7 @@ test('the id is given only when the request is on the disk', async (context) => 
   assert.equal((await (await asked).outcome).signatures?.length, 1);
 });
 
-test('the id is that of the first request, and its outcome is that of the next quorum', async () => {
+test('a request keeps its id when another quorum signs it', async () => {
   const { daemons } = await shared.make();
   const alice = await daemons.start('alice');
   await daemons.start('bob', { approval: undecided });
@@ -69,12 +69,7 @@ test('the id is that of the first request, and its outcome is that of the next q
   const emit = (event: PartyEvent): void => void (event.event === 'request' && ids.push(event.id));
   const { id, outcome } = await serviceOf(alice).ask('sign', ORDER, { ...operator(), emit });
   await until(() => daemons.at('bob').daemon.participant.list().length === 1, 'the request at bob');
-  alice.daemon.initiator.failed('bob', id, {
-    attempt: 0,
-    code: 'FILE',
-    reason: 'the disk is full',
-    id: fromHex(id)!,
-  });
+  alice.daemon.initiator.answers.withdrawn('bob', id, { id: fromHex(id)!, end: 'failed', reason: '' });
   assert.equal((await outcome).signatures?.length, 1);
-  assert.deepEqual([ids.length, ids[0]], [2, id]);
+  assert.deepEqual(ids, [id, id]);
 });

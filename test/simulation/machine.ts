@@ -163,7 +163,7 @@ export class Machine {
       pause: later,
     });
     recorder.record({ event: 'opened', party: self, version: '0.0.0' });
-    for (const ended of [...requests.unfinished].map(cutOff(self))) recorder.record(ended);
+    for (const ended of cutOff(self, requests.unfinished)) recorder.record(ended);
 
     const sessions = new Sessions(self, (to, message) => wires.send(self, to, message, listener));
     const listener: Listener = {

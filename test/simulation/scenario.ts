@@ -200,18 +200,15 @@ export class Run {
         terms: { key: this.#key, name: `name-${toHex(context.random(2))}-x` },
         keygen: {},
       };
-      const without = (failed: ReadonlySet<PartyName>) =>
-        operationOf(operation).requestOf(orders[operation] as never, {
-          ...context,
-          isUp: (peer) => context.isUp(peer) && !failed.has(peer),
-          failuresOf: (peer) => daemon.initiator.failuresOf(peer),
-        });
-      // If others are asked in the place of some, there is another request.
+      const content = operationOf(operation).requestOf(orders[operation] as never, {
+        ...context,
+        failuresOf: (peer) => daemon.initiator.failuresOf(peer),
+      });
       const emit = (event: PartyEvent): void => {
         if (event.event === 'request') asked.id = event.id;
       };
       try {
-        return await daemon.ask(without(new Set()), { emit, signal: user.signal, without });
+        return await daemon.ask(content, { emit, signal: user.signal });
       } finally {
         // As src/service/commands.ts does.
         await context.synced();

@@ -18,7 +18,7 @@ export interface ApprovalRequest {
   readonly key?: string | undefined;
   /** The name that the request gives the key, if it can give one; `null`: none. A resharing gives it at new holders only. */
   readonly name?: string | null | undefined;
-  /** All participants. */
+  /** The parties at whose consoles the request stands. */
   readonly parties?: readonly PartyName[] | undefined;
   readonly quorum?: readonly PartyName[] | undefined;
   readonly receivers?: readonly PartyName[] | undefined;

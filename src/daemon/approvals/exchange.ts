@@ -1,7 +1,7 @@
 /**
  * What the daemons tell each other about the approval policy and about people: which file is in force, changes that a peer has
  * missed, new passkeys, suspensions, and what people have decided. Decisions on a request go through its initiator to all who
- * take part.
+ * know of it. A rejection also goes to every holder directly: rejections.ts.
  */
 
 import type { PersonalApproval } from '../../approvals/assertion.js';
@@ -12,11 +12,14 @@ import { UndecodableError } from '../../core/codec.js';
 import { Semaphore } from '../../core/condition.js';
 import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import type { TransportLogger } from '../../network/log.js';
+import { requestId } from '../../storage/audit/request-id.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import type { Initiator } from '../requests/initiator.js';
 import type { Participant } from '../requests/participant.js';
+import { holdersOf } from '../requests/validate-request.js';
 import type { PolicyChange } from './policy-file.js';
+import { Rejections } from './rejections.js';
 
 /** A change reaches all parties within such a time. Only then a difference is worth telling. */
 const DIFFERENCE_MILLIS = 10_000;
@@ -45,7 +48,18 @@ export interface Greeting {
 export interface ExchangeOptions {
   readonly context: Pick<
     DaemonContext,
-    'self' | 'cluster' | 'policyApprovals' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal' | 'audit'
+    | 'self'
+    | 'cluster'
+    | 'policyApprovals'
+    | 'isUp'
+    | 'post'
+    | 'emit'
+    | 'clock'
+    | 'signal'
+    | 'audit'
+    | 'record'
+    | 'journal'
+    | 'store'
   >;
   readonly initiator: Initiator;
   readonly participant: Participant;
@@ -56,6 +70,7 @@ export interface ExchangeOptions {
 }
 
 export class ApprovalExchange {
+  readonly rejections: Rejections;
   readonly #options: ExchangeOptions;
   readonly #greetings = new Map<PartyName, Greeting>();
   /** One message of each peer at a time. */
@@ -69,6 +84,7 @@ export class ApprovalExchange {
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
+    this.rejections = new Rejections(options.context, options.participant.dormant);
     options.context.policyApprovals.changed = () => {
       for (const peer of this.#peersUp()) this.#greet(peer);
       for (const peer of this.#greetings.keys()) this.#follow(peer);
@@ -105,6 +121,7 @@ export class ApprovalExchange {
   linkUp(peer: PartyName): void {
     const { post, policyApprovals } = this.#options.context;
     this.#greet(peer);
+    this.rejections.sendAgain(peer);
     for (const use of policyApprovals.people.usesHere) post(peer, 'enrolment', use);
   }
 
@@ -117,10 +134,22 @@ export class ApprovalExchange {
    * `FORBIDDEN` when it does not count, `USAGE` when there is no such request, or when it is too late to reject it.
    */
   decide(id: string, approval: PersonalApproval): void {
-    const { context, participant } = this.#options;
-    // The log keeps a rejection only of a request that it has.
-    if (approval.decision === 'rejected') participant.record(id);
-    this.#take(id, approval, context.self);
+    this.#take(id, approval, this.#options.context.self);
+  }
+
+  /** A person has rejected a request at the console of `peer`. This party may not know the request. */
+  rejected(peer: PartyName, message: ControlBody<'rejection'>): void {
+    const { initiator, participant } = this.#options;
+    const id = requestId(message.request);
+    const open = initiator.find(id) ?? participant.find(id);
+    if (message.approval.decision !== 'rejected') return;
+    this.#takeIf(peer, () => {
+      if (open === undefined) return this.rejections.store(peer, message);
+      // Once this party's share has left, the rejection changes nothing, and need not come again.
+      if (open.isReleased) this.rejections.acknowledge(peer, id);
+      this.#take(id, message.approval, peer);
+      this.rejections.acknowledge(peer, id);
+    });
   }
 
   /** A person has used a new passkey at this party's console: tells all peers. Returns its fingerprint. */
@@ -147,7 +176,12 @@ export class ApprovalExchange {
   /** `peer` tells what people have decided. Those after the first that does not count are not looked at. */
   decided(peer: PartyName, id: string, approvals: readonly PersonalApproval[]): void {
     const { initiator, participant } = this.#options;
-    if (participant.initiatorOf(id) !== peer && !initiator.takesPart(peer, id)) return;
+    const own = initiator.find(id);
+    const isKnown =
+      own === undefined
+        ? participant.find(id)?.request.from === peer
+        : own.canvass.asked.has(peer) || own.caller.isResumed;
+    if (!isKnown) return;
     this.#takeIf(peer, () => {
       for (const approval of approvals) this.#take(id, approval, peer);
     });
@@ -183,6 +217,7 @@ export class ApprovalExchange {
     const { audit, post } = this.#options.context;
     for (const [id, rejection] of audit.begun(peer).rejections)
       post(peer, 'approvals', { id: fromHex(id)!, approvals: [rejection] });
+    this.rejections.sendAgain(peer);
   }
 
   /** Puts in force whom `peer` suspends. */
@@ -282,19 +317,35 @@ export class ApprovalExchange {
   #take(id: string, approval: PersonalApproval, sender: PartyName): void {
     const { context, initiator, participant } = this.#options;
     const { self, policyApprovals, post } = context;
-    const from = participant.initiatorOf(id);
-    const isPassedUp = from !== undefined && sender === self;
-    if (policyApprovals.add(id, approval)) {
+    const [own, other] = [initiator.find(id), participant.find(id)];
+    const from = other?.request.from;
+    const isRejection = approval.decision === 'rejected';
+    const isNew = policyApprovals.add(id, approval);
+    // The log keeps a rejection only of a request that it has.
+    if (isNew && isRejection && other?.step === 'received') {
+      const isLogged = context.audit.unfinished().has(id);
+      participant.record(id);
+      if (!isLogged) context.record({ event: 'approval', id, ...approval });
+    }
+    if (isNew) {
       initiator.passOn(id, [approval], sender);
       // Before the answer: by that alone the initiator would ask another quorum.
-      if (isPassedUp) post(from, 'approvals', { id: fromHex(id)!, approvals: [approval] });
+      if (from !== undefined && from !== sender)
+        post(from, 'approvals', { id: fromHex(id)!, approvals: [approval] });
     }
-    if (approval.decision !== 'rejected') return;
-    const reason = `${approval.person} has rejected the request`;
-    if (from === undefined) initiator.refuse(id, reason, approval.person);
+    if (!isRejection) return;
+    const valid = own?.request ?? other?.valid;
+    const request = valid ?? other?.request;
+    if (sender === self && request !== undefined)
+      this.rejections.spread(
+        request,
+        valid ? holdersOf(valid, context) : partiesOf(context.cluster),
+        approval,
+      );
+    if (own !== undefined) initiator.refuse(id, approval);
     // The initiator of a change ends it, unless it knows of a suspension that is still on its way here. Meanwhile the
     // rejection keeps this party from taking part.
-    else if (!isPassedUp || !policyApprovals.isChange(id)) participant.refuse(id, reason);
+    else if (sender === from || !policyApprovals.isChange(id)) participant.refuse(id, approval);
   }
 }
 

@@ -148,8 +148,14 @@ export class OpenDecisions {
     return !isChange || !this.#state.people.suspended.has(person);
   }
 
+  /** The log has the decisions already that were given before a restart. */
   #record(id: string, { approval }: CheckedApproval): void {
-    this.#context.record({ event: 'approval', id, ...approval });
+    const { audit, record } = this.#context;
+    const isLogged = audit
+      .unfinished()
+      .get(id)
+      ?.approvals.some(({ signature }) => signature === approval.signature);
+    if (!isLogged) record({ event: 'approval', id, ...approval });
   }
 }
 

@@ -2,27 +2,41 @@
 import type { MpcError, PartyName } from '../../core/errors.js';
 import type { EventSink } from '../../party/events.js';
 import type { Outcome, RunContext } from '../../party/operations/operation.js';
-import type { Request } from '../../party/operations/table.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { DaemonContext } from '../context.js';
+import type { Canvass } from './canvass.js';
 import { OpenRequest } from './open-request.js';
-import { timedOut } from './request-errors.js';
 import type { RequestQueue } from './request-queue.js';
+import type { Ending, EndState } from './states.js';
 import type { ValidRequest } from './validate-request.js';
+
+/** How a request of this party has ended. */
+export type RequestEnd =
+  | { readonly state: 'done'; readonly outcome: Outcome; readonly parties: readonly PartyName[] }
+  | {
+      readonly state: Exclude<EndState, 'done'>;
+      readonly error: MpcError;
+      /** The rules or settings of a party have refused the request, and no person has rejected it. */
+      readonly isByRules: boolean;
+    };
 
 /** Who has asked this daemon. */
 export interface Caller {
   readonly emit: EventSink;
-  /** Aborted when the caller has gone or gives up. */
+  /** Aborted when the caller has gone or gives up. This does not end a lasting request. */
   readonly signal: AbortSignal;
+  /** Whether the request lasts from the first moment. */
+  readonly lasts?: boolean | undefined;
+  /** Whether an earlier daemon has made the lasting request. */
+  readonly isResumed?: boolean | undefined;
+  /** Called just before the end is recorded. */
+  readonly ends?: ((end: RequestEnd) => void) | undefined;
   /** Where the caller wants a new share to be backed up. */
   readonly backupTarget?: RunContext['backupTarget'];
   /** What the caller wants to import. Stays the caller's. */
   readonly privateKey?: RunContext['privateKey'];
   /** Called with the key that the caller makes. */
   readonly maker?: RunContext['maker'];
-  /** What the caller wants, for a quorum without these parties if it has named none. Throws when there is no such quorum. */
-  readonly without?: (failed: ReadonlySet<PartyName>) => Request;
 }
 
 /** How an attempt uses its key: with ready presignatures if there are such, beside other operations, or alone. */
@@ -33,64 +47,76 @@ export type InitiatorContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'random')
   | ('record' | 'synced' | 'isUp' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
-  | 'audit'
+  | ('audit' | 'fingerprintOf')
 >;
 
 /** Requests that one session can serve. */
 export type Queue = RequestQueue<OwnRequest, Outcome>;
 
+/** What the timers of a request wait for: its expiry, the holders after a restart, the proposed parties, absent parties. */
+type Wait = 'expiry' | 'recall' | 'proposed' | 'absent';
+
 export class OwnRequest extends OpenRequest {
-  /** Waiting for approvals or for its key; having all participants reserve the key; running. */
-  state: 'waiting' | 'reserving' | 'running' = 'waiting';
+  /** The request for parties that have all approved it. The next attempt runs with them. */
+  chosen: ValidRequest | undefined;
   /** Where it waits for a session, and how many requests that may serve: fewer after each failure. */
   queue: Queue | undefined;
   most = MAX_ITEMS;
   mode: Mode;
   /** Number of the last reservation of the key. */
   turn = 0;
-  /** This party's decision is recorded as a rejection, which ends the request in the log. */
-  isRejected = false;
-  /** Peers that know of the request, participants that have approved it, and peers that still have to reserve the key. */
-  readonly asked = new Set<PartyName>();
-  readonly approved = new Set<PartyName>();
+  /** Peers that know of the request. */
+  readonly told = new Set<PartyName>();
+  /** Peers that still have to reserve the key. */
   readonly awaited = new Set<PartyName>();
-  readonly peers: readonly PartyName[];
-  /** The timers that wait for lost peers: one for each, however often it is lost. */
-  readonly absences = new Map<PartyName, Disposable>();
-  /** Removes the timer and the listeners that can end the request. */
-  unwatch: () => void = () => {};
+  /** After a restart: the holders that have not told yet whether the request has ended there. */
+  unrecalled: Set<PartyName> | undefined;
+  readonly timers: Partial<Record<Wait, Disposable | undefined>> = {};
+  /** Stops listening to the caller's signal. */
+  unlisten: () => void = () => {};
 
   constructor(
-    readonly request: ValidRequest,
+    readonly canvass: Canvass,
     readonly caller: Caller,
-    readonly since: Date,
-    /** The moment `since`, in milliseconds of a clock that nobody sets back. */
+    /** The time of this daemon's first look at the request, in milliseconds of a clock that nobody sets back. */
     readonly madeAt: number,
-    self: PartyName,
+    /** Takes the decisions of people until it is disposed. */
+    readonly decisions: Disposable,
+    readonly self: PartyName,
   ) {
-    super(request.id);
-    this.mode = request.operation.exclusive ? 'exclusive' : 'prepared';
-    this.peers = request.participants.parties.filter((name) => name !== self);
+    super(canvass.proposal.id, 'waiting');
+    this.mode = canvass.proposal.operation.exclusive ? 'exclusive' : 'prepared';
+  }
+
+  /** The request for the chosen parties, or else for the proposed ones. */
+  get request(): ValidRequest {
+    return this.chosen ?? this.canvass.proposal;
+  }
+
+  get since(): Date {
+    return new Date(this.request.made);
+  }
+
+  get peers(): readonly PartyName[] {
+    return this.request.participants.parties.filter((name) => name !== this.self);
   }
 
   get isApproved(): boolean {
-    return this.request.participants.parties.every((name) => this.approved.has(name));
-  }
-
-  override end(reason: MpcError): void {
-    super.end(reason);
-    this.queue?.leave(this);
+    return this.chosen !== undefined;
   }
 
   /** Participants that have not approved the request yet. */
   get waitingFor(): readonly PartyName[] {
-    return this.request.participants.parties.filter((name) => !this.approved.has(name));
+    return this.isApproved ? [] : this.canvass.waitingFor;
   }
-}
 
-export function expired({ waitingFor, request }: OwnRequest, context: InitiatorContext): MpcError {
-  const what = `the request ${request.id} has waited too long${waitingFor.length === 0 ? ': it could not begin' : ''}`;
-  const hint =
-    'have those parties approve the request, and ask again; requestTimeout in the settings says how long a request may wait';
-  return timedOut(what, waitingFor, context, hint);
+  override end(ending: Ending): void {
+    super.end(ending);
+    this.queue?.leave(this);
+  }
+
+  stopTimer(wait: Wait): void {
+    this.timers[wait]?.[Symbol.dispose]();
+    this.timers[wait] = undefined;
+  }
 }

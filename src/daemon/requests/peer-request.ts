@@ -1,39 +1,50 @@
 /** The request of a peer, while it is open at this party. */
+import type { PartyName } from '../../core/errors.js';
+import type { DaemonContext } from '../context.js';
+import type { ControlBody } from '../control-messages.js';
 import { OpenRequest } from './open-request.js';
 import type { AnyRequest, ValidRequest } from './validate-request.js';
 
-export class PeerRequest extends OpenRequest {
-  /** True once the request is in the audit log. */
-  isRecorded = false;
-  /** The initiator has ended the request. A request that is done there may still run here for a while. */
-  isEnded = false;
-  /** The request is on no list any more. */
-  isGone = false;
-  /** The initiator has sent the request again while it was ending here. */
-  isAskedAgain = false;
-  /** The initiator wants the key reserved. */
-  needsKey = false;
-  /** The end of this party's approval, once there is one, and the timer for that end. */
-  until: Date | undefined;
-  expiry: Disposable | undefined;
+/** The part of the daemon that serves the requests of peers. */
+export type ParticipantContext = Pick<
+  DaemonContext,
+  | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'audit')
+  | ('record' | 'synced' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
+>;
 
+export class PeerRequest extends OpenRequest {
   /** The checked request, once this party has found that it can take part. */
   valid: ValidRequest | undefined;
+  /** This party's approval: for the proposed quorum, or for any. */
+  approval: readonly PartyName[] | 'any' | undefined;
+  /** Another proposal, which waits until this party has decided on the present one. */
+  next: AnyRequest | undefined;
+  /** The end, as the initiator has told it. A request that is done there may still run here for a while. */
+  told: ControlBody<'end'> | undefined;
+  /** The turn of the reservation that the initiator wants. */
+  reservation: number | undefined;
+  expiry: Disposable | undefined;
 
   constructor(
-    readonly request: AnyRequest,
+    /** The request, with the quorum of the present proposal or attempt. */
+    public request: AnyRequest,
+    /** Whether the initiator asks every holder. */
+    readonly isToAll: boolean,
     readonly since: Date,
-    /** Takes approvals of people until it is disposed. */
-    readonly approvals: Disposable,
+    /** When the request expires here, and with it this party's approval. */
+    readonly until: Date,
+    /** Takes the decisions of people until it is disposed. */
+    readonly decisions: Disposable,
   ) {
-    super(request.id);
+    super(request.id, 'received');
   }
 
   get isApproved(): boolean {
-    return this.until !== undefined;
+    return this.approval !== undefined;
   }
 
-  get isRunning(): boolean {
-    return this.batch !== undefined;
+  /** Whether this party has still to decide. A holder outside the quorum only shows the request, unless a policy decides there. */
+  get isUndecided(): boolean {
+    return this.step === 'received' || this.step === 'deciding';
   }
 }

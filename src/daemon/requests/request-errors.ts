@@ -36,3 +36,29 @@ export function withRemovalHint(error: MpcError, self: PartyName, key: string | 
   const hint = `if the key was reshared without ${self}, erase the old share: ecdsa-mpc keys forget ${key}; otherwise ask those who run ${culprits.join(', ')}`;
   return new MpcError(code, message, { culprits, hint, cause: error });
 }
+
+export function expired(
+  {
+    waitingFor,
+    request,
+  }: { readonly waitingFor: readonly PartyName[]; readonly request: { readonly id: string } },
+  context: Parameters<typeof timedOut>[2],
+): MpcError {
+  const what = `the request ${request.id} has waited too long${waitingFor.length === 0 ? ': it could not begin' : ''}`;
+  const hint =
+    'have those parties approve the request, and ask again; requestTimeout in the settings says how long a request may wait';
+  return timedOut(what, waitingFor, context, hint);
+}
+
+export const tooLong = (): MpcError =>
+  new MpcError('USAGE', 'a daemon signs messages of at most 1 MiB, since every approver gets all of them', {
+    hint: 'stop the daemons and run `sign` at all parties of the quorum: that signs longer messages',
+  });
+
+export const rejected = (peer: PartyName, reason = 'no reason is given', person?: string): MpcError =>
+  new MpcError('REJECTED', `${peer} does not take part: ${reason}`, {
+    culprits: [peer],
+    hint: person === undefined ? `ask those who run ${peer}` : `ask ${person} why`,
+  });
+
+export const cancelled = (): MpcError => new MpcError('INTERRUPTED', 'the request was cancelled');

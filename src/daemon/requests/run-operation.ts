@@ -17,7 +17,7 @@ const isForEveryUser = (event: PartyEvent): boolean =>
   tellsOfShares(event) || event.event === 'backup' || event.event === 'backup-verified';
 
 export interface Attempt {
-  /** The number of this attempt at the first request, from 1. */
+  /** The number of this attempt at the first request. */
   readonly number: number;
   /** Whether nothing else runs on the key. */
   readonly exclusive: boolean;
@@ -30,6 +30,8 @@ export interface Attempt {
   readonly presigned?: (() => void) | undefined;
   /** Called when this party is about to give out its shares of signatures: from then on, nothing may be repeated. */
   readonly released: () => void;
+  /** Called for each request, by its place in the list, just before it is recorded as done. */
+  readonly done: (index: number, outcome: Outcome) => void;
   /** Where the caller wants a new share to be backed up. Default: where the settings say. */
   readonly backupTarget?: RunContext['backupTarget'];
   /** The key that the caller wants to import. */
@@ -53,6 +55,7 @@ export async function runOperation(
     tellCallers,
     presigned,
     released,
+    done,
     backupTarget = context.backups.target,
     privateKey,
     maker,
@@ -78,9 +81,9 @@ export async function runOperation(
     if (isForEveryUser(event)) context.emit(event);
   };
   return await context.during(participants, signal, async (session) => {
-    const progress = (stage: string, done: number, total: number): void => {
-      for (const entry of entries) entry.progress(stage, done, total);
-      emit({ event: 'progress', party: self, step, stage, done, total });
+    const progress = (stage: string, count: number, total: number): void => {
+      for (const entry of entries) entry.progress(stage, count, total);
+      emit({ event: 'progress', party: self, step, stage, done: count, total });
     };
     let counted: Counted | undefined;
     const ran = operation.run(
@@ -121,6 +124,7 @@ export async function runOperation(
     const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
     return requests.map((request, i) => {
       const own = { ...outcome, signatures: signatures?.[i] };
+      done(i, own);
       record(doneRecord(request.id, own));
       return own;
     });

@@ -5,13 +5,13 @@
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
+import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import type { Outcome } from '../../party/operations/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
 import { BusyError, type KeyLock } from './key-lock.js';
 import { Batch } from './open-request.js';
-import { expired, type InitiatorContext, type Mode, type OwnRequest, type Queue } from './own-request.js';
+import type { InitiatorContext, Mode, OwnRequest, Queue } from './own-request.js';
 import { RequestQueue } from './request-queue.js';
 import { runOperation } from './run-operation.js';
 import { countSignatures, sessionKindOf, signaturesOf, type ValidRequest } from './validate-request.js';
@@ -25,7 +25,7 @@ const MAX_RUNNING = 4;
  */
 const GATHERING_MILLIS = 50;
 
-/** Most attempts of a request that may fail because a peer was lost. */
+/** Most attempts that may fail because a peer was lost, unless the request lasts. */
 const MAX_LOSSES = 3;
 
 /** First pause after a loss: each party notices the restart of a peer at another time, and ends what it does then. */
@@ -37,50 +37,60 @@ const BUSY_PAUSE_MAX_MILLIS = 5_000;
 
 export class Scheduler {
   readonly #context: InitiatorContext;
-  /** The open requests of the initiator, approved or not. */
-  readonly #own: ReadonlyMap<string, OwnRequest>;
+  /** Called when a request waits again after an attempt, since its peers may have answered otherwise in the meantime. */
+  readonly #waits: (own: OwnRequest) => void;
+  readonly #approved = new Set<OwnRequest>();
+  /** Requests that are not approved yet, and were made just now, the oldest first. Older ones leave at the next look. */
+  readonly #new = new Set<OwnRequest>();
   readonly #places = new Semaphore(MAX_RUNNING);
   /** Approved requests that wait for a session, by what they have in common. */
   readonly #queues = new Map<string, Queue>();
   readonly #condition = new Condition();
-  /** The reason why no further attempt begins. */
-  #stopping: MpcError | undefined;
 
-  constructor(context: InitiatorContext, own: ReadonlyMap<string, OwnRequest>) {
+  constructor(context: InitiatorContext, waits: (own: OwnRequest) => void) {
     this.#context = context;
-    this.#own = own;
+    this.#waits = waits;
   }
 
-  /** A request has got an answer, or has ended. */
-  changed(): void {
+  add(own: OwnRequest): void {
+    this.#new.add(own);
+  }
+
+  /** A request has got the approval of enough parties, or has lost it. */
+  changed(own: OwnRequest): void {
+    this.remove(own);
+    if (own.isApproved) this.#approved.add(own);
+  }
+
+  remove(own: OwnRequest): void {
+    this.#new.delete(own);
+    this.#approved.delete(own);
     this.#condition.changed();
   }
 
-  /** Repeats no more attempts. */
-  stop(reason: MpcError): void {
-    this.#stopping = reason;
-  }
-
-  /** Runs the request once all have approved it. Tries again until it is done, or a failure will not pass by itself. */
+  /** Runs the request once it is approved. Tries again until it is done, or a failure will not pass by itself. */
   async run(own: OwnRequest): Promise<Outcome> {
     const { over, request } = own;
-    await own.condition.until(() => own.isApproved, over.signal);
     let losses = 0;
     for (let pauses = 0; ; ) {
       try {
         return await this.#attempt(own);
       } catch (error) {
         // A party that has given out its share of a signature takes part in no other attempt.
-        if (own.isReleased || own.number === MAX_ATTEMPTS) throw error;
-        over.signal.throwIfAborted();
-        if (own.isExpired) throw expired(own, this.#context);
-        if (this.#stopping) throw this.#stopping;
+        if (own.isReleased) throw error;
+        if (own.ending !== undefined) throw own.ending.error;
+        if (own.attempts >= MAX_ATTEMPTS) {
+          own.end({ error: asMpcError(error), state: 'failed' });
+          throw error;
+        }
+        // A party has withdrawn. Another one may take its place.
+        if (own.peers.some((peer) => own.canvass.withheld.has(peer))) continue;
         if (own.size > 1 && isRefusal(error)) {
           // Perhaps because of another request. Halves find out which.
           own.most = own.size >> 1;
           continue;
         }
-        if (isLoss(error)) losses += 1;
+        if (isLoss(error) && !own.lasts) losses += 1;
         const next = losses > MAX_LOSSES ? undefined : nextMode(own.mode, error, request);
         if (next === undefined) throw error;
         own.mode = next;
@@ -93,9 +103,10 @@ export class Scheduler {
   /** Runs the request as soon as all have approved it and its key is free for it. */
   async #attempt(own: OwnRequest): Promise<Outcome> {
     for (;;) {
+      this.#waits(own);
       await own.condition.until(() => own.isApproved, own.over.signal);
       const outcome = await (own.mode === 'exclusive' ? this.#runAlone(own) : this.#runTogether(own));
-      // Otherwise a peer was lost while it waited, and has to approve it again.
+      // Otherwise a peer was lost or has withdrawn while the request waited.
       if (outcome !== undefined) return outcome;
     }
   }
@@ -167,16 +178,17 @@ export class Scheduler {
 
   /** Whether a request was made just now that is not approved yet. */
   get #isGathering(): boolean {
-    return [...this.#own.values()].some((own) => !own.isApproved && this.#isNew(own));
+    const now = this.#context.clock.millis();
+    for (const own of this.#new) {
+      if (now - own.madeAt < GATHERING_MILLIS) return true;
+      this.#new.delete(own);
+    }
+    return false;
   }
 
   /** Whether a request runs or is about to begin: it is approved, or was made just now. */
   get isBusy(): boolean {
-    return [...this.#own.values()].some((own) => own.isApproved || this.#isNew(own));
-  }
-
-  #isNew({ madeAt }: OwnRequest): boolean {
-    return this.#context.clock.millis() - madeAt < GATHERING_MILLIS;
+    return this.#approved.size > 0 || this.#isGathering;
   }
 
   /** Runs the request while nothing else runs on its key. Undefined when it has to be approved again. */
@@ -187,10 +199,13 @@ export class Scheduler {
       await lock.free(signal);
       // A peer that was lost in the meantime has to approve again before it can reserve the key.
       if (!own.isApproved) return undefined;
+      const { chosen } = own;
       using _lock = await this.#lockExclusively(own, lock);
       using _place = await this.#places.enter(signal);
+      signal.throwIfAborted();
+      this.#waits(own);
       // An approval may also have been lost while the request waited for the key or for its place.
-      return own.isApproved ? (await this.#begin([own], 'exclusive'))[0] : undefined;
+      return own.chosen === chosen ? (await this.#begin([own], 'exclusive'))[0] : undefined;
     } finally {
       this.#release(own);
     }
@@ -218,7 +233,7 @@ export class Scheduler {
     locks.of(own.request.facts.key).release(own.request.id);
     own.awaited.clear();
     if (own.turn === 0) return;
-    for (const peer of own.asked) post(peer, 'reserve', { id: own.id, turn: own.turn, on: false });
+    for (const peer of own.told) post(peer, 'reserve', { id: own.id, turn: own.turn, on: false });
   }
 
   /** Runs the next attempt at some requests in one session, together with all other participants. */
@@ -233,9 +248,12 @@ export class Scheduler {
     if (kind !== undefined && named.length === 0) for (const own of batch) own.mode = 'shared';
     const attempts = batch.map((own) => {
       own.number += 1;
+      own.attempts += 1;
       return { id: own.id, attempt: own.number };
     });
-    for (const peer of peers) post(peer, 'begin', { requests: attempts, exclusive, presignatures: named });
+    const parties = [...request.participants.parties];
+    for (const peer of peers)
+      post(peer, 'begin', { requests: attempts, parties, exclusive, presignatures: named });
     return this.#during(batch, 'running', async (running) => {
       // This lets `begin` leave first. Then all participants prepare the session at the same time, not one after the other.
       await setImmediate();
@@ -249,6 +267,10 @@ export class Scheduler {
         },
         presigned,
         released: () => running.released(),
+        done: (i, outcome) => {
+          batch[i]!.move('done');
+          batch[i]!.caller.ends?.({ state: 'done', outcome, parties });
+        },
         backupTarget: caller.backupTarget,
         privateKey: caller.privateKey,
         maker: caller.maker,
@@ -259,16 +281,11 @@ export class Scheduler {
   /** Runs `act`, which ends with the requests, and with the loss or failure of a participant. */
   async #during<T>(
     batch: readonly OwnRequest[],
-    state: OwnRequest['state'],
+    step: 'reserving' | 'running',
     act: (running: Batch) => Promise<T>,
   ): Promise<T> {
-    using running = new Batch(batch, this.#context.signal);
-    for (const own of batch) own.state = state;
-    try {
-      return await act(running);
-    } finally {
-      for (const own of batch) own.state = 'waiting';
-    }
+    using running = new Batch(batch, step, this.#context.signal);
+    return await act(running);
   }
 
   /** Waits for half to all of so many milliseconds. Throws the signal's reason. */

@@ -18,6 +18,7 @@ import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import { hashOfContent, type Identity, requestId } from '../../storage/audit/request-id.js';
 import type { ApprovalRequest } from '../approvals/approval-request.js';
 import { encodeRequest, MAX_REASON } from '../control-messages.js';
+import type { EndState } from './states.js';
 
 /** A request as it came. */
 export interface AnyRequest {
@@ -36,6 +37,8 @@ export interface AnyRequest {
 /** A request in which this party can take part. */
 export interface ValidRequest extends AnyRequest {
   readonly participants: Participants;
+  /** The parties at whose consoles the request stands. */
+  readonly shownAt: readonly PartyName[];
   /** The messages to sign, as this party has read them. */
   readonly messages: readonly ReadMessage[];
 }
@@ -73,17 +76,46 @@ export function identityOf({
 
 /**
  * Throws `DISAGREEMENT`, `CONFIG` or `CONTENT` unless the request fits this party's cluster file and keys, and both its initiator
- * and this party take part.
+ * and this party take part. Where every holder is asked (`isToAll`), this party need only be a holder.
  */
-export async function validateRequest(party: KeyHolder, request: AnyRequest): Promise<ValidRequest> {
+export async function validateRequest(
+  party: KeyHolder,
+  request: AnyRequest,
+  isToAll = false,
+): Promise<ValidRequest> {
   const { id, from, made, content, operation, facts, bytes } = request;
   const participants = operation.participants(content, party);
   const { parties } = participants;
-  for (const name of [from, party.store.party])
-    if (!parties.includes(name)) throw refused(`${name} takes no part in it: ${parties.join(', ')} do`);
+  const shownAt = isToAll ? holdersOf({ operation, participants }, party) : parties;
+  if (!parties.includes(from)) throw takesNoPart(from, parties);
+  if (!shownAt.includes(party.store.party)) throw takesNoPart(party.store.party, parties);
   const messages = (await operation.read?.(content, party)) ?? [];
-  return { id, from, made, content, operation, facts, bytes, participants, messages };
+  return { id, from, made, content, operation, facts, bytes, participants, shownAt, messages };
 }
+
+/** The same request for other parties. Throws `DISAGREEMENT` unless the request allows them, and its initiator is among them. */
+export function withParties(
+  party: KeyHolder,
+  request: ValidRequest,
+  parties: readonly PartyName[],
+): ValidRequest {
+  const { from, operation } = request;
+  if (parties.join() === request.participants.parties.join()) return request;
+  const content = operation.choice?.with(request.content, parties);
+  if (content === undefined) throw refused(`the request is not for ${parties.join(', ')}`);
+  if (!parties.includes(from)) throw takesNoPart(from, parties);
+  const facts = { ...request.facts, ...operation.facts(content) };
+  return { ...request, content, facts, participants: operation.participants(content, party) };
+}
+
+/** The parties that see a request while it waits for people. */
+export const holdersOf = (
+  { operation, participants }: Pick<ValidRequest, 'operation' | 'participants'>,
+  party: KeyHolder,
+): readonly PartyName[] => operation.choice?.holders(participants, party) ?? participants.parties;
+
+const takesNoPart = (name: PartyName, parties: readonly PartyName[]): MpcError =>
+  refused(`${name} takes no part in it: ${parties.join(', ')} do`);
 
 /** How many signatures a request needs. */
 export const signaturesOf = ({ messages }: ValidRequest): number =>
@@ -98,7 +130,7 @@ export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers }
 
 /** The request as an approver gets it. */
 export function approvalRequest(request: ValidRequest): ApprovalRequest {
-  const { id, from, content, operation, facts, participants, messages } = request;
+  const { id, from, content, operation, facts, shownAt, messages } = request;
   const { summary, client, note, key, quorum, receivers } = facts;
   return {
     id,
@@ -109,7 +141,7 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
     summary,
     key,
     name: operation.nameAfter(content),
-    parties: participants.parties,
+    parties: shownAt,
     quorum,
     receivers,
     messages,
@@ -124,11 +156,17 @@ export const requestedRecord = (request: AnyRequest): AuditEvent => ({
   ...identityOf(request),
 });
 
-/** The audit record of a request that ends without a result here. */
-export const failureRecord = (id: string, { code, message }: MpcError): AuditEvent => {
+/** The audit record of a request that ends without a result here. With `state`, the end is final. */
+export function failureRecord(
+  id: string,
+  { code, message }: MpcError,
+  state?: Exclude<EndState, 'done'>,
+): AuditEvent {
   const reason = printable(message, MAX_REASON);
-  return code === 'UNDECIDED' ? { event: 'undecided', id, reason } : { event: 'failed', id, code, reason };
-};
+  return state === 'undecided'
+    ? { event: 'undecided', id, reason }
+    : { event: 'failed', id, code, reason, state };
+}
 
 /** The event that tells the user of a request. */
 export const requestEvent = (party: PartyName, { id, from, operation, facts }: AnyRequest): PartyEvent => ({

@@ -5,12 +5,12 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { partiesOf } from '../../config/cluster.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
+import { MpcError } from '../../core/errors.js';
 import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { openSession } from '../session.js';
-import { askedBy, askedFields, partiesField, refused } from './fields.js';
+import { askedBy, askedFields, partiesField } from './fields.js';
+import { anyMajority, checkMajority, reachableMajority } from './majority.js';
 import type { ChangeablePolicy, KeyHolder, OrderedOperation, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
 
@@ -47,21 +47,13 @@ export const approvals: OrderedOperation<
   result,
   exclusive: true,
 
-  requestOf({ text }, { cluster, store, clock, random, client, note, isUp = () => true }) {
-    const all = partiesOf(cluster);
-    const parties = all.filter((name) => name === store.party || isUp(name));
-    if (!isMajority(parties, all))
-      throw new MpcError('UNREACHABLE', `only ${parties.join(', ')} can be reached, which is no majority`, {
-        hint: 'see why: ecdsa-mpc status',
-      });
-    return { operation: 'approvals', ...askedBy({ clock, random, client, note }), parties, text };
+  requestOf({ text }, party) {
+    const parties = reachableMajority(party, party.isUp ?? (() => true));
+    return { operation: 'approvals', ...askedBy(party), parties, text };
   },
 
   participants({ parties, text }, party) {
-    const all = partiesOf(party.cluster);
-    const strangers = parties.filter((name) => !all.includes(name));
-    if (strangers.length > 0) throw refused(`${strangers.join(', ')} is not a party here`);
-    if (!isMajority(parties, all)) throw refused(`${parties.join(', ')} are no majority of the parties`);
+    checkMajority(parties, party);
     policyOf(party).checkNext(text);
     // No key is used: any curve and policy will do that all participants know.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
@@ -69,8 +61,8 @@ export const approvals: OrderedOperation<
 
   nameAfter: () => undefined,
 
-  // Any majority may make the change, so `parties` is outside the id.
   isToldByFacts: true,
+  choice: anyMajority(),
 
   facts: ({ text }) => ({
     summary: 'change the approval policy',
@@ -96,9 +88,6 @@ export const approvals: OrderedOperation<
 };
 
 const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex');
-
-const isMajority = (parties: readonly PartyName[], all: readonly PartyName[]): boolean =>
-  2 * parties.length > all.length;
 
 function policyOf({ policyApprovals, store }: KeyHolder): ChangeablePolicy {
   if (policyApprovals !== undefined) return policyApprovals;

@@ -59,6 +59,8 @@ export interface Operation<
   facts(request: Request): RequestFacts;
   /** Whether `facts` tell all of a request's own fields. Otherwise its id has a hash of the whole request, too. */
   readonly isToldByFacts?: true;
+  /** Present where any of several sets of parties can carry out a request. */
+  readonly choice?: Choice<Request>;
   /** The name that the request gives its key. `null`: no name. `undefined`: the request leaves names as they are. */
   nameAfter(request: Request): NameAfter[RowOf<Request['operation']>['keyName']];
   /** Reads the messages of the request, for the approver. Throws `CONTENT` unless every part of them is understood. */
@@ -69,6 +71,16 @@ export interface Operation<
   together?(requests: readonly Request[]): Request;
   /** Runs the operation, together with all other participants. */
   run(context: KeyContext & Inputs, request: Request): Promise<Made>;
+}
+
+/** How the parties of a request are chosen. They are outside its id, so `facts` must tell everything else. */
+export interface Choice<Request> {
+  /** All parties that could take part, were the choice free. */
+  holders(participants: Participants, party: KeyHolder): readonly PartyName[];
+  /** Parties that are up and can carry out the request with this one. Undefined when the request names its own. Throws when there are none. */
+  choose(request: Request, party: KeyHolder, peers: PeerState): readonly PartyName[] | undefined;
+  /** The same request for these parties, which `participants` has still to check. Undefined when the request names its own. */
+  with(request: Request, parties: readonly PartyName[]): Request | undefined;
 }
 
 /** An operation, as its initiator knows it. `Order` is what a user of this party asks for, with defaults left out. */

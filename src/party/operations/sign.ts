@@ -148,6 +148,8 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
+      // One-shot commands have no initiator who could choose.
+      ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
       items: items.map((item) => orderedItem(item, kindOf(item, kinds))),
     };
   },
@@ -168,6 +170,19 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
   nameAfter: () => undefined,
 
   isToldByFacts: true,
+
+  choice: {
+    holders: ({ sharing }) => sharing!.parties,
+    choose({ key, receiver }, { store }, peers) {
+      const stored = store.key(key);
+      if (stored === undefined || receiver === undefined) return undefined;
+      return chooseQuorum(newestOf(stored).sharing, store.party, peers, { receiver }).quorum;
+    },
+    with: (asked, quorum) =>
+      asked.receiver === undefined
+        ? undefined
+        : { ...asked, quorum: [...quorum], receivers: receiversOf(quorum, asked.receiver) },
+  },
 
   facts({ key: keyId, quorum, receivers, receiver, items }) {
     const key = printId(keyId);

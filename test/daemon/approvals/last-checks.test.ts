@@ -116,7 +116,7 @@ test('a request that does not fit this party any more does not begin, whoever ha
   const request = await validateRequest(bob.context, describeRequest('alice', content));
   policyApprovals.install(policyWith(TWO_PEOPLE));
   context.mock.method(bob.context, 'during', async () => assert.fail('it has begun'));
-  const attempt = { number: 1, exclusive: true, signal: nobody().signal, released() {} };
+  const attempt = { number: 1, exclusive: true, signal: nobody().signal, released() {}, done() {} };
   await assert.rejects(runOperation(bob.context, [request], attempt), { message: /does not follow/ });
 });
 
@@ -153,7 +153,7 @@ test('a change that is done cannot be rejected while its session closes', async 
       try {
         daemon.daemon[daemon === alice ? 'initiator' : 'participant'].refuse(
           event.id,
-          'cleo has rejected the request',
+          decisionAt(daemon, 'cleo', event.id, { decision: 'rejected' }),
         );
       } catch (error) {
         told.push((error as Error).message);

@@ -54,13 +54,11 @@ async function started(settings: DaemonSettings = { policy: POLICY }) {
   return { daemons, sharing, alice, bob, charlie };
 }
 
-/** alice orders a signature, and names no quorum: bob is asked first, then charlie. */
+/** alice orders a signature, and names no quorum: bob is proposed. */
 function order({ daemon }: TestDaemon, sharing: Sharing) {
   const ids: string[] = [];
-  const without = (failed: ReadonlySet<PartyName>) =>
-    signContent(sharing, { quorum: ['alice', failed.has('bob') ? 'charlie' : 'bob'] });
   const emit = (event: PartyEvent): void => void (event.event === 'request' && ids.push(event.id));
-  const outcome = daemon.ask(without(new Set()), { ...nobody(), emit, without });
+  const outcome = daemon.ask(signContent(sharing, { receiver: 'alice' }), { ...nobody(), emit });
   const end = outcome.then(
     () => ['signed'],
     ({ code, message, hint }: MpcError) => [code, message, hint],
@@ -109,7 +107,10 @@ test('a participant that has approved sends the proof before it takes its approv
   await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
   const posted = silence(context, bob);
   rejectAt(bob, id);
-  assert.deepEqual([posted(), bob.daemon.participant.list()], [['approvals', 'answer'], []]);
+  assert.deepEqual(
+    [posted(), bob.daemon.participant.list()],
+    [['approvals', 'rejection', 'rejection', 'answer'], []],
+  );
 });
 
 test('a rejection that comes together with the answer of the participant is final', async () => {
@@ -127,19 +128,6 @@ test('a rejection that comes together with the answer of the participant is fina
   assert.deepEqual(alice.faults, []);
 });
 
-test('a rejection that comes while the next request is read keeps that from being made', async () => {
-  const { sharing, alice, bob } = await started();
-  const { ids, end } = order(alice, sharing);
-  const id = await waitingAt(bob);
-  Object.assign(alice.context, {
-    emit: ({ event }: PartyEvent) => {
-      if (event === 'request-ended') queueMicrotask(() => void tell('bob', alice, id, rejectionAt(bob, id)));
-    },
-  });
-  bob.waiting.reject(id);
-  assert.deepEqual([await end, ids.length], [REJECTED, 1]);
-});
-
 test('the refusal of a party lets another quorum be asked, and a late rejection ends that request', async () => {
   const { daemons, sharing, alice, bob, charlie } = await started();
   for (const late of [
@@ -150,7 +138,7 @@ test('the refusal of a party lets another quorum be asked, and a late rejection 
     bob.waiting.reject(await waitingAt(bob));
     await waitingAt(charlie);
     await late(ids[0]!);
-    assert.deepEqual([await end, ids.length], [REJECTED, 2]);
+    assert.deepEqual([await end, ids.length], [REJECTED, 1]);
     await hasRequests(charlie, 0);
     assert.throws(() => rejectAt(alice, ids[0]!), { message: 'there is no open request of that id' });
   }
@@ -163,12 +151,10 @@ test('the word of a peer that a person has rejected is not believed without the 
   const id = await waitingAt(bob);
   await tell('bob', alice, id, { ...decisionAt(bob, 'cleo', id), decision: 'rejected' });
   await tell('bob', alice, id, rejectionAt(bob, '00'.repeat(32)));
-  // charlie has no part in this request.
-  await tell('charlie', alice, id, rejectionAt(bob, id));
   assert.deepEqual(alice.waiting.waiting, [id]);
   bob.waiting.reject(id, 'cleo has rejected the request');
   await approveAt(alice, charlie);
-  assert.deepEqual([await end, ids.length], [['signed'], 2]);
+  assert.deepEqual([await end, ids.length], [['signed'], 1]);
 });
 
 test('a rejection that was lost with its daemon arrives when that is back', async (context) => {
@@ -190,7 +176,7 @@ test('a party that is asked again for what a person has rejected answers with th
   rejectAt(bob, await waitingAt(bob));
   const posted = silence(context, bob);
   await send('alice', bob, 'request', { content });
-  assert.deepEqual(posted(), ['approvals', 'failed']);
+  assert.deepEqual(posted(), ['approvals', 'withdrawn']);
 });
 
 test('a rejection that arrives after its party was replaced ends the request to the others', async (context) => {
@@ -206,10 +192,9 @@ test('a rejection that arrives after its party was replaced ends the request to 
   bob.audit.sync();
   daemons.kill('bob');
   await settled();
-  clock.pass(15_000);
   await waitingAt(charlie);
   await daemons.start('bob');
-  assert.deepEqual([await end, ids.length], [REJECTED, 2]);
+  assert.deepEqual([await end, ids.length], [REJECTED, 1]);
 });
 
 test('a rejection counts whichever file and time it names', async () => {

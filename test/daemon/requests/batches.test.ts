@@ -233,7 +233,7 @@ test('a request that is not approved keeps no other from being signed', async (c
   const { initiator } = alice.daemon;
   // It stays new for ever, and its approval gets lost.
   context.mock.method(alice.context.clock, 'millis', () => 0);
-  context.mock.method(initiator, 'answer', () => {}, { times: 1 });
+  context.mock.method(initiator.answers, 'answer', () => {}, { times: 1 });
   const user = new AbortController();
   const waiting = ask(daemons, 'alice', sharing, { signal: user.signal });
   assertSigned(sharing, await ask(daemons, 'alice', sharing, { signal: AbortSignal.timeout(20_000) }));

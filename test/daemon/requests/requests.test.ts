@@ -10,7 +10,7 @@ import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
-import type { PeerRequestState } from '#src/daemon/requests/participant.js';
+import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { ReadMessage } from '#src/party/operations/operation.js';
 import type { Request } from '#src/party/operations/table.js';
@@ -286,7 +286,7 @@ describe('a peer that breaks the rules', () => {
     const caller = new AbortController();
     const asked = failure(ask(daemons, 'alice', sharing, { signal: caller.signal }));
     await hasRequests(bob, 1);
-    const [{ request }] = bob.daemon.participant.list() as [PeerRequestState];
+    const [{ request }] = bob.daemon.participant.list() as [PeerRequest];
     return {
       daemons,
       sharing,
@@ -319,7 +319,7 @@ describe('a peer that breaks the rules', () => {
     const { context: charlie } = daemons.at('charlie');
     charlie.post('bob', 'begin', { requests: [{ id, attempt: 1 }], exclusive: false, presignatures: [] });
     charlie.post('bob', 'reserve', { id, turn: 1, on: true });
-    charlie.post('bob', 'end', { id, done: false, code: 'X', reason: '' });
+    charlie.post('bob', 'end', { id, state: 'cancelled', code: 'X', reason: '' });
     charlie.post('alice', 'answer', { id, approved: false, reason: '' });
     charlie.post('alice', 'reserved', { id, turn: 1, answer: 'busy' });
     charlie.post('alice', 'failed', { id, attempt: 0, code: 'X', reason: '' });
@@ -401,7 +401,7 @@ describe('a request that its initiator ends early', () => {
       request: () => say('request', { content }),
       begin: (attempt: number) =>
         say('begin', { requests: [{ id, attempt }], exclusive: false, presignatures: [] }),
-      end: (done: boolean) => say('end', { id, done, code: '', reason: '' }),
+      end: (done: boolean) => say('end', { id, state: done ? 'done' : 'cancelled', code: '', reason: '' }),
       isRunning: () => runs(bob),
       requested: () => recordsOf(daemons, 'bob', 'requested').length,
       isOver: async () => {

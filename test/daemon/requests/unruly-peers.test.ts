@@ -8,7 +8,7 @@ import { type Clock, systemClock } from '#src/core/clock.js';
 import { ERROR_CODES, type PartyName } from '#src/core/errors.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
-import type { PeerRequestState } from '#src/daemon/requests/participant.js';
+import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { PresignatureKind, RunContext } from '#src/party/operations/operation.js';
 import { makePresignatures } from '#src/party/operations/presign.js';
@@ -184,7 +184,7 @@ describe('requests', () => {
     await ticks();
     assert.equal(bob.context.running.list().length, 1);
     const { n } = bob.context.audit.head;
-    receive(bob, 'alice', 'end', { id, done: false, code: 'INTERRUPTED', reason: '' });
+    receive(bob, 'alice', 'end', { id, state: 'cancelled', code: 'INTERRUPTED', reason: '' });
     receive(bob, 'alice', 'request', { content });
     bob.daemon.stop();
     await bob.daemon.settled(AbortSignal.timeout(60_000));
@@ -199,7 +199,7 @@ describe('a request that was approved', () => {
     const { bob, id, begin, daemons } = await approved();
     begin(1);
     await ticks();
-    receive(bob, 'alice', 'end', { id, done: true, code: '', reason: '' });
+    receive(bob, 'alice', 'end', { id, state: 'done', code: '', reason: '' });
     assert.equal(bob.context.running.list().length, 1);
     begin(2);
     await assertOver(bob);
@@ -302,7 +302,7 @@ describe('a request that was approved', () => {
   test('does not begin after its time, also when the machine was suspended and timers stood still', async (context) => {
     const clock = new TestClock();
     const { bob, begin } = await approved(signContent, clock);
-    const [{ until: end }] = bob.daemon.participant.list() as [PeerRequestState];
+    const [{ until: end }] = bob.daemon.participant.list() as [PeerRequest];
     assert.deepEqual(end, new Date(clock.now().getTime() + 60_000));
     context.mock.method(clock, 'now', () => end);
     begin(1);

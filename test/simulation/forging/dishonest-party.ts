@@ -231,15 +231,16 @@ export class DishonestParty implements Distortion {
     const valid = {
       ...request,
       participants,
+      shownAt: participants.parties,
       messages,
       operation: { ...operation, participants: () => participants },
     };
-    const attempt = { number: 1, exclusive: true, signal, released: () => {} };
+    const attempt = { number: 1, exclusive: true, signal, released: () => {}, done: () => {} };
     const done = await runOperation({ ...context, record: () => {} }, [valid], attempt).then(
       () => true,
       () => false,
     );
-    tellAll('end', { id, done, code: '', reason: '' });
+    tellAll('end', { id, state: done ? 'done' : 'failed', code: '', reason: '' });
   }
 
   // --- Sessions

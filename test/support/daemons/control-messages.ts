@@ -83,7 +83,17 @@ const passkey: Passkey = { id: 'AQID', algorithm: -7, key: 'AQID' };
 
 export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   greeting: { version: '0.2.0', policy: null, console: null, suspended: [] },
-  request: { content: REQUESTS.sign },
+  request: { content: REQUESTS.sign, lasts: true, toAll: true },
+  lasting: { id },
+  withdrawn: { id, end: 'expired', reason: '' },
+  recall: { id },
+  recalled: { id },
+  pending: { ids: [id] },
+  rejection: {
+    request: { from: 'alice', operation: 'sign', nonce: 'ab'.repeat(16), receiver: 'all' },
+    approval: { ...approval, decision: 'rejected', reason: 'not ours' },
+  },
+  'rejection-stored': { id },
   answer: { id, approved: true, reason: '' },
   approvals: { id, approvals: [approval] },
   enrolment: { person: 'ann', passkey, proof: approval },
@@ -92,7 +102,7 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   failed: { id, attempt: 0, code: 'BUSY', reason: 'busy' },
   reserve: { id, turn: 1, on: true },
   reserved: { id, turn: 1, answer: 'reserved' },
-  end: { id, done: true, code: '', reason: '' },
+  end: { id, state: 'done', code: '', reason: '' },
   ended: { id },
   'backed-up': { anew: true, shares: [{ key: common.key, shid: id }] },
   unconfirmed: { key: common.key, above: 1 },

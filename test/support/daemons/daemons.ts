@@ -119,7 +119,7 @@ export class Daemons {
     });
     const audit = AuditLog.open(homes.folderOf(self), self);
     audit.append({ event: 'opened', party: self, version: '0.0.0', format: FORMAT_VERSION });
-    for (const ended of [...audit.unfinished()].map(cutOff(self))) audit.append(ended);
+    for (const ended of cutOff(self, audit.unfinished())) audit.append(ended);
     audit.sync();
     const end = new AbortController();
     const events: PartyEvent[] = [];

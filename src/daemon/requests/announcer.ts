@@ -1,0 +1,153 @@
+/**
+ * Sends the requests of this party to its peers, as far as each peer has room for them. What does not fit is kept, and sent in
+ * order when the peer has `ended` earlier requests.
+ */
+import type { PartyName } from '../../core/errors.js';
+import { hasRoom, type Load, leavesRoom } from '../control-messages.js';
+import { countingApprovals } from './logged-decisions.js';
+import type { InitiatorContext, OwnRequest } from './own-request.js';
+
+/** A peer that comes back gets so many kept requests at a time, so that new requests need not wait behind thousands. */
+const SLICE = 100;
+const SLICE_MILLIS = 20;
+
+/** A client, or `undefined` for the operator. */
+type Asker = string | undefined;
+
+/** The requests of this party that may be open at one peer. */
+class Room {
+  readonly #open = new Map<string, { readonly asker: Asker; readonly bytes: number }>();
+  readonly #all: Load = { count: 0, bytes: 0 };
+  readonly #askers = new Map<Asker, Load>();
+  /** Requests that the peer has not got, the oldest first. */
+  readonly kept = new Map<Asker, Set<OwnRequest>>();
+  /** Whether the oldest kept request found no room. Then no other may pass it. */
+  isFull = false;
+  nextSlice: Disposable | undefined;
+
+  /** Takes room for the request, unless it has some. `share`: its client has used its share of the room. */
+  take({ request: { id, bytes, facts } }: OwnRequest): 'taken' | 'full' | 'share' {
+    if (this.#open.has(id)) return 'taken';
+    const own = this.#askers.get(facts.client) ?? { count: 0, bytes: 0 };
+    if (!hasRoom(this.#all, bytes)) return 'full';
+    if (facts.client !== undefined && !leavesRoom(own, this.#all, bytes)) return 'share';
+    this.#open.set(id, { asker: facts.client, bytes });
+    this.#askers.set(facts.client, own);
+    this.#count(own, 1, bytes);
+    return 'taken';
+  }
+
+  free(id: string): void {
+    const open = this.#open.get(id);
+    if (open === undefined) return;
+    this.#open.delete(id);
+    const own = this.#askers.get(open.asker)!;
+    this.#count(own, -1, -open.bytes);
+    if (own.count === 0) this.#askers.delete(open.asker);
+  }
+
+  keep(own: OwnRequest): void {
+    const { client } = own.request.facts;
+    this.kept.set(client, (this.kept.get(client) ?? new Set()).add(own));
+  }
+
+  drop(own: OwnRequest): void {
+    const { client } = own.request.facts;
+    const kept = this.kept.get(client);
+    if (kept?.delete(own) && kept.size === 0) this.kept.delete(client);
+  }
+
+  #count(own: Load, count: number, bytes: number): void {
+    for (const load of [own, this.#all]) {
+      load.count += count;
+      load.bytes += bytes;
+    }
+  }
+}
+
+export class Announcer {
+  readonly #context: InitiatorContext;
+  readonly #rooms = new Map<PartyName, Room>();
+
+  constructor(context: InitiatorContext) {
+    this.#context = context;
+  }
+
+  /** Sends `peer` its proposal of the request, now or when it can be sent. */
+  announce(own: OwnRequest, peer: PartyName): void {
+    const room = this.#roomAt(peer);
+    const isNext = this.#context.isUp(peer) && (!room.isFull || own.told.has(peer));
+    const found = isNext ? room.take(own) : undefined;
+    if (found === 'taken') this.#send(own, peer, room);
+    else room.keep(own);
+    if (found === 'full') room.isFull = true;
+  }
+
+  linkUp(peer: PartyName): void {
+    this.#sendKept(peer);
+  }
+
+  /** `peer` has forgotten all requests. Those that are `asked` of it are sent again. */
+  lost(peer: PartyName, asked: readonly OwnRequest[]): void {
+    this.#rooms.get(peer)?.nextSlice?.[Symbol.dispose]();
+    this.#rooms.delete(peer);
+    const room = this.#roomAt(peer);
+    for (const own of asked) room.keep(own);
+  }
+
+  /** The request `id` is over at `peer`. Another one can take its place. */
+  ended(peer: PartyName, id: string): void {
+    const room = this.#roomAt(peer);
+    room.free(id);
+    if (room.nextSlice === undefined) this.#sendKept(peer);
+  }
+
+  /** The request has ended here, and is sent to nobody any more. */
+  forget(own: OwnRequest): void {
+    for (const [peer, room] of this.#rooms) {
+      room.drop(own);
+      if (room.isFull && room.nextSlice === undefined) this.#sendKept(peer);
+    }
+  }
+
+  #roomAt(peer: PartyName): Room {
+    const room = this.#rooms.get(peer) ?? new Room();
+    this.#rooms.set(peer, room);
+    return room;
+  }
+
+  /** Sends kept requests, one of each asker in turn. */
+  #sendKept(peer: PartyName): void {
+    const { isUp, clock, signal } = this.#context;
+    const room = this.#roomAt(peer);
+    room.nextSlice?.[Symbol.dispose]();
+    room.nextSlice = undefined;
+    room.isFull = false;
+    if (room.kept.size === 0 || !isUp(peer) || signal.aborted) return;
+    const turns = [...room.kept.values()];
+    for (let sent = 0; turns.length > 0 && !room.isFull; ) {
+      if (sent === SLICE) {
+        room.nextSlice = clock.after(SLICE_MILLIS, () => this.#sendKept(peer));
+        return;
+      }
+      const kept = turns.shift()!;
+      const [own] = kept;
+      const found = room.take(own!);
+      room.isFull = found === 'full';
+      if (found !== 'taken') continue;
+      this.#send(own!, peer, room);
+      sent += 1;
+      if (kept.size > 0) turns.push(kept);
+    }
+  }
+
+  #send(own: OwnRequest, peer: PartyName, room: Room): void {
+    const { post } = this.#context;
+    const { id, content } = own.canvass.asked.get(peer)!;
+    room.drop(own);
+    own.told.add(peer);
+    post(peer, 'request', { content, lasts: own.lasts, toAll: own.canvass.isToAll });
+    const approvals = countingApprovals(this.#context, id);
+    if (approvals.length > 0) post(peer, 'approvals', { id: own.id, approvals });
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * Who is asked for one request of this party, and who has answered. The request keeps its id whichever parties carry it out.
+ * An approval by the approval policy holds for every quorum. An operator or a program approves the proposed quorum only.
+ */
+import { MpcError, type PartyName } from '../../core/errors.js';
+import type { KeyHolder } from '../../party/operations/operation.js';
+import { holdersOf, type ValidRequest, withParties } from './validate-request.js';
+
+/** Why a party takes no part. */
+export interface Withheld {
+  readonly error: MpcError;
+  /**
+   * What has ended the request at that party: its rules, others who decide there, its time, or an earlier end. Missing where
+   * only an attempt has failed.
+   */
+  readonly by?: 'rules' | 'others' | 'time' | 'end' | undefined;
+}
+
+export interface CanvassContext extends KeyHolder {
+  readonly self: PartyName;
+  readonly failuresOf: (peer: PartyName) => number;
+}
+
+const partiesIn = ({ participants }: ValidRequest): readonly PartyName[] => participants.parties;
+
+export class Canvass {
+  /** The request for the parties that should carry it out. */
+  proposal: ValidRequest;
+  /** The peers that are asked, and the proposal for each. */
+  readonly asked = new Map<PartyName, ValidRequest>();
+  /** The parties that have approved: for one quorum, or for any. */
+  readonly approvals = new Map<PartyName, readonly PartyName[] | 'any'>();
+  readonly withheld = new Map<PartyName, Withheld>();
+  /** Whether every holder is asked. */
+  isToAll = false;
+  readonly #context: CanvassContext;
+
+  constructor(context: CanvassContext, request: ValidRequest) {
+    this.#context = context;
+    this.proposal = request;
+    this.propose(request);
+  }
+
+  /** The parties of the proposal that have not approved it. */
+  get waitingFor(): readonly PartyName[] {
+    return partiesIn(this.proposal).filter((name) => !this.#hasApproved(name, this.proposal));
+  }
+
+  /** Why a party of the proposal takes no part, if one does not. */
+  get obstacle(): Withheld | undefined {
+    if (this.withheld.size === 0) return undefined;
+    return [...this.withheld].findLast(([name]) => partiesIn(this.proposal).includes(name))?.[1];
+  }
+
+  /** Makes `request` the proposal. Returns the peers that have to be told. */
+  propose(request: ValidRequest): readonly PartyName[] {
+    this.proposal = request;
+    const peers = partiesIn(request).filter((name) => {
+      if (name === this.#context.self || this.#hasApproved(name, request)) return false;
+      const before = this.asked.get(name);
+      return before === undefined || before.facts.quorum?.join() !== request.facts.quorum?.join();
+    });
+    for (const peer of peers) this.asked.set(peer, request);
+    return peers;
+  }
+
+  /** Asks the other holders, too. Each gets a quorum that contains it, if the request allows one. */
+  askAll(isUp: (peer: PartyName) => boolean): void {
+    this.isToAll = true;
+    for (const peer of holdersOf(this.proposal, this.#context)) {
+      if (peer === this.#context.self || this.asked.has(peer)) continue;
+      const own = this.among((name) => name === peer || isUp(name), peer);
+      this.asked.set(peer, own !== undefined && partiesIn(own).includes(peer) ? own : this.proposal);
+    }
+  }
+
+  isApproved(request: ValidRequest): boolean {
+    return partiesIn(request).every((name) => this.#hasApproved(name, request));
+  }
+
+  /** The request for any parties that have all approved it and are up. */
+  approved(isUp: (peer: PartyName) => boolean): ValidRequest | undefined {
+    const { self } = this.#context;
+    const proposed = [...this.asked.values()].find(
+      (request) =>
+        this.isApproved(request) && partiesIn(request).every((name) => name === self || isUp(name)),
+    );
+    return proposed ?? this.among((name) => this.approvals.get(name) === 'any' && isUp(name));
+  }
+
+  /** The request for parties that are present and not withheld. Undefined when there are too few, or the caller has named the quorum. */
+  among(isPresent: (peer: PartyName) => boolean, first?: PartyName): ValidRequest | undefined {
+    const { operation, content } = this.proposal;
+    const context = this.#context;
+    const isUp = (peer: PartyName): boolean => !this.withheld.has(peer) && isPresent(peer);
+    try {
+      const parties = operation.choice?.choose(content, context, { ...context, isUp, first });
+      return parties && withParties(context, this.proposal, parties);
+    } catch (error) {
+      // The key may be gone or disabled by now.
+      if (error instanceof MpcError && error.code !== 'BUG') return undefined;
+      throw error;
+    }
+  }
+
+  #hasApproved(party: PartyName, { facts }: ValidRequest): boolean {
+    const approval = this.approvals.get(party);
+    return approval === 'any' || (approval !== undefined && approval.join() === facts.quorum?.join());
+  }
+}

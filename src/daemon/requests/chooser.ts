@@ -1,0 +1,173 @@
+/**
+ * Chooses the parties that carry out each request of this party. The chooser proposes other parties when one refuses, fails or
+ * stays away, and ends a request for which no quorum is left.
+ */
+import type { MpcError, PartyName } from '../../core/errors.js';
+import { withOtherQuorum } from '../../party/quorum.js';
+import type { Announcer } from './announcer.js';
+import { Canvass, type CanvassContext, type Withheld } from './canvass.js';
+import type { InitiatorContext, OwnRequest } from './own-request.js';
+import { withRemovalHint } from './request-errors.js';
+import { requestEvent, type ValidRequest } from './validate-request.js';
+
+/** How long a lost peer may take to come back before another one is asked. */
+export const ABSENT_MILLIS = 15_000;
+
+/** How long the proposed parties may take when others have approved. The proposed ones have failed least, and have presignatures. */
+const PROPOSED_MILLIS = 1_000;
+
+export class Chooser {
+  readonly #context: InitiatorContext;
+  readonly #canvassContext: CanvassContext;
+  readonly #announcer: Announcer;
+  /** Called when a request has got its parties, or has lost them. */
+  readonly #changed: (own: OwnRequest) => void;
+  /** How many requests in a row have failed because of each peer. */
+  readonly #failures = new Map<PartyName, number>();
+
+  constructor(context: InitiatorContext, announcer: Announcer, changed: (own: OwnRequest) => void) {
+    const { self, store, clock, policyApprovals, fingerprintOf } = context;
+    this.#context = context;
+    this.#announcer = announcer;
+    this.#changed = changed;
+    this.#canvassContext = {
+      ...{ self, store, clock, policyApprovals, fingerprintOf },
+      get cluster() {
+        return context.cluster;
+      },
+      failuresOf: (peer) => this.failuresOf(peer),
+    };
+  }
+
+  canvass(request: ValidRequest): Canvass {
+    return new Canvass(this.#canvassContext, request);
+  }
+
+  failuresOf(peer: PartyName): number {
+    return this.#failures.get(peer) ?? 0;
+  }
+
+  succeeded({ peers }: OwnRequest): void {
+    for (const peer of peers) this.#failures.delete(peer);
+  }
+
+  /** Counts a failure for the peers that `error` names. If it names nobody, it may be any peer of a failed attempt. */
+  blame({ peers }: OwnRequest, { culprits }: MpcError, isOfAttempt: boolean): readonly PartyName[] {
+    const named = peers.filter((peer) => culprits.includes(peer));
+    for (const peer of isOfAttempt && culprits.length === 0 ? peers : named) this.#failed(peer);
+    return named;
+  }
+
+  /** `peer` takes no part in the request. An attempt with it ends. */
+  withhold(own: OwnRequest, peer: PartyName, withheld: Withheld): void {
+    const { canvass } = own;
+    if (withheld.by !== undefined && !canvass.withheld.has(peer)) this.#failed(peer);
+    // A refusal says more than the failure of the attempt that it has ended.
+    if (canvass.withheld.get(peer)?.by === undefined) canvass.withheld.set(peer, withheld);
+    canvass.approvals.delete(peer);
+    if (own.peers.includes(peer)) own.batch?.abort(withheld.error);
+  }
+
+  /** `peer` has not come back in time: proposes parties without it, if there are such. */
+  passOver(own: OwnRequest, peer: PartyName): void {
+    if (own.isApproved || !own.peers.includes(peer) || own.ending !== undefined) return;
+    const other = own.canvass.among(this.#context.isUp);
+    if (other === undefined) return;
+    this.#failed(peer);
+    this.#propose(own, other);
+    this.consider(own);
+  }
+
+  /** Looks at the answers again. The parties of an attempt stay until the attempt is over. */
+  consider(own: OwnRequest, isLate = false): void {
+    if (own.step !== 'waiting' || own.ending !== undefined) return;
+    const before = own.chosen;
+    if (before !== undefined && own.canvass.isApproved(before)) return;
+    own.chosen = undefined;
+    if (this.#hasProposal(own)) own.chosen = this.#choose(own, isLate);
+    if (own.chosen === before) return;
+    own.queue?.leave(own);
+    own.condition.changed();
+    this.#changed(own);
+  }
+
+  /** `error`, which also names others who could sign. */
+  withHints({ request, canvass }: OwnRequest, error: MpcError): MpcError {
+    const { self, isUp } = this.#context;
+    const { sharing } = request.participants;
+    const hinted = withRemovalHint(error, self, request.facts.key);
+    if (request.facts.quorum === undefined || sharing === undefined) return hinted;
+    const present = sharing.parties.filter(
+      (name) => name === self || (isUp(name) && !canvass.withheld.has(name)),
+    );
+    return withOtherQuorum(hinted, sharing, self, present);
+  }
+
+  #choose(own: OwnRequest, isLate: boolean): ValidRequest | undefined {
+    const { self, isUp, clock } = this.#context;
+    const { canvass, peers } = own;
+    if (!canvass.approvals.has(self) || own.unrecalled !== undefined) return undefined;
+    const proposed = canvass.isApproved(canvass.proposal) ? canvass.proposal : undefined;
+    const areUp = peers.every(isUp);
+    if (proposed !== undefined && areUp) return proposed;
+    if (canvass.approvals.size === 1) return undefined;
+    const other = canvass.approved(isUp);
+    if (other === undefined || isLate || !areUp) return other ?? proposed;
+    own.timers.proposed ??= clock.after(PROPOSED_MILLIS, () => {
+      own.stopTimer('proposed');
+      this.consider(own, true);
+    });
+    return undefined;
+  }
+
+  /** Replaces a proposal that has a withheld party. Returns false while there is no other, and may end the request then. */
+  #hasProposal(own: OwnRequest, mayWait = own.lasts): boolean {
+    const { isUp, clock } = this.#context;
+    const { canvass } = own;
+    const { obstacle } = canvass;
+    if (obstacle === undefined) return true;
+    // A lasting request outlives failures. After a refusal it waits only for parties that may be restarting.
+    const later = own.lasts ? canvass.among(() => true) : undefined;
+    const other = canvass.among(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);
+    if (other !== undefined) {
+      own.stopTimer('absent');
+      this.#propose(own, other);
+      return true;
+    }
+    if (own.lasts && this.#asksAgain(own)) return this.#hasProposal(own, mayWait);
+    if (mayWait && later !== undefined)
+      own.timers.absent ??= clock.after(ABSENT_MILLIS, () => {
+        if (own.ending === undefined && this.#hasProposal(own, false)) this.consider(own);
+      });
+    else own.end({ error: obstacle.error, state: STATES[obstacle.by ?? 'end'] });
+    return false;
+  }
+
+  /** Asks the peers again that were only too slow or lost in an attempt. Returns whether there are such. */
+  #asksAgain(own: OwnRequest): boolean {
+    const { withheld } = own.canvass;
+    const peers = [...withheld].filter(
+      ([, { by, error }]) => by === undefined && ['TIMEOUT', 'PEER_LEFT'].includes(error.code),
+    );
+    for (const [peer] of peers) {
+      withheld.delete(peer);
+      this.#announcer.announce(own, peer);
+    }
+    return peers.length > 0;
+  }
+
+  #propose(own: OwnRequest, request: ValidRequest): void {
+    const { self, emit } = this.#context;
+    for (const peer of own.canvass.propose(request)) this.#announcer.announce(own, peer);
+    if (own.canvass.isToAll) return;
+    const event = requestEvent(self, request);
+    own.caller.emit(event);
+    emit(event);
+  }
+
+  #failed(peer: PartyName): void {
+    this.#failures.set(peer, this.failuresOf(peer) + 1);
+  }
+}
+
+const STATES = { rules: 'rejected', others: 'rejected', time: 'expired', end: 'failed' } as const;

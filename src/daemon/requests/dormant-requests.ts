@@ -1,0 +1,78 @@
+/**
+ * Lasting requests of peers that an earlier daemon has left open. Only the audit log has them, without their messages, until their
+ * initiator sends them again or tells their end.
+ */
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { isOperation, operationOf } from '../../party/operations/table.js';
+import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
+import type { ControlBody } from '../control-messages.js';
+import { at, expiryOf } from './open-request.js';
+import type { ParticipantContext } from './peer-request.js';
+import { toldEnding, unneededRecord } from './peer-requests.js';
+import type { FailedState } from './states.js';
+import { failureRecord } from './validate-request.js';
+
+type Context = Pick<ParticipantContext, 'self' | 'audit' | 'record' | 'clock' | 'settings'>;
+
+export class DormantRequests implements Disposable {
+  readonly #context: Context;
+  /** The timers of their expiry, by id. */
+  readonly #timers = new Map<string, Disposable>();
+
+  constructor(context: Context) {
+    const { self, audit, clock } = context;
+    this.#context = context;
+    for (const [id, { request, lasts }] of audit.unfinished()) {
+      if (!lasts || request.from === self) continue;
+      const expire = (): void =>
+        this.fail(id, new MpcError('TIMEOUT', `${request.from} has not come back in time`), 'expired');
+      this.#timers.set(id, at(clock, expiryOf({ made: request.made ?? 0 }, context), expire));
+    }
+  }
+
+  find(id: string): UnfinishedRequest | undefined {
+    return this.#timers.has(id) ? this.#context.audit.unfinished().get(id) : undefined;
+  }
+
+  idsOf(from: PartyName): string[] {
+    return [...this.#timers.keys()].filter((id) => this.find(id)?.request.from === from);
+  }
+
+  /** The request is open in this daemon now, or has ended. */
+  forget(id: string): void {
+    this.#timers.get(id)?.[Symbol.dispose]();
+    this.#timers.delete(id);
+  }
+
+  /** `from` tells the end of its request. */
+  end(from: PartyName, id: string, told: ControlBody<'end'>): void {
+    const logged = this.find(id);
+    if (logged?.request.from !== from) return;
+    const { state } = told;
+    if (state !== 'done' && state !== 'undecided') this.fail(id, toldEnding(from, told).error, state);
+    else if (!this.#mayBeUnneeded(logged, state)) this.fail(id, toldEnding(from, told).error, 'failed');
+    else {
+      this.forget(id);
+      this.#context.record(unneededRecord(id, told));
+    }
+  }
+
+  fail(id: string, error: MpcError, state: FailedState): void {
+    const logged = this.find(id);
+    this.forget(id);
+    if (logged !== undefined)
+      this.#context.record(failureRecord(id, error, logged.hasBegun ? 'undecided' : state));
+  }
+
+  [Symbol.dispose](): void {
+    for (const id of [...this.#timers.keys()]) this.forget(id);
+  }
+
+  #mayBeUnneeded({ request, hasBegun }: UnfinishedRequest, state: 'done' | 'undecided'): boolean {
+    const { operation, quorum, receiver } = request;
+    if (hasBegun || !isOperation(operation) || operationOf(operation).choice === undefined) return false;
+    return quorum === undefined
+      ? state === 'done'
+      : receiver !== undefined || !quorum.includes(this.#context.self);
+  }
+}

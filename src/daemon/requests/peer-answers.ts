@@ -1,0 +1,234 @@
+/** What peers say about the requests of this party, and what happens to these requests when a peer comes or goes. */
+import { partiesOf } from '../../config/cluster.js';
+import { fromHex, toHex } from '../../core/bytes.js';
+import { invariant, MpcError, type PartyName } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
+import { toldOf } from '../../protocol/session/blame.js';
+import type { FinalEnd } from '../../storage/audit/begun-requests.js';
+import { type ControlBody, failureAt, MAX_REASON } from '../control-messages.js';
+import type { Announcer } from './announcer.js';
+import { ABSENT_MILLIS, type Chooser } from './chooser.js';
+import { BusyError } from './key-lock.js';
+import type { InitiatorContext, OwnRequest } from './own-request.js';
+import { rejected } from './request-errors.js';
+import { type Ending, type EndState, isEnd, stateAfter } from './states.js';
+import { failureRecord, holdersOf } from './validate-request.js';
+
+export class PeerAnswers {
+  readonly #context: InitiatorContext;
+  readonly #own: ReadonlyMap<string, OwnRequest>;
+  readonly #announcer: Announcer;
+  readonly #chooser: Chooser;
+  /** The timers that wait for lost peers: one for each, however often it is lost. */
+  readonly #absences = new Map<PartyName, Disposable>();
+
+  constructor(
+    context: InitiatorContext,
+    own: ReadonlyMap<string, OwnRequest>,
+    announcer: Announcer,
+    chooser: Chooser,
+  ) {
+    this.#context = context;
+    this.#own = own;
+    this.#announcer = announcer;
+    this.#chooser = chooser;
+  }
+
+  /** `peer` can be reached, and may not know of requests that were made in the meantime. */
+  linkUp(peer: PartyName): void {
+    this.#absences.get(peer)?.[Symbol.dispose]();
+    this.#absences.delete(peer);
+    for (const own of this.#own.values()) {
+      if (own.unrecalled?.has(peer)) this.#context.post(peer, 'recall', { id: own.id });
+      // The peer may be the one that can take the place of another.
+      for (const absent of own.peers) if (this.#isAway(absent)) this.#chooser.passOver(own, absent);
+      this.#chooser.consider(own);
+    }
+    this.#announcer.linkUp(peer);
+  }
+
+  /** `peer` has restarted or is gone. It has to approve again. */
+  lost(peer: PartyName, error: MpcError): void {
+    const asked = [...this.#own.values()].filter(({ canvass }) => canvass.asked.has(peer));
+    for (const own of asked) {
+      const { approvals, withheld } = own.canvass;
+      for (const peers of [own.told, approvals, own.awaited]) peers.delete(peer);
+      if (own.lasts && withheld.get(peer)?.by === undefined) withheld.delete(peer);
+      if (own.peers.includes(peer)) own.batch?.abort(error);
+    }
+    this.#announcer.lost(
+      peer,
+      asked.filter(({ canvass }) => !canvass.withheld.has(peer)),
+    );
+    for (const own of asked) this.#chooser.consider(own);
+    if (asked.length === 0 || this.#absences.has(peer)) return;
+    const timer = this.#context.clock.after(ABSENT_MILLIS, () => {
+      this.#absences.delete(peer);
+      if (!this.#context.isUp(peer)) for (const own of this.#own.values()) this.#chooser.passOver(own, peer);
+    });
+    this.#absences.set(peer, timer);
+  }
+
+  answer(from: PartyName, id: string, { approved, reason, quorum, byRules }: ControlBody<'answer'>): void {
+    const own = this.#own.get(id);
+    if (!own?.told.has(from) || own.canvass.withheld.has(from)) return;
+    const { approvals } = own.canvass;
+    const approval = quorum ?? 'any';
+    if (approved && String(approvals.get(from)) === String(approval)) return;
+    const said = reason === '' ? undefined : printable(reason, MAX_REASON);
+    if (approved) approvals.set(from, approval);
+    else this.#chooser.withhold(own, from, { error: rejected(from, said), by: byRules ? 'rules' : 'others' });
+    const { self: party, emit } = this.#context;
+    const decision = approved ? 'approved' : 'rejected';
+    for (const tell of [own.caller.emit, emit])
+      tell({ event: 'decision', party, id, peer: from, decision, reason: said });
+    this.#chooser.consider(own);
+  }
+
+  /** `from` has reserved the key for the request `id`, or says why not. */
+  reserved(from: PartyName, id: string, { turn, answer }: ControlBody<'reserved'>): void {
+    const own = this.#own.get(id);
+    if (own?.step !== 'reserving' || own.turn !== turn || !own.awaited.delete(from)) return;
+    if (answer === 'busy') own.batch?.abort(new BusyError(`another operation comes first at ${from}`));
+    if (answer === 'unknown') own.batch?.abort(unknown(from));
+    own.condition.changed();
+  }
+
+  /** An attempt has failed at `from`. */
+  failed(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
+    const own = this.#own.get(id);
+    if (own?.isRunning && attempt === own.number && own.peers.includes(from))
+      own.batch?.abort(failureAt(from, told));
+  }
+
+  /** The request `id` has ended at `from` for ever. */
+  withdrawn(from: PartyName, id: string, { end, reason }: ControlBody<'withdrawn'>): void {
+    const own = this.#own.get(id);
+    if (own === undefined || !(own.told.has(from) || own.unrecalled?.has(from))) return;
+    const ending = own.unrecalled?.has(from) ? endingAfterRecall(own, from, end) : undefined;
+    const why = printable(reason, MAX_REASON);
+    if (ending !== undefined) own.end(ending);
+    else if (end === 'expired' || end === 'refused' || end === 'rejected')
+      this.#chooser.withhold(own, from, {
+        error: rejected(from, why),
+        by: end === 'expired' ? 'time' : 'others',
+      });
+    else
+      this.#chooser.withhold(own, from, { error: failureAt(from, { code: 'PEER_LEFT', reason }), by: 'end' });
+    this.#chooser.consider(own);
+  }
+
+  /** The request `id` takes no room at `from` any more. */
+  ended(from: PartyName, id: string): void {
+    this.#announcer.ended(from, id);
+  }
+
+  /**
+   * Asks all holders whether a resumed request has ended there. The request does not begin before they have answered, or have
+   * stayed away for as long as a lost peer may.
+   */
+  recall(own: OwnRequest): void {
+    const { self, isUp, post, clock } = this.#context;
+    own.unrecalled = new Set(holdersOf(own.request, this.#context).filter((name) => name !== self));
+    for (const peer of own.unrecalled) if (isUp(peer)) post(peer, 'recall', { id: own.id });
+    own.timers.recall = clock.after(ABSENT_MILLIS, () => {
+      own.unrecalled = undefined;
+      for (const peer of own.peers) if (!isUp(peer)) this.#chooser.passOver(own, peer);
+      this.#chooser.consider(own);
+    });
+  }
+
+  /** `from` has told all that it knows of the end of the request `id`. */
+  recalled(from: PartyName, id: string): void {
+    const own = this.#own.get(id);
+    if (!own?.unrecalled?.delete(from) || own.unrecalled.size > 0) return;
+    own.stopTimer('recall');
+    own.unrecalled = undefined;
+    this.#chooser.consider(own);
+  }
+
+  /** These lasting requests are open at `from`, which may have missed their ends. */
+  pending(from: PartyName, { ids }: ControlBody<'pending'>): void {
+    const { self, audit, post } = this.#context;
+    for (const bytes of ids) {
+      const id = toHex(bytes);
+      // An open request is sent again, perhaps when it has been resumed. Its end goes to every holder.
+      if (audit.unfinished().has(id)) continue;
+      const end = audit.begun(self).endOf(id);
+      const state = end === undefined ? 'failed' : STATES[end];
+      post(from, 'end', { id: bytes, state, code: '', reason: `it ended while ${from} was away` });
+    }
+  }
+
+  /** Tells the peers that know of a request, or may know of it, that it has ended. */
+  tellEnd(own: OwnRequest, told: Omit<ControlBody<'end'>, 'id' | 'state'>): void {
+    const { post } = this.#context;
+    const { id, step: state } = own;
+    invariant(isEnd(state), 'peers were told the end of an open request');
+    const others = !own.lasts
+      ? []
+      : own.caller.isResumed
+        ? this.#peersUp()
+        : this.#peersUp().filter((peer) => own.canvass.asked.has(peer));
+    for (const peer of new Set([...own.told, ...others])) post(peer, 'end', { id, state, ...told });
+  }
+
+  /** Ends a lasting request that is open in the audit log only. */
+  giveUp(id: string, error: MpcError): void {
+    const { audit, record, post } = this.#context;
+    const logged = audit.unfinished().get(id);
+    if (logged === undefined) return;
+    const state = logged.hasBegun ? 'undecided' : stateAfter(error, undefined);
+    record(failureRecord(id, error, state));
+    const told = { id: fromHex(id)!, state, code: error.code, reason: toldOf(error, MAX_REASON) };
+    for (const peer of this.#peersUp()) post(peer, 'end', told);
+  }
+
+  #peersUp(): readonly PartyName[] {
+    const { self, cluster, isUp } = this.#context;
+    return partiesOf(cluster).filter((peer) => peer !== self && isUp(peer));
+  }
+
+  #isAway(peer: PartyName): boolean {
+    return !this.#context.isUp(peer) && !this.#absences.has(peer);
+  }
+}
+
+const STATES: Readonly<Record<FinalEnd, EndState>> = {
+  done: 'done',
+  signing: 'undecided',
+  refused: 'rejected',
+  rejected: 'rejected',
+  cancelled: 'cancelled',
+  expired: 'expired',
+  failed: 'failed',
+};
+
+/**
+ * What ends a resumed request when `peer` knows more of it than this party's folder does. A holder that has not heard of the end
+ * could otherwise carry the request out once more.
+ */
+function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalEnd): Ending | undefined {
+  const hint = `see the audit log of ${peer}; the state folder of ${request.from} may be an old copy`;
+  if (end === 'cancelled')
+    return {
+      error: new MpcError('INTERRUPTED', `${peer} says that the request was cancelled`, { hint }),
+      state: 'cancelled',
+    };
+  if (end !== 'done' && end !== 'signing') return undefined;
+  return request.operation.name === 'sign'
+    ? {
+        error: new MpcError('UNDECIDED', `${peer} says that the request may be signed already`, { hint }),
+        state: 'undecided',
+      }
+    : {
+        error: new MpcError('PEER_ABORTED', `${peer} says that the request was done`, { hint }),
+        state: 'failed',
+      };
+}
+
+const unknown = (peer: PartyName): MpcError =>
+  new MpcError('PEER_ABORTED', `${peer} does not take part in the request, or no longer`, {
+    culprits: [peer],
+    hint: `see the audit log of ${peer}`,
+  });

@@ -1,0 +1,173 @@
+/** The attempts that peers begin at their requests. Nothing begins that was not approved here, for the parties of that attempt. */
+import { equalBytes, toHex } from '../../core/bytes.js';
+import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
+import type { Presignature } from '../../protocol/presign.js';
+import { MAX_ITEMS } from '../../protocol/sign.js';
+import { type ControlBody, MAX_ATTEMPTS } from '../control-messages.js';
+import { BusyError } from './key-lock.js';
+import { Batch } from './open-request.js';
+import type { ParticipantContext, PeerRequest } from './peer-request.js';
+import { notBegunInTime, type PeerRequests } from './peer-requests.js';
+import { runOperation } from './run-operation.js';
+import { countSignatures, sessionKindOf, type ValidRequest, withParties } from './validate-request.js';
+
+export class PeerAttempts {
+  readonly #context: ParticipantContext;
+  readonly #requests: PeerRequests;
+  /** Called when a request waits again after an attempt. */
+  readonly #waits: (open: PeerRequest) => void;
+
+  constructor(context: ParticipantContext, requests: PeerRequests, waits: (open: PeerRequest) => void) {
+    this.#context = context;
+    this.#requests = requests;
+    this.#waits = waits;
+  }
+
+  /** The initiator of `id` needs a key alone: reports when this party's own operations on it are over. */
+  async reserve(
+    from: PartyName,
+    id: string,
+    { id: idBytes, turn, on }: ControlBody<'reserve'>,
+  ): Promise<void> {
+    const open = this.#requests.of(from, id);
+    const reply = (answer: ControlBody<'reserved'>['answer']): void =>
+      this.#context.post(from, 'reserved', { id: idBytes, turn, answer });
+    // Only what was approved here can hold others up.
+    if (!open?.isApproved) {
+      if (on) reply('unknown');
+      return;
+    }
+    if (!on) return this.release(open);
+    open.reservation = turn;
+    const { signal } = open.over;
+    const expired = (): void =>
+      open.batch?.abort(new BusyError(`${from} has kept the key from others for too long`));
+    try {
+      await open.condition.until(() => !open.isRunning, signal);
+      if (open.reservation === undefined || !this.#requests.has(open)) return;
+      await this.#context.locks.of(open.request.facts.key).reserve(id, from, signal, expired);
+      reply('reserved');
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!(error instanceof BusyError)) throw error;
+      reply('busy');
+    }
+  }
+
+  /** Ends the reservation for a request. An attempt that is still running keeps the key until its end. */
+  release(open: PeerRequest): void {
+    const { id, facts } = open.request;
+    open.reservation = undefined;
+    if (open.isApproved && !open.isRunning) this.#context.locks.of(facts.key).release(id);
+  }
+
+  /** Takes part in an attempt. Throws what keeps this party from it, or ends it. */
+  async run(
+    from: PartyName,
+    { requests, parties, exclusive, presignatures }: ControlBody<'begin'>,
+  ): Promise<void> {
+    const { locks, signal } = this.#context;
+    const batch = requests.map(({ id, attempt }) => this.#enter(from, toHex(id), attempt));
+    for (const open of batch) await open.condition.until(() => !open.isRunning, open.over.signal);
+    const valid = batch.map((open, i) => this.#approvedFor(open, requests[i]!.attempt, parties));
+    checkTogether(valid, exclusive);
+    const running = new Batch(batch, 'running', signal);
+    for (const [i, open] of batch.entries()) open.request = open.valid = valid[i]!;
+    const [{ id, facts }] = valid as [ValidRequest];
+    const lock = locks.of(facts.key);
+    try {
+      using _lock = exclusive ? await lock.exclusive(id, running.signal) : lock.join();
+      await runOperation(this.#context, valid, {
+        number: requests[0]!.attempt,
+        exclusive,
+        presignatures: this.#presignatures(valid, presignatures),
+        signal: running.signal,
+        released: () => running.released(),
+        done: (i) => batch[i]!.move('done'),
+      });
+      for (const open of batch) this.#requests.close(open, 'done');
+    } catch (cause) {
+      const error = asMpcError(cause);
+      // Whatever the initiator says later, its users must learn that somebody may have the signatures.
+      if (error.code === 'UNDECIDED') for (const open of batch) this.#requests.fail(open, error);
+      throw error;
+    } finally {
+      running[Symbol.dispose]();
+      for (const open of batch) this.#leave(open);
+    }
+  }
+
+  /** The approved request `id`, whose attempt of that number begins now. */
+  #enter(from: PartyName, id: string, number: number): PeerRequest {
+    const open = this.#requests.of(from, id);
+    if (!open?.isApproved) throw notApproved();
+    if (number <= open.number || open.attempts >= MAX_ATTEMPTS) throw tooLate();
+    open.number = number;
+    open.attempts += 1;
+    // For the initiator, the earlier attempt is over.
+    open.batch?.abort(new MpcError('PEER_ABORTED', 'the initiator has begun another attempt'));
+    return open;
+  }
+
+  /** The request for the parties of an attempt. Throws unless the attempt may still begin, and is approved for them. */
+  #approvedFor(open: PeerRequest, number: number, named?: readonly PartyName[]): ValidRequest {
+    const { self, clock } = this.#context;
+    const { valid, approval, request } = open;
+    if (number !== open.number || open.step !== 'waiting' || !this.#requests.has(open)) throw tooLate();
+    // Timers stand still while a machine is suspended.
+    if (clock.now() >= open.until) throw notBegunInTime(request.from);
+    if (approval === undefined) throw notApproved();
+    invariant(valid !== undefined, 'a request was approved before it was read');
+    const parties = named ?? valid.participants.parties;
+    if (!parties.includes(self) || (approval !== 'any' && approval.join() !== parties.join()))
+      throw new MpcError('DISAGREEMENT', `the request is not approved here for ${parties.join(', ')}`);
+    return withParties(this.#context, valid, parties);
+  }
+
+  /** An attempt at the request is over. */
+  #leave(open: PeerRequest): void {
+    const { id, facts } = open.request;
+    this.#context.locks.of(facts.key).release(id);
+    open.condition.changed();
+    if (open.ending !== undefined) this.#requests.end(open, open.ending);
+    else if (open.step === 'waiting') this.#waits(open);
+  }
+
+  /** This party's parts of the presignatures that the initiator has named. */
+  #presignatures(requests: readonly ValidRequest[], names: readonly Uint8Array[]): Presignature[] {
+    const [{ from, operation, content }] = requests as [ValidRequest];
+    if (names.length > 0 && names.length !== countSignatures(requests))
+      throw new MpcError('DISAGREEMENT', 'every signature needs one presignature');
+    const wanted = operation.presignatures?.(content);
+    const taken = names.map((name) => this.#context.pool.takeHeld(from, name));
+    const presignatures = taken.filter((presignature) => presignature !== undefined);
+    const fit = presignatures.every(
+      ({ binding: { keyId, quorum } }) =>
+        wanted !== undefined && equalBytes(keyId, wanted.keyId) && quorum.join() === wanted.quorum.join(),
+    );
+    if (fit && presignatures.length === names.length) return presignatures;
+    for (const presignature of presignatures) presignature[Symbol.dispose]();
+    throw new MpcError(
+      'DISAGREEMENT',
+      fit ? 'a presignature is not here any more' : 'a presignature is of another key or quorum',
+    );
+  }
+}
+
+/** Throws unless one session can serve these requests. */
+function checkTogether(requests: readonly ValidRequest[], exclusive: boolean): void {
+  const [{ operation }] = requests as [ValidRequest];
+  if (!exclusive && operation.exclusive)
+    throw new MpcError('DISAGREEMENT', `${operation.name} needs the key alone`);
+  const isEachOnce = new Set(requests.map(({ id }) => id)).size === requests.length;
+  if (!isEachOnce || new Set(requests.map(sessionKindOf)).size > 1 || countSignatures(requests) > MAX_ITEMS)
+    throw new MpcError('DISAGREEMENT', 'no session can serve all of these requests');
+}
+
+const notApproved = (): MpcError => new MpcError('DISAGREEMENT', 'the request is not approved here');
+
+const tooLate = (): MpcError =>
+  new MpcError(
+    'DISAGREEMENT',
+    'this attempt is too late: the request has ended, is signed, or has a later attempt',
+  );

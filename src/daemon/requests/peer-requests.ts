@@ -1,0 +1,211 @@
+/** The open requests of peers, from their first record to their last. */
+import { Condition } from '../../core/condition.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
+import type { AuditEvent } from '../../storage/audit/record.js';
+import { type ControlBody, hasRoom, type Load, MAX_REASON } from '../control-messages.js';
+import { at, expiryOf } from './open-request.js';
+import { PeerPacing } from './peer-pacing.js';
+import { type ParticipantContext, PeerRequest } from './peer-request.js';
+import { type Ending, type EndState, stateAfter } from './states.js';
+import { type AnyRequest, failureRecord, requestEvent, requestedRecord } from './validate-request.js';
+
+export class PeerRequests {
+  readonly pacing: PeerPacing;
+  readonly #context: ParticipantContext;
+  readonly #open = new Map<string, PeerRequest>();
+  readonly #loads = new Map<PartyName, Load>();
+  /** Requests that count in these loads. One that is ending takes no room. */
+  readonly #counted = new Set<PeerRequest>();
+  readonly #condition = new Condition();
+
+  constructor(context: ParticipantContext) {
+    this.#context = context;
+    this.pacing = new PeerPacing(context.clock);
+  }
+
+  list(): readonly PeerRequest[] {
+    return [...this.#open.values()];
+  }
+
+  find(id: string): PeerRequest | undefined {
+    return this.#open.get(id);
+  }
+
+  /** The open request `id`, if `from` has asked for it. */
+  of(from: PartyName, id: string): PeerRequest | undefined {
+    const open = this.#open.get(id);
+    return open?.request.from === from ? open : undefined;
+  }
+
+  /** Whether the request is on the list. */
+  has(open: PeerRequest): boolean {
+    return this.#open.get(open.request.id) === open;
+  }
+
+  /** Opens a request. Undefined when its initiator has too many open. */
+  add(request: AnyRequest, isToAll: boolean): PeerRequest | undefined {
+    const { clock, policyApprovals } = this.#context;
+    const { id, from, bytes, operation } = request;
+    const load = this.#loads.get(from) ?? { count: 0, bytes: 0 };
+    if (!hasRoom(load, bytes)) return undefined;
+    const until = expiryOf(request, this.#context);
+    const open = new PeerRequest(
+      request,
+      isToAll,
+      clock.now(),
+      new Date(until),
+      policyApprovals.open(id, operation.name),
+    );
+    open.expiry = at(clock, until, () => this.#expire(open));
+    this.#open.set(id, open);
+    this.#loads.set(from, load);
+    this.#counted.add(open);
+    load.count += 1;
+    load.bytes += bytes;
+    return open;
+  }
+
+  /** Puts the request in the audit log, unless it is there. */
+  record(open: PeerRequest): void {
+    const { audit, record, emit, self } = this.#context;
+    if (open.step !== 'received') return;
+    if (!audit.unfinished().has(open.request.id)) record(requestedRecord(open.request));
+    open.move('deciding');
+    if (open.lasts) this.keep(open);
+    emit(requestEvent(self, open.request));
+  }
+
+  /** From now on the request outlives the daemons. */
+  keep(open: PeerRequest): void {
+    const { audit, record } = this.#context;
+    const { id } = open.request;
+    open.lasts = true;
+    if (audit.unfinished().get(id)?.lasts === false) record({ event: 'lasting', id });
+  }
+
+  /** Ends the request, and what runs of it. */
+  end(open: PeerRequest, ending: Ending): void {
+    this.#uncount(open);
+    open.end(ending);
+    this.settle(open);
+  }
+
+  /** Ends the request, but lets a running attempt finish. */
+  endAfterAttempt(open: PeerRequest, ending: Ending): void {
+    open.endAfterAttempt(ending);
+    this.settle(open);
+  }
+
+  /** Records the end of a request that is to end, once nothing of it runs. */
+  settle(open: PeerRequest): void {
+    const { ending, told, request } = open;
+    if (ending === undefined || open.isRunning || !this.has(open)) return;
+    const isLogged = this.#context.audit.unfinished().has(request.id);
+    // Only a daemon has stopped. The next one goes on.
+    if (!isLogged || (open.lasts && ending.state === undefined)) this.remove(open);
+    else if (told !== undefined && !open.isReleased && this.#wasNotNeeded(open, told))
+      this.close(open, told.state, unneededRecord(request.id, told));
+    else this.fail(open, ending.error);
+  }
+
+  /** Records that the request has ended without a result. */
+  fail(open: PeerRequest, error: MpcError): void {
+    const { ending, isReleased, request } = open;
+    if (!this.has(open)) return;
+    const after = stateAfter(error, ending);
+    // Without this party's share, its quorum has no signature.
+    const state = after === 'undecided' && !isReleased ? 'failed' : after;
+    const isFinal = state === 'undecided' || ending?.state !== undefined;
+    this.close(open, state, failureRecord(request.id, error, isFinal ? state : undefined), error);
+  }
+
+  /** Ends the request in `state`, with `event` as its last record unless the log has that already. */
+  close(open: PeerRequest, state: EndState, event?: AuditEvent, error?: MpcError): void {
+    const { record, emit, self: party } = this.#context;
+    const { id, from, operation } = open.request;
+    const done = state === 'done';
+    if (!open.hasEnded) open.move(state);
+    if (event !== undefined) record(event);
+    // The initiator's word alone must not count as a success.
+    if (done && open.isApproved) this.pacing.succeeded(open.request);
+    else if (!done) this.pacing.failed(open.request);
+    this.remove(open);
+    const failure = error && { code: error.code, reason: printable(error.message, MAX_REASON) };
+    emit({ event: 'request-ended', party, id, from, operation: operation.name, done, state, ...failure });
+  }
+
+  /** Takes the request from the list, and records nothing. */
+  remove(open: PeerRequest): void {
+    const { id, facts, from } = open.request;
+    this.#open.delete(id);
+    this.#uncount(open);
+    open.decisions[Symbol.dispose]();
+    open.expiry?.[Symbol.dispose]();
+    if (open.isApproved) this.#context.locks.of(facts.key).release(id, open.state === 'done');
+    open.condition.changed();
+    this.#condition.changed();
+    if (open.told !== undefined) this.#context.post(from, 'ended', { id: open.id });
+  }
+
+  /** Resolves when no request is left. Rejects with the signal's reason. */
+  settled(signal: AbortSignal): Promise<void> {
+    return this.#condition.until(() => this.#open.size === 0, signal);
+  }
+
+  /** Whether the initiator's word can be true that others have carried out the request, or have given out their shares. */
+  #wasNotNeeded({ request, valid }: PeerRequest, { state, parties }: ControlBody<'end'>): boolean {
+    const { self } = this.#context;
+    const { operation, facts } = request;
+    if ((state !== 'done' && state !== 'undecided') || operation.choice === undefined) return false;
+    if (facts.quorum === undefined) return state === 'done';
+    const signers =
+      facts.receiver === undefined ? (valid?.participants.parties ?? facts.quorum) : (parties ?? []);
+    return !signers.includes(self);
+  }
+
+  #expire(open: PeerRequest): void {
+    const { from } = open.request;
+    const { post } = this.#context;
+    const reason = open.isApproved
+      ? 'its approval has expired'
+      : 'nobody has decided before the request expired there';
+    if (!open.isRunning && open.ending === undefined)
+      post(from, 'withdrawn', { id: open.id, end: 'expired', reason });
+    const error = open.isApproved
+      ? notBegunInTime(from)
+      : new MpcError('TIMEOUT', 'nobody has decided in time');
+    this.endAfterAttempt(open, { error, state: 'expired' });
+  }
+
+  #uncount(open: PeerRequest): void {
+    if (!this.#counted.delete(open)) return;
+    const load = this.#loads.get(open.request.from)!;
+    load.count -= 1;
+    load.bytes -= open.request.bytes;
+  }
+}
+
+/** The last record of a holder that was asked, and was not needed. */
+export const unneededRecord = (
+  id: string,
+  { state, reason }: Pick<ControlBody<'end'>, 'state' | 'reason'>,
+): AuditEvent =>
+  state === 'done'
+    ? { event: 'done', id, unneeded: true }
+    : { event: 'undecided', id, reason: printable(reason, MAX_REASON), unneeded: true };
+
+/** The end of a request as its initiator tells it. */
+export const toldEnding = (from: PartyName, { state, reason }: ControlBody<'end'>): Ending => ({
+  state,
+  error: new MpcError(
+    'PEER_ABORTED',
+    state === 'done'
+      ? `${from} has ended the request as done`
+      : `${from} gave the request up: ${printable(reason, MAX_REASON)}`,
+    { culprits: [from] },
+  ),
+});
+
+export const notBegunInTime = (initiator: PartyName): MpcError =>
+  new MpcError('TIMEOUT', `${initiator} has not begun the request in time`, { culprits: [initiator] });

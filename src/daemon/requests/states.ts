@@ -1,0 +1,60 @@
+/** The states of a request. One table of transitions serves the initiator and the participants. */
+import type { MpcError } from '../../core/errors.js';
+import { FAILED_STATES } from '../../storage/audit/record.js';
+
+/** The ends of a request. `undecided`: a share of the signature has left, and the request is not known to be done. */
+export const END_STATES = ['done', ...FAILED_STATES, 'undecided'] as const;
+export const REQUEST_STATES = ['waiting', 'running', ...END_STATES] as const;
+
+export type EndState = (typeof END_STATES)[number];
+export type FailedState = (typeof FAILED_STATES)[number];
+export type RequestState = (typeof REQUEST_STATES)[number];
+
+/**
+ * The states, and the finer steps that only the daemon sees:
+ *
+ * - `received`: a peer's request is not in the audit log yet;
+ * - `deciding`: a peer's request is before this party's operator, program or policy;
+ * - `reserving`: the participants reserve the key;
+ * - `released`: this party's share of the signature may have left. No other attempt follows.
+ */
+export type Step = RequestState | 'received' | 'deciding' | 'reserving' | 'released';
+
+const TABLE: Readonly<Record<Step, { readonly state: RequestState; readonly next: readonly Step[] }>> = {
+  received: { state: 'waiting', next: ['deciding', ...END_STATES] },
+  deciding: { state: 'waiting', next: ['waiting', ...END_STATES] },
+  waiting: { state: 'waiting', next: ['deciding', 'reserving', 'running', ...END_STATES] },
+  reserving: { state: 'waiting', next: ['waiting', ...END_STATES] },
+  running: { state: 'running', next: ['waiting', 'released', ...END_STATES] },
+  released: { state: 'running', next: END_STATES },
+  done: { state: 'done', next: [] },
+  rejected: { state: 'rejected', next: [] },
+  cancelled: { state: 'cancelled', next: [] },
+  expired: { state: 'expired', next: [] },
+  failed: { state: 'failed', next: [] },
+  undecided: { state: 'undecided', next: [] },
+};
+
+export const stateAt = (step: Step): RequestState => TABLE[step].state;
+export const mayFollow = (step: Step, next: Step): boolean => TABLE[step].next.includes(next);
+export const isEnd = (step: Step): step is EndState => TABLE[step].next.length === 0;
+
+/** Why a request is to end. */
+export interface Ending {
+  readonly error: MpcError;
+  /** Missing where only a daemon stops or is lost. A lasting request then stays open in the audit log. */
+  readonly state?: EndState | undefined;
+}
+
+/** The state of a request that ends with `error`, after `ending` if something has asked for its end. */
+export function stateAfter({ code }: MpcError, ending: Ending | undefined): Exclude<EndState, 'done'> {
+  if (code === 'UNDECIDED') return 'undecided';
+  if (ending?.state !== undefined && ending.state !== 'done') return ending.state;
+  return code === 'REJECTED' ? 'rejected' : 'failed';
+}
+
+/** The end that a caller brings about with `error`. A caller's own time limit counts as an expiry. */
+export const byCaller = (error: MpcError): Ending => ({
+  error,
+  state: error.code === 'TIMEOUT' ? 'expired' : error.code === 'UNREACHABLE' ? 'failed' : 'cancelled',
+});
