@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
     'a compaction drops values whose successors are not durable',
     FILES,
     ['this.sync(); this.#guarded(() => { staged', 'this.#guarded(() => { staged'],
-    'a power cut before or after',
+    'a compaction drops no value',
   ),
   crashed('two frames can be torn', FILES, ['this.#file?.sync();', ''], 'a power cut before or after'),
   ordered(

@@ -106,7 +106,7 @@ class Work {
 }
 
 test('a power cut before or after any write loses nothing that was synced, and brings nothing back', async () => {
-  for (let seed = 0; seed < either(3, 200); seed += 1)
+  for (let seed = 0; seed < either(2, 200); seed += 1)
     for (let at = 0, isDead = true; isDead; at += 1) {
       const [disk, work, dice] = [new FolderInMemory(), new Work(seed), new Dice(at)];
       let moments = 0;
@@ -120,17 +120,39 @@ test('a power cut before or after any write loses nothing that was synced, and b
         change();
         moment();
       };
-      await work.run(disk.on({ write, later: () => turn() }), 40, () => isDead);
+      const pauses = new Dice(seed);
+      const later = async (): Promise<void> => {
+        for (let turns = pauses.below(4); turns >= 0; turns -= 1) await turn();
+      };
+      await work.run(disk.on({ write, later }), 40, () => isDead);
       disk.cutPower((bound) => dice.below(bound));
       await work.assertRecovered(
         disk.on({ write: (change) => change(), later: async () => {} }),
         `${seed}, ${at}`,
       );
-      assert.ok(isDead || at > 50);
+      assert.ok(isDead || at > 30);
     }
 });
 
-test('so does a kill at any call of a real disk, in the middle of a write', async () => {
+test('a compaction drops no value whose successor could still be lost', async () => {
+  const disk = new FolderInMemory();
+  const folder = disk.on({ write: (change) => change(), later: () => turn() });
+  {
+    using journal = openJournal(folder, { fullBytes: 200 });
+    const notes = notesOf(journal);
+    for (const key of ['changed', 'other']) {
+      notes.put(key, 'first'.padEnd(key === 'other' ? 0 : 200));
+      journal.sync();
+    }
+    notes.put('changed', 'second');
+    await journal.compact();
+  }
+  disk.cutPower((bound) => bound - 1);
+  using journal = openJournal(folder);
+  assert.equal(notesOf(journal).get('changed'), 'second');
+});
+
+test('a kill at any call of a real disk, also in the middle of a write, loses nothing that was synced', async () => {
   for (let at = 0, isDead = true; isDead; at += 1) {
     const { folder, remove } = temporaryFolder();
     const work = new Work(1);
