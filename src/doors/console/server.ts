@@ -34,7 +34,8 @@ const MAX_BODY_BYTES = 16 * 1024;
 const MAX_STRANGERS = 256;
 const STRANGER_MILLIS = 30_000;
 
-const viewSchema = z.object({
+const querySchema = z.strictObject({
+  seen: z.string().optional(),
   page: z.coerce.number().int().min(1).default(1),
   find: z.string().max(100).default(''),
 });
@@ -117,10 +118,8 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
     }
   });
   app.get('/state', async (call) => {
-    const view = parse(viewSchema, { ...call.req.query() });
-    const state = await news.after(Number(call.req.query('seen')), view, call.req.raw.signal, () =>
-      checkSession(call),
-    );
+    const { seen, ...view } = parse(querySchema, { ...call.req.query() });
+    const state = await news.after(Number(seen), view, call.req.raw.signal, () => checkSession(call));
     return call.body(state, 200, JSON_TYPE);
   });
   app.get('/requests/:id', async (call) =>
