@@ -7,11 +7,10 @@ import type { Daemon } from '../daemon.js';
 export function rememberDecision(event: AuditEvent, context: DaemonContext, daemon: Daemon): void {
   if (event.event !== 'approval' && event.event !== 'rejection') return;
   const { id, person, decision, reason } = event;
-  const own = daemon.initiator.list().find(({ request }) => request.id === id)?.request;
-  const other = daemon.participant.list().find(({ request }) => request.id === id);
-  const read = own ?? other?.valid;
+  const read = daemon.initiator.find(id)?.request ?? daemon.participant.find(id)?.valid;
   if (read !== undefined) context.kept.keep(read);
-  const messages = event.event === 'rejection' ? event : (own ?? other?.request)?.facts;
+  // After a restart only the log may have the request.
+  const messages = event.event === 'rejection' ? event : context.audit.unfinished().get(id)?.request;
   if (decision === 'rejected' && messages !== undefined)
     context.earlierRejections.add(messages, { id, person, time: context.clock.now().toISOString(), reason });
 }
