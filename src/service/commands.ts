@@ -83,9 +83,10 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     party: self,
     clients: clients.describe(),
   }),
-  'add-client'({ context: { self }, clients }, order) {
+  'add-client'({ context: { self, record }, clients }, order) {
     const client = clients.add(order);
-    const { name, accessKeyId, webhook } = client;
+    const { name, accessKeyId, webhook, keys, kinds, may } = client;
+    record({ event: 'client-added', client: name, keys: keys.map(printId), kinds, may });
     return {
       event: 'client-added',
       party: self,
@@ -95,8 +96,9 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
       webhookSecret: webhook ? webhookSecretText(webhook) : undefined,
     };
   },
-  'remove-client'({ context: { self }, clients }, { name }) {
+  'remove-client'({ context: { self, record }, clients }, { name }) {
     clients.remove(name);
+    record({ event: 'client-removed', client: name });
     return { event: 'client-removed', party: self, name };
   },
   approve({ context: { self }, daemon, approvals }, { id }, { client }) {

@@ -121,6 +121,25 @@ test('approve, reject: a request is named by its whole id, since an attacker can
   }
 });
 
+test('add-client, remove-client: the log on the disk has both before the answer, without the secret', async () => {
+  const lastRecord = () => {
+    const log = readFileSync(join(daemons.homes.folderOf('alice'), AUDIT_FILE), 'utf8');
+    const {
+      n: _n,
+      time: _time,
+      previous: _previous,
+      hash: _hash,
+      ...event
+    } = JSON.parse(log.trimEnd().split('\n').at(-1)!);
+    return event;
+  };
+  const rights = { keys: [key.keyId], kinds: ['bytes'], may: ['sign'] };
+  await carryOut('add-client', { name: 'shop', ...rights });
+  assert.deepEqual(lastRecord(), { event: 'client-added', client: 'shop', ...rights });
+  await carryOut('remove-client', { name: 'shop' });
+  assert.deepEqual(lastRecord(), { event: 'client-removed', client: 'shop' });
+});
+
 test('reject: the reason is told', async () => {
   const id = 'ab'.repeat(32);
   const decided = approvals.wait(

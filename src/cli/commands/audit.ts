@@ -14,6 +14,7 @@ const VERIFY_EXAMPLES = `  $ ecdsa-mpc audit verify --self alice
     Records:     1204
     Requests:    240
     Signatures:  231
+    Approved:    231 by the rule "payments"
     Head:        1204 9f86…08
   ✓ The log is sound
   $ ecdsa-mpc audit verify --self alice --contains 9f86…08      a head that was noted before
@@ -59,7 +60,8 @@ function verifyCommand(context: CommandContext): Command {
     .description(
       'Check audit logs: no record was changed, removed, added or moved, and each request was approved ' +
         'before it was signed, and signed at most once. Approvals that people gave with their passkeys are ' +
-        'verified again, and must be enough for the rule of the approval policy. Somebody who can write to a ' +
+        'verified again: they must be for the recorded messages, and enough for a rule of the approval policy ' +
+        'that allows the request. Somebody who can write to a ' +
         'log can rewrite the whole log or cut off its end: note the head that this command prints, and give it ' +
         'with --contains later. The logs of several parties must also agree on every request, and hold every ' +
         'request in which their parties took part. The exit status is 2 if something was changed or ' +

@@ -67,6 +67,8 @@ export interface DaemonSettings {
   readonly warned?: (reason: string) => void;
   /** An approval policy to install. Where there is one, it decides in place of `approval`. */
   readonly policy?: string;
+  /** Whether the audit log records notes and facts. */
+  readonly facts?: boolean;
   /** Default: refreshed shares are backed up nowhere. */
   readonly backup?: BackupPlace;
 }
@@ -118,7 +120,8 @@ export class Daemons {
       warn: ({ message }) => settings.warned?.(message),
     });
     const audit = AuditLog.open(homes.folderOf(self), self);
-    audit.append({ event: 'opened', party: self, version: '0.0.0', format: FORMAT_VERSION });
+    const { facts = false } = settings;
+    audit.append({ event: 'opened', party: self, version: '0.0.0', format: FORMAT_VERSION, facts });
     for (const ended of cutOff(self, audit.unfinished())) audit.append(ended);
     audit.sync();
     const end = new AbortController();
@@ -141,7 +144,13 @@ export class Daemons {
       store: keystore,
       folder: folderOnDisk(homes.folderOf(self)),
       recorder: new Recorder({ log: audit, journal, fatal, pause: () => turn() }),
-      settings: { presignatures, requestTimeoutMillis, keepResultsMillis, backup: settings.backup },
+      settings: {
+        presignatures,
+        requestTimeoutMillis,
+        keepResultsMillis,
+        backup: settings.backup,
+        audit: { facts },
+      },
       operationMillis: 90_000,
       peers: {
         cluster: session.cluster,

@@ -1,0 +1,82 @@
+/** Facts in the audit log are exact and bounded, and many open requests do not make its files roll over. */
+import assert from 'node:assert/strict';
+import { mkdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import fc from 'fast-check';
+import { asciiJson } from '#src/core/untrusted.js';
+import { boundedFacts, MAX_FACT_BYTES, type MessageFacts } from '#src/storage/audit/facts.js';
+import { AUDIT_FILE, AuditLog, auditFiles } from '#src/storage/audit/log.js';
+import { type AuditEventOf, readRecord } from '#src/storage/audit/record.js';
+import { hashOfContent } from '#src/storage/audit/request-id.js';
+import { asksToSign, opened, requestId, writeLog } from '../../support/storage/audit-logs.js';
+import { temporaryFolder } from '../../support/storage/stored-keys.js';
+
+const { folder, remove } = temporaryFolder();
+after(remove);
+
+function newFolder(name: string): string {
+  mkdirSync(join(folder, name), { mode: 0o700 });
+  return join(folder, name);
+}
+
+const countOf = (all: readonly MessageFacts[]): number =>
+  all.flatMap((facts) => Object.values(facts).flat()).length;
+
+test('of many payees the first are recorded, with the amount, a count and a hash', () => {
+  const to = Array.from({ length: 1000 }, (_, n) => `bc1q${String(n).padStart(38, '0')}`);
+  const all = [{ to, asset: 'BTC', amount: '21' }];
+  const { facts, omitted, factsHash } = boundedFacts(all);
+  assert.deepEqual(facts, [{ asset: 'BTC', amount: '21', to: to.slice(0, 90) }]);
+  assert.deepEqual([omitted, factsHash], [910, hashOfContent(JSON.stringify(all))]);
+});
+
+test('facts take at most 4 KiB, and what is left out is counted', () => {
+  const text = fc.string({ unit: 'binary', maxLength: 40, size: 'max' });
+  const message = fc.record({ subject: text, days: fc.nat(), names: fc.array(text, { minLength: 1 }) });
+  fc.assert(
+    fc.property(fc.array(message, { maxLength: 12 }), (all) => {
+      const { facts, omitted = 0 } = boundedFacts(all);
+      assert.ok(asciiJson(facts).length <= MAX_FACT_BYTES);
+      assert.deepEqual([facts.length, countOf(facts) + omitted], [all.length, countOf(all)]);
+      assert.equal(omitted === 0, asciiJson(all).length <= MAX_FACT_BYTES);
+    }),
+  );
+});
+
+test('a note and facts are read back exactly, from a line of printable ASCII', () => {
+  const odd = 'a\u202e\u0430\n\u001b[2J\u009b"\\u0041\u{1f600}';
+  const read: AuditEventOf<'facts'> = {
+    event: 'facts',
+    id: requestId(1),
+    note: odd,
+    facts: [{ names: [odd], ca: true }],
+  };
+  const line = writeLog(newFolder('odd'), 'alice', [opened('alice'), asksToSign(1), read]).at(-1)!;
+  assert.match(line, /^[ -~]+$/);
+  const record = readRecord(Buffer.from(line));
+  assert.deepEqual(record, { ...(record as object), ...read });
+});
+
+test('a file that takes over more than a full one goes on until as much has been added', () => {
+  const OPEN = 18;
+  const path = newFolder('many');
+  const read = (n: number): AuditEventOf<'facts'> => ({
+    event: 'facts',
+    id: requestId(n),
+    facts: [{ subject: 'x'.repeat(1_000_000) }],
+  });
+  const waiting = Array.from({ length: OPEN }, (_, n) => [asksToSign(n), read(n)]).flat();
+  writeLog(path, 'alice', [opened('alice'), ...waiting], Number.POSITIVE_INFINITY);
+  writeLog(path, 'alice', [opened('alice')]);
+  const { size } = statSync(join(path, AUDIT_FILE));
+  assert.ok(size > 16 * 1024 * 1024);
+  using log = AuditLog.open(path, 'alice', 1);
+  assert.deepEqual(
+    [log.unfinished().size, log.unfinished().get(requestId(7))?.read?.facts],
+    [OPEN, read(7).facts],
+  );
+  assert.ok(log.newest.length <= 2);
+  for (let n = 0; n < 3; n++) log.append(read(n));
+  assert.equal(auditFiles(path).length, 2);
+});
