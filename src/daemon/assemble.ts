@@ -22,6 +22,7 @@ import { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
 import { KeyLocks } from './requests/key-lock.js';
 import { RunningOperations } from './requests/running-operations.js';
+import { StoredShares } from './requests/stored-shares.js';
 
 /** The links of a party to its peers, and its sessions with them. */
 export interface Peers
@@ -61,9 +62,12 @@ export interface Assembled {
 export function assemble(parts: DaemonParts): Assembled {
   const { self, store, settings, peers, audit, recorder, emit, signal, clock, random } = parts;
   let assembled: Assembled | undefined;
+  const synced = (): Promise<void> => recorder.synced();
+  const shares = new StoredShares({ self, journal: parts.journal, audit, synced, clock });
   const record = (event: AuditEvent): void => {
     recorder.record(event);
     if (assembled !== undefined) rememberDecision(event, assembled.context, assembled.daemon);
+    shares.recorded(event);
     parts.recorded?.();
   };
   const sync = (): void => recorder.sync();
@@ -103,7 +107,8 @@ export function assemble(parts: DaemonParts): Assembled {
     compute: peers.compute,
     isUp: peers.isUp,
     fingerprintOf: peers.fingerprintOf,
-    synced: () => recorder.synced(),
+    shares,
+    synced,
     post(to, subject, body) {
       const encoded = encodeControl(subject, body);
       // All records are on the disk before a message leaves. A failed message is reported as the loss of its receiver.

@@ -19,6 +19,7 @@ import type { PresignaturePool } from './presignatures/pool.js';
 import type { Recording } from './recorder.js';
 import type { KeyLocks } from './requests/key-lock.js';
 import type { RunningOperations } from './requests/running-operations.js';
+import type { StoredShares } from './requests/stored-shares.js';
 
 export interface DaemonContext extends Recording {
   readonly self: PartyName;
@@ -30,6 +31,8 @@ export interface DaemonContext extends Recording {
   readonly journal: Pick<Journal, 'shelf'>;
   readonly keys: KeyRing;
   readonly locks: KeyLocks;
+  /** This party's shares of the signatures of lasting requests. */
+  readonly shares: StoredShares;
   readonly pool: PresignaturePool;
   readonly running: RunningOperations;
   readonly compute: Compute;

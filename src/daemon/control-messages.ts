@@ -54,7 +54,7 @@ export const leavesRoom = (own: Load, open: Load, bytes: number): boolean =>
 /** Most requests that one `pending` names. */
 export const MAX_PENDING = 1_000;
 
-/** Most attempts at one request. Each has ended before this party gave out its share of a signature. */
+/** Most attempts at one request. */
 export const MAX_ATTEMPTS = 64;
 
 export const MAX_REASON = 300;
@@ -152,7 +152,11 @@ export const CONTROL_SCHEMAS = {
     parties: partiesField.exactOptional(),
     exclusive: z.boolean(),
     presignatures: z.array(bytesField(32)).max(MAX_ITEMS),
+    /** The session finishes an earlier attempt at one request, with the shares that all signers have stored in it. */
+    again: z.literal(true).exactOptional(),
   }),
+  /** The sender has given its one share for this lasting request, in the attempt with this first presignature. It can send it again. */
+  given: z.strictObject({ id, presignature: bytesField(32) }),
   /** The sender could not begin, or not finish, an attempt; of several requests, the first is named. */
   failed: z.strictObject({ id, attempt: z.int().min(0), code, reason }),
   /** Start nothing new on the key of this request, and report when your own operations on it are over. Or go on. */

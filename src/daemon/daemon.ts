@@ -189,6 +189,8 @@ export class Daemon implements Disposable {
         return this.initiator.answers.recalled(from, toHex(body.id));
       case 'withdrawn':
         return this.initiator.answers.withdrawn(from, toHex(body.id), body);
+      case 'given':
+        return this.initiator.given(from, toHex(body.id), body.presignature);
       case 'pending':
         return this.initiator.answers.pending(from, body);
       case 'rejection':

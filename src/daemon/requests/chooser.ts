@@ -71,18 +71,44 @@ export class Chooser {
   /** `peer` has not come back in time: proposes parties without it, if there are such. */
   passOver(own: OwnRequest, peer: PartyName): void {
     if (own.isApproved || !own.peers.includes(peer) || own.ending !== undefined) return;
-    const other = own.canvass.among(this.#context.isUp);
+    const other = this.withoutCutOff(own);
     if (other === undefined) return;
+    // The share stays stored until the next attempt stores one, in case the peer is back by then.
+    own.cutOff = undefined;
+    own.share = 'none';
     this.#failed(peer);
     this.#propose(own, other);
     this.consider(own);
+  }
+
+  /** The request for parties that are up and can make a share. The signers of an attempt that was cut off may have given theirs. */
+  withoutCutOff({ canvass, cutOff, isReleased, self }: OwnRequest): ValidRequest | undefined {
+    const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
+    return isReleased
+      ? undefined
+      : canvass.among((peer) => this.#context.isUp(peer) && !signers.includes(peer));
+  }
+
+  /** Has the parties of `request` finish their attempt, which was cut off. */
+  finish(own: OwnRequest, request: ValidRequest): void {
+    const { canvass } = own;
+    own.cutOff = request;
+    if (canvass.proposal.facts.quorum?.join() !== request.facts.quorum?.join()) this.#propose(own, request);
+    this.consider(own);
+  }
+
+  /** Gives up the attempt that was cut off. This party's share of it has not left, and is erased. */
+  giveUpCutOff(own: OwnRequest): void {
+    this.#context.shares.giveUp(own.request.id);
+    own.cutOff = undefined;
+    own.share = 'none';
   }
 
   /** Looks at the answers again. The parties of an attempt stay until the attempt is over. */
   consider(own: OwnRequest, isLate = false): void {
     if (own.step !== 'waiting' || own.ending !== undefined) return;
     const before = own.chosen;
-    if (before !== undefined && own.canvass.isApproved(before)) return;
+    if (before !== undefined && (own.cutOff ?? before) === before && own.canvass.isApproved(before)) return;
     own.chosen = undefined;
     if (this.#hasProposal(own)) own.chosen = this.#choose(own, isLate);
     if (own.chosen === before) return;
@@ -107,6 +133,7 @@ export class Chooser {
     const { self, isUp, clock } = this.#context;
     const { canvass, peers } = own;
     if (!canvass.approvals.has(self) || own.unrecalled !== undefined) return undefined;
+    if (own.cutOff !== undefined) return canvass.isApproved(own.cutOff) ? own.cutOff : undefined;
     const proposed = canvass.isApproved(canvass.proposal) ? canvass.proposal : undefined;
     const areUp = peers.every(isUp);
     if (proposed !== undefined && areUp) return proposed;
@@ -126,6 +153,11 @@ export class Chooser {
     const { canvass } = own;
     const { obstacle } = canvass;
     if (obstacle === undefined) return true;
+    if (own.share === 'given') {
+      own.end({ error: obstacle.error, state: 'undecided' });
+      return false;
+    }
+    if (own.cutOff !== undefined) this.giveUpCutOff(own);
     // A lasting request outlives failures. After a refusal it waits only for parties that may be restarting.
     const later = own.lasts ? canvass.among(() => true) : undefined;
     const other = canvass.among(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);

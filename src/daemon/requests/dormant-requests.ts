@@ -12,7 +12,7 @@ import { toldEnding, unneededRecord } from './peer-requests.js';
 import type { FailedState } from './states.js';
 import { failureRecord } from './validate-request.js';
 
-type Context = Pick<ParticipantContext, 'self' | 'audit' | 'record' | 'clock' | 'settings'>;
+type Context = Pick<ParticipantContext, 'self' | 'audit' | 'record' | 'clock' | 'settings' | 'shares'>;
 
 export class DormantRequests implements Disposable {
   readonly #context: Context;
@@ -49,7 +49,8 @@ export class DormantRequests implements Disposable {
     const logged = this.find(id);
     if (logged?.request.from !== from) return;
     const { state } = told;
-    if (state !== 'done' && state !== 'undecided') this.fail(id, toldEnding(from, told).error, state);
+    if (logged.hasBegun) this.fail(id, toldEnding(from, told).error, 'failed', told);
+    else if (state !== 'done' && state !== 'undecided') this.fail(id, toldEnding(from, told).error, state);
     else if (!this.#mayBeUnneeded(logged, state)) this.fail(id, toldEnding(from, told).error, 'failed');
     else {
       this.forget(id);
@@ -57,20 +58,21 @@ export class DormantRequests implements Disposable {
     }
   }
 
-  fail(id: string, error: MpcError, state: FailedState): void {
+  fail(id: string, error: MpcError, state: FailedState, told?: ControlBody<'end'>): void {
+    const { record, shares } = this.#context;
     const logged = this.find(id);
     this.forget(id);
     if (logged !== undefined)
-      this.#context.record(failureRecord(id, error, logged.hasBegun ? 'undecided' : state));
+      record(logged.hasBegun ? shares.endRecord(id, told, error) : failureRecord(id, error, state));
   }
 
   [Symbol.dispose](): void {
     for (const id of [...this.#timers.keys()]) this.forget(id);
   }
 
-  #mayBeUnneeded({ request, hasBegun }: UnfinishedRequest, state: 'done' | 'undecided'): boolean {
+  #mayBeUnneeded({ request }: UnfinishedRequest, state: 'done' | 'undecided'): boolean {
     const { operation, quorum, receiver } = request;
-    if (hasBegun || !isOperation(operation) || operationOf(operation).choice === undefined) return false;
+    if (!isOperation(operation) || operationOf(operation).choice === undefined) return false;
     return quorum === undefined
       ? state === 'done'
       : receiver !== undefined || !quorum.includes(this.#context.self);

@@ -17,11 +17,12 @@ import type { Decision } from '../approvals/approval-request.js';
 import { MAX_REASON, MAX_REQUEST_BYTES } from '../control-messages.js';
 import { Announcer } from './announcer.js';
 import { Chooser } from './chooser.js';
+import { CutOffAttempts } from './cut-off-attempts.js';
 import { rejectionReason, restoreDecisions } from './logged-decisions.js';
 import { at, expiryOf, tooLateTo } from './open-request.js';
 import { type Caller, type InitiatorContext, OwnRequest, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
-import { cancelled, expired, rejected, tooLong } from './request-errors.js';
+import { cancelled, expired, rejected, tooLong, unfinished } from './request-errors.js';
 import { Scheduler } from './scheduler.js';
 import { byCaller, stateAfter } from './states.js';
 import {
@@ -42,6 +43,7 @@ export class Initiator {
   readonly #own = new Map<string, OwnRequest>();
   readonly #announcer: Announcer;
   readonly #chooser: Chooser;
+  readonly #cutOffs: CutOffAttempts;
   readonly #scheduler: Scheduler;
   /** Changes when a request has ended. */
   readonly #condition = new Condition();
@@ -52,7 +54,8 @@ export class Initiator {
     this.#context = context;
     this.#announcer = new Announcer(context);
     this.#chooser = new Chooser(context, this.#announcer, (own) => this.#scheduler.changed(own));
-    this.#scheduler = new Scheduler(context, (own) => this.#chooser.consider(own));
+    this.#cutOffs = new CutOffAttempts(context, this.#chooser);
+    this.#scheduler = new Scheduler(context, (own) => this.#chooser.consider(own), this.#cutOffs);
     this.answers = new PeerAnswers(context, this.#own, this.#announcer, this.#chooser);
     whenAborted(context.signal, (error) => {
       this.#stopping ??= error;
@@ -181,6 +184,13 @@ export class Initiator {
     return this.#condition.until(() => this.#own.size === 0, signal);
   }
 
+  /** `from` has given its share for the request `id` in the attempt `name`. */
+  given(from: PartyName, id: string, name: Uint8Array): void {
+    const own = this.#own.get(id);
+    if (own?.hasEnded === false && (own.told.has(from) || own.unrecalled?.has(from)))
+      this.#cutOffs.given(own, from, name);
+  }
+
   /** Passes approvals of people on to all who know of the request `id`, but the one that has sent them. */
   passOn(id: string, approvals: readonly PersonalApproval[], sender?: PartyName): void {
     const own = this.#own.get(id);
@@ -204,12 +214,13 @@ export class Initiator {
   /** Takes what the audit log has of a request of an earlier daemon. The log may be an old image, so the holders are asked. */
   #resume(own: OwnRequest): void {
     const { audit, record, clock } = this.#context;
+    this.#cutOffs.resume(own);
     const { id, made, facts } = own.request;
     const logged = audit.unfinished().get(id)!;
     // The peers of an earlier daemon have had sessions of this request, and no name of a session may come twice.
     own.number = Math.max(0, clock.now().getTime() - made);
-    if (logged.hasBegun) throw cutOffAfterShare();
-    if (logged.isApproved)
+    if (logged.hasBegun && !own.isReleased) throw cutOffAfterShare();
+    if (logged.isApproved && !logged.hasBegun)
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
     const rejection = restoreDecisions(this.#context, logged);
     if (rejection !== undefined) this.refuse(id, rejection);
@@ -221,7 +232,8 @@ export class Initiator {
     const { self, record, isUp, policyApprovals } = this.#context;
     const { canvass } = own;
     const { id } = own.request;
-    if (policyApprovals.isInForce) void this.#waitForPeople(own);
+    if (own.isReleased) canvass.approvals.set(self, 'any');
+    else if (policyApprovals.isInForce) void this.#waitForPeople(own);
     else {
       record({ event: 'decided', id, decision: 'approved', by: 'asker' });
       canvass.approvals.set(self, 'any');
@@ -276,9 +288,10 @@ export class Initiator {
   }
 
   /** Ends the request, unless it lasts and only the daemon stops. Returns the error for the caller. */
-  #fail(own: OwnRequest, failure: MpcError): MpcError {
+  #fail(own: OwnRequest, thrown: MpcError): MpcError {
     const { ending, canvass } = own;
     if (own.lasts && ending !== undefined && ending.state === undefined) return ending.error;
+    const failure = own.share === 'given' ? unfinished(thrown) : thrown;
     const isByPerson = this.#context.policyApprovals.rejection(own.request.id) !== undefined;
     const state = stateAfter(failure, ending);
     const cause = state !== 'undecided' && isByPerson ? (ending?.error ?? failure) : failure;
@@ -326,6 +339,10 @@ export class Initiator {
 }
 
 const cutOffAfterShare = (): MpcError =>
-  new MpcError('UNDECIDED', 'the daemon ended after its share of the signature was made', {
-    hint: 'count the message as signed until you know that it is not',
-  });
+  new MpcError(
+    'UNDECIDED',
+    'the daemon ended after it had given its share of the signature, which is not stored',
+    {
+      hint: 'count the message as signed until you know that it is not',
+    },
+  );

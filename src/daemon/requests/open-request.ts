@@ -12,6 +12,8 @@ export class OpenRequest {
   readonly id: Uint8Array;
   /** Whether the request outlives the daemons. */
   lasts = false;
+  /** This party's share of the signature of a lasting request: whether it is stored, and whether it may have left. */
+  share: 'none' | 'stored' | 'given' = 'none';
   /** Why the request is to end. No further attempt begins. */
   ending: Ending | undefined;
   /** Aborted when the running attempt must end, too. */
@@ -35,7 +37,7 @@ export class OpenRequest {
   }
 
   get state(): RequestState {
-    return stateAt(this.#step);
+    return this.isReleased ? 'running' : stateAt(this.#step);
   }
 
   get hasEnded(): boolean {
@@ -47,7 +49,7 @@ export class OpenRequest {
   }
 
   get isReleased(): boolean {
-    return this.#step === 'released';
+    return this.#step === 'released' || (this.share === 'given' && !this.hasEnded);
   }
 
   move(next: Step): void {
@@ -121,7 +123,8 @@ export class Batch implements Disposable {
     this.#ending[Symbol.dispose]();
     for (const request of this.#requests) {
       request.batch = undefined;
-      if (request.step === this.#step) request.move('waiting');
+      const mayRepeat = request.step === 'released' && request.share === 'given';
+      if (request.step === this.#step || mayRepeat) request.move('waiting');
     }
   }
 }

@@ -47,7 +47,7 @@ export type InitiatorContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'random')
   | ('record' | 'synced' | 'isUp' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
-  | ('audit' | 'fingerprintOf')
+  | ('audit' | 'fingerprintOf' | 'shares' | 'sync')
 >;
 
 /** Requests that one session can serve. */
@@ -59,6 +59,12 @@ type Wait = 'expiry' | 'recall' | 'proposed' | 'absent';
 export class OwnRequest extends OpenRequest {
   /** The request for parties that have all approved it. The next attempt runs with them. */
   chosen: ValidRequest | undefined;
+  /** The request for the signers of an attempt that was cut off. They finish that attempt with their stored shares. */
+  cutOff: ValidRequest | undefined;
+  /** Whether the last session was to finish such an attempt. */
+  isAgain = false;
+  /** How many attempts were cut off although no party was lost. */
+  breaks = 0;
   /** Where it waits for a session, and how many requests that may serve: fewer after each failure. */
   queue: Queue | undefined;
   most = MAX_ITEMS;

@@ -215,6 +215,7 @@ export class Participant implements Disposable {
     if (logged === undefined) return open;
     this.dormant.forget(id);
     open.lasts = true;
+    if (logged.hasBegun) open.share = 'given';
     const rejection = restoreDecisions(this.#context, logged);
     this.#tellApprovals(open);
     if (rejection === undefined) return open;
@@ -236,6 +237,7 @@ export class Participant implements Disposable {
     if (rejection !== undefined) post(from, 'approvals', { id: fromHex(id)!, approvals: [rejection] });
     // The rejection of a change of the policy does not count once its person is suspended.
     if (end === 'rejected' && audit.unfinished().has(id)) return false;
+    if (end === 'signing' && this.attempts.tellGiven(from, id)) return false;
     post(from, 'withdrawn', {
       id: fromHex(id)!,
       end,
@@ -248,7 +250,7 @@ export class Participant implements Disposable {
     if (this.#tellEnded(asked.from, asked.id)) return;
     this.#tellApprovals(open);
     const isSame = open.request.facts.quorum?.join() === asked.facts.quorum?.join();
-    open.next = isSame || open.approval === 'any' ? undefined : asked;
+    open.next = isSame || open.approval === 'any' || open.isReleased ? undefined : asked;
     if (open.next !== undefined) this.#takeNext(open);
     else if (open.isApproved) this.#answer(open);
   }
@@ -267,7 +269,7 @@ export class Participant implements Disposable {
     const { next } = open;
     if (next === undefined || open.step !== 'waiting' || open.ending !== undefined) return;
     open.next = undefined;
-    if (open.approval === 'any') return;
+    if (open.approval === 'any' || open.isReleased) return;
     this.attempts.release(open);
     open.approval = undefined;
     open.request = next;
@@ -288,6 +290,8 @@ export class Participant implements Disposable {
       const valid = await this.#read(open);
       signal.throwIfAborted();
       open.valid = valid;
+      // The stored share says with which quorum it can be sent again.
+      if (open.isReleased) return this.#approved(open, true);
       if (this.#keepsApproval(open)) return this.#approved(open, false);
       // No operator or program is asked for a quorum without this party.
       if (policyApprovals.isInForce || valid.participants.parties.includes(self))
@@ -335,6 +339,12 @@ export class Participant implements Disposable {
     const { audit, record, emit, self } = this.#context;
     const { id } = open.request;
     const isApproved = decided.decision === 'approved';
+    if (open.isReleased) {
+      // No decision follows the record `signing`.
+      this.#requests.end(open, { error: new MpcError('REJECTED', decided.reason ?? ''), state: 'rejected' });
+      this.#refuse(open.request, printable(decided.reason ?? '', MAX_REASON));
+      return;
+    }
     // A request that is refused after a restart may have an approval in the log.
     if (audit.unfinished().get(id)?.isApproved) record({ event: 'proposed', id });
     record({ event: 'decided', id, ...decided });

@@ -10,7 +10,7 @@ import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
 import { BusyError } from './key-lock.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
-import { rejected } from './request-errors.js';
+import { mayBeSigned, oldCopyHint, rejected } from './request-errors.js';
 import { type Ending, type EndState, isEnd, stateAfter } from './states.js';
 import { failureRecord, holdersOf } from './validate-request.js';
 
@@ -149,14 +149,16 @@ export class PeerAnswers {
 
   /** These lasting requests are open at `from`, which may have missed their ends. */
   pending(from: PartyName, { ids }: ControlBody<'pending'>): void {
-    const { self, audit, post } = this.#context;
+    const { self, audit, post, shares } = this.#context;
     for (const bytes of ids) {
       const id = toHex(bytes);
       // An open request is sent again, perhaps when it has been resumed. Its end goes to every holder.
       if (audit.unfinished().has(id)) continue;
       const end = audit.begun(self).endOf(id);
       const state = end === undefined ? 'failed' : STATES[end];
-      post(from, 'end', { id: bytes, state, code: '', reason: `it ended while ${from} was away` });
+      const told = { id: bytes, state, code: '', reason: `it ended while ${from} was away` };
+      const parties = shares.lastQuorumOf(id);
+      post(from, 'end', parties === undefined ? told : { ...told, parties });
     }
   }
 
@@ -209,7 +211,7 @@ const STATES: Readonly<Record<FinalEnd, EndState>> = {
  * could otherwise carry the request out once more.
  */
 function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalEnd): Ending | undefined {
-  const hint = `see the audit log of ${peer}; the state folder of ${request.from} may be an old copy`;
+  const hint = oldCopyHint(request.from, peer);
   if (end === 'cancelled')
     return {
       error: new MpcError('INTERRUPTED', `${peer} says that the request was cancelled`, { hint }),
@@ -217,10 +219,7 @@ function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalE
     };
   if (end !== 'done' && end !== 'signing') return undefined;
   return request.operation.name === 'sign'
-    ? {
-        error: new MpcError('UNDECIDED', `${peer} says that the request may be signed already`, { hint }),
-        state: 'undecided',
-      }
+    ? mayBeSigned(request, peer)
     : {
         error: new MpcError('PEER_ABORTED', `${peer} says that the request was done`, { hint }),
         state: 'failed',

@@ -1,9 +1,10 @@
 /** The attempts that peers begin at their requests. Nothing begins that was not approved here, for the parties of that attempt. */
-import { equalBytes, toHex } from '../../core/bytes.js';
+import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { Presignature } from '../../protocol/presign.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { type ControlBody, MAX_ATTEMPTS } from '../control-messages.js';
+import { causeOf } from './cut-off-attempts.js';
 import { BusyError } from './key-lock.js';
 import { Batch } from './open-request.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
@@ -61,14 +62,25 @@ export class PeerAttempts {
     if (open.isApproved && !open.isRunning) this.#context.locks.of(facts.key).release(id);
   }
 
+  /** Tells `from` in which attempt this party has given its share for the open request `id`. Returns whether it can send one again. */
+  tellGiven(from: PartyName, id: string): boolean {
+    const { shares, post } = this.#context;
+    const stored = shares.attemptOf(id);
+    if (stored?.isGiven) post(from, 'given', { id: fromHex(id)!, presignature: stored.name });
+    return stored?.isGiven === true;
+  }
+
   /** Takes part in an attempt. Throws what keeps this party from it, or ends it. */
   async run(
     from: PartyName,
-    { requests, parties, exclusive, presignatures }: ControlBody<'begin'>,
+    { requests, parties, exclusive, presignatures, again }: ControlBody<'begin'>,
   ): Promise<void> {
     const { locks, signal } = this.#context;
     const batch = requests.map(({ id, attempt }) => this.#enter(from, toHex(id), attempt));
     for (const open of batch) await open.condition.until(() => !open.isRunning, open.over.signal);
+    const given = again ? [] : batch.filter(({ share }) => share === 'given');
+    for (const { request } of given) this.tellGiven(from, request.id);
+    if (given.length > 0) throw tooLate();
     const valid = batch.map((open, i) => this.#approvedFor(open, requests[i]!.attempt, parties));
     checkTogether(valid, exclusive);
     const running = new Batch(batch, 'running', signal);
@@ -80,17 +92,21 @@ export class PeerAttempts {
       await runOperation(this.#context, valid, {
         number: requests[0]!.attempt,
         exclusive,
+        owners: batch,
+        isAgain: again === true,
         presignatures: this.#presignatures(valid, presignatures),
         signal: running.signal,
         released: () => running.released(),
         done: (i) => batch[i]!.move('done'),
       });
-      for (const open of batch) this.#requests.close(open, 'done');
+      for (const open of batch) if (open.hasEnded) this.#requests.close(open, 'done');
     } catch (cause) {
       const error = asMpcError(cause);
       // Whatever the initiator says later, its users must learn that somebody may have the signatures.
-      if (error.code === 'UNDECIDED') for (const open of batch) this.#requests.fail(open, error);
-      throw error;
+      const unstored = batch.filter(({ share }) => share !== 'given');
+      if (error.code === 'UNDECIDED') for (const open of unstored) this.#requests.fail(open, error);
+      // The initiator learns whether a session with the stored shares can do better.
+      throw unstored.length < batch.length ? causeOf(error) : error;
     } finally {
       running[Symbol.dispose]();
       for (const open of batch) this.#leave(open);

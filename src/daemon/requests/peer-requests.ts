@@ -7,6 +7,7 @@ import { type ControlBody, hasRoom, type Load, MAX_REASON } from '../control-mes
 import { at, expiryOf } from './open-request.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
+import { unfinished } from './request-errors.js';
 import { type Ending, type EndState, stateAfter } from './states.js';
 import { type AnyRequest, failureRecord, requestEvent, requestedRecord } from './validate-request.js';
 
@@ -104,6 +105,7 @@ export class PeerRequests {
     const isLogged = this.#context.audit.unfinished().has(request.id);
     // Only a daemon has stopped. The next one goes on.
     if (!isLogged || (open.lasts && ending.state === undefined)) this.remove(open);
+    else if (open.share === 'given') this.#closeGiven(open, ending.error);
     else if (told !== undefined && !open.isReleased && this.#wasNotNeeded(open, told))
       this.close(open, told.state, unneededRecord(request.id, told));
     else this.fail(open, ending.error);
@@ -151,6 +153,13 @@ export class PeerRequests {
   /** Resolves when no request is left. Rejects with the signal's reason. */
   settled(signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.#open.size === 0, signal);
+  }
+
+  /** Ends a request that was kept open to send its stored share again. */
+  #closeGiven(open: PeerRequest, error: MpcError): void {
+    const event = this.#context.shares.endRecord(open.request.id, open.told, error);
+    if (event.event === 'done') this.close(open, 'done', event);
+    else this.close(open, 'undecided', event, unfinished(error));
   }
 
   /** Whether the initiator's word can be true that others have carried out the request, or have given out their shares. */

@@ -1,5 +1,6 @@
 /** What the user is told when a request of this party fails because of its peers. */
 import { MpcError, type PartyName } from '../../core/errors.js';
+import type { Ending } from './states.js';
 
 /**
  * The error for a request whose time is over while `missing` have not approved it. A party without a link could not approve,
@@ -60,5 +61,27 @@ export const rejected = (peer: PartyName, reason = 'no reason is given', person?
     culprits: [peer],
     hint: person === undefined ? `ask those who run ${peer}` : `ask ${person} why`,
   });
+
+/** The hint for a resumed request of `initiator`, of which `peer` knows more than the initiator does. */
+export const oldCopyHint = (initiator: PartyName, peer: PartyName): string =>
+  `see the audit log of ${peer}; the state folder of ${initiator} may be an old copy`;
+
+/** The end of a resumed signing for which `peer` has given a share that the initiator does not know of. */
+export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyName): Ending => ({
+  error: new MpcError('UNDECIDED', `${peer} says that the request may be signed already`, {
+    hint: oldCopyHint(from, peer),
+  }),
+  state: 'undecided',
+});
+
+/** The error for a signing that `failure` ends after this party has given its share. */
+export const unfinished = (failure: MpcError): MpcError =>
+  failure.code === 'UNDECIDED'
+    ? failure
+    : new MpcError('UNDECIDED', `the signing has begun, and could not be finished: ${failure.message}`, {
+        culprits: failure.culprits,
+        cause: failure,
+        hint: 'count the message as signed until you know that it is not',
+      });
 
 export const cancelled = (): MpcError => new MpcError('INTERRUPTED', 'the request was cancelled');

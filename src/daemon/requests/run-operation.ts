@@ -10,7 +10,8 @@ import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
-import { approvalRequest, signaturesOf, type ValidRequest } from './validate-request.js';
+import { AttemptShares, type ShareOwner } from './attempt-shares.js';
+import { approvalRequest, partsOf, type ValidRequest } from './validate-request.js';
 
 /** Whether the event tells of new shares or their backups. Every participant tells its own user of those, whoever has asked. */
 const isForEveryUser = (event: PartyEvent): boolean =>
@@ -21,6 +22,10 @@ export interface Attempt {
   readonly number: number;
   /** Whether nothing else runs on the key. */
   readonly exclusive: boolean;
+  /** The open requests, in the order of the list. */
+  readonly owners: readonly ShareOwner[];
+  /** Whether the session finishes an earlier attempt at one request, with the shares that are stored. */
+  readonly isAgain: boolean;
   /** The presignatures to use, which are taken over. */
   readonly presignatures?: readonly Presignature[] | undefined;
   readonly signal: AbortSignal;
@@ -28,7 +33,7 @@ export interface Attempt {
   readonly tellCallers?: EventSink | undefined;
   /** Called when the presignatures have been made that the requests need. */
   readonly presigned?: (() => void) | undefined;
-  /** Called when this party is about to give out its shares of signatures: from then on, nothing may be repeated. */
+  /** Called when this party is about to give out its shares of signatures: from then on, it makes no others. */
   readonly released: () => void;
   /** Called for each request, by its place in the list, just before it is recorded as done. */
   readonly done: (index: number, outcome: Outcome) => void;
@@ -39,17 +44,22 @@ export interface Attempt {
   readonly maker?: RunContext['maker'];
 }
 
-/** Takes part in what `requests` ask for, all in one session, and records each if it ends well. Returns their outcomes. */
+/**
+ * Takes part in what `requests` ask for, all in one session, and records each if it ends well. Returns their outcomes. A peer's
+ * request whose share is stored stays open: its initiator may have to ask for the share again.
+ */
 export async function runOperation(
   context: Pick<
     DaemonContext,
     | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
-    | ('cluster' | 'store' | 'clock' | 'emit')
+    | ('cluster' | 'store' | 'clock' | 'emit' | 'shares' | 'sync')
   >,
   requests: readonly ValidRequest[],
   {
     number,
     exclusive,
+    owners,
+    isAgain,
     presignatures = [],
     signal,
     tellCallers,
@@ -71,7 +81,10 @@ export async function runOperation(
   // The terms of the key may have changed since the requests were approved.
   for (const { content } of requests) operation.participants(content, context);
   const approved = requests.map(approvalRequest);
-  policyApprovals.confirm(approved);
+  const kept = new AttemptShares(context, requests, owners, isAgain);
+  // A share that is sent again has been judged, counted and recorded.
+  const isRepeated = isAgain && kept.isGiven(id);
+  if (!isRepeated) policyApprovals.confirm(approved);
   const entries = requests.map((request) =>
     running.enter({ id: request.id, operation: step, key: facts.key }),
   );
@@ -99,12 +112,18 @@ export async function runOperation(
         beforeShares: async (shares) => {
           // An approval may have been taken back at this moment.
           signal.throwIfAborted();
-          counted = policyApprovals.confirm(approved, true);
-          for (const event of signingRecords(requests, shares)) record(event);
+          if (isRepeated) policyApprovals.checkNotStopped(approved);
+          else {
+            counted = policyApprovals.confirm(approved, true);
+            kept.give();
+            for (const event of signingRecords(requests, shares)) record(event);
+          }
           released();
           await context.synced();
-          counted.recorded();
+          counted?.recorded();
         },
+        keeperOf: (shares) => kept.keeperOf(shares, signal),
+        stored: kept.stored,
         emit,
         clock: context.clock,
         backupTarget,
@@ -118,26 +137,18 @@ export async function runOperation(
     const outcome = await ran.catch((cause: unknown) => {
       // Every failure after a share has left is `UNDECIDED`. After a bug, nobody knows.
       const error = asMpcError(cause);
-      if (error.code !== 'UNDECIDED' && error.code !== 'BUG') counted?.takeBack();
+      if (error.code === 'EQUIVOCATION' && counted !== undefined) kept.erase();
+      if (error.code !== 'UNDECIDED' && error.code !== 'BUG') counted?.takeBack((each) => kept.isGiven(each));
       throw cause;
     });
     const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
     return requests.map((request, i) => {
       const own = { ...outcome, signatures: signatures?.[i] };
+      if (request.from !== self && owners[i]!.share === 'given') return own;
       done(i, own);
       record(doneRecord(request.id, own));
       return own;
     });
-  });
-}
-
-/** The part of each request in a list that has an entry for every signature. */
-function partsOf<T>(requests: readonly ValidRequest[], list: readonly T[]): readonly (readonly T[])[] {
-  let end = 0;
-  return requests.map((request) => {
-    const start = end;
-    end += signaturesOf(request);
-    return list.slice(start, end);
   });
 }
 

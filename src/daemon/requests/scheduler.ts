@@ -1,6 +1,7 @@
 /**
  * The scheduler decides when the approved requests of this party run. Signings for the same signers share a session. An operation
- * that needs its key alone has all participants reserve the key first. A failed attempt is repeated while no share has left.
+ * that needs its key alone has all participants reserve the key first. A failed attempt is repeated while no share has left,
+ * or is finished with its stored shares.
  */
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../core/clock.js';
@@ -9,6 +10,7 @@ import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import type { Outcome } from '../../party/operations/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
+import type { CutOffAttempts } from './cut-off-attempts.js';
 import { BusyError, type KeyLock } from './key-lock.js';
 import { Batch } from './open-request.js';
 import type { InitiatorContext, Mode, OwnRequest, Queue } from './own-request.js';
@@ -39,6 +41,7 @@ export class Scheduler {
   readonly #context: InitiatorContext;
   /** Called when a request waits again after an attempt, since its peers may have answered otherwise in the meantime. */
   readonly #waits: (own: OwnRequest) => void;
+  readonly #cutOffs: CutOffAttempts;
   readonly #approved = new Set<OwnRequest>();
   /** Requests that are not approved yet, and were made just now, the oldest first. Older ones leave at the next look. */
   readonly #new = new Set<OwnRequest>();
@@ -47,7 +50,8 @@ export class Scheduler {
   readonly #queues = new Map<string, Queue>();
   readonly #condition = new Condition();
 
-  constructor(context: InitiatorContext, waits: (own: OwnRequest) => void) {
+  constructor(context: InitiatorContext, waits: (own: OwnRequest) => void, cutOffs: CutOffAttempts) {
+    this.#cutOffs = cutOffs;
     this.#context = context;
     this.#waits = waits;
   }
@@ -76,13 +80,16 @@ export class Scheduler {
       try {
         return await this.#attempt(own);
       } catch (error) {
-        // A party that has given out its share of a signature takes part in no other attempt.
-        if (own.isReleased) throw error;
+        // A party that has given out its share of a signature makes no other one.
+        if (own.isReleased && own.share !== 'given') throw error;
         if (own.ending !== undefined) throw own.ending.error;
         if (own.attempts >= MAX_ATTEMPTS) {
           own.end({ error: asMpcError(error), state: 'failed' });
           throw error;
         }
+        const again = this.#cutOffs.failed(own, asMpcError(error));
+        if (again === 'later') await this.#pause(LOSS_PAUSE_MILLIS * 2 ** pauses++, over.signal);
+        if (again !== undefined) continue;
         // A party has withdrawn. Another one may take its place.
         if (own.peers.some((peer) => own.canvass.withheld.has(peer))) continue;
         if (own.size > 1 && isRefusal(error)) {
@@ -105,7 +112,12 @@ export class Scheduler {
     for (;;) {
       this.#waits(own);
       await own.condition.until(() => own.isApproved, own.over.signal);
-      const outcome = await (own.mode === 'exclusive' ? this.#runAlone(own) : this.#runTogether(own));
+      own.isAgain = own.cutOff !== undefined;
+      const outcome = await (own.isAgain
+        ? this.#runAgain(own)
+        : own.mode === 'exclusive'
+          ? this.#runAlone(own)
+          : this.#runTogether(own));
       // Otherwise a peer was lost or has withdrawn while the request waited.
       if (outcome !== undefined) return outcome;
     }
@@ -122,8 +134,18 @@ export class Scheduler {
     }
   }
 
-  #queueOf({ request, mode }: OwnRequest): Queue {
-    const name = `${sessionKindOf(request)} ${mode}`;
+  /** Finishes the attempt that was cut off, in a session of its own. Undefined when the request has to be approved again. */
+  async #runAgain(own: OwnRequest): Promise<Outcome | undefined> {
+    const { signal } = own.over;
+    using _lock = await this.#context.locks.of(own.request.facts.key).share(signal);
+    using _place = await this.#places.enter(signal);
+    signal.throwIfAborted();
+    return own.isApproved && own.chosen === own.cutOff ? (await this.#begin([own], 'again'))[0] : undefined;
+  }
+
+  #queueOf({ request, mode, lasts }: OwnRequest): Queue {
+    // The other requests need not wait until the shares of lasting ones are on the disk.
+    const name = `${sessionKindOf(request)} ${mode} ${lasts}`;
     const known = this.#queues.get(name);
     if (known !== undefined) return known;
     // Clients choose key, quorum and receivers, so there is no end of names.
@@ -237,11 +259,16 @@ export class Scheduler {
   }
 
   /** Runs the next attempt at some requests in one session, together with all other participants. */
-  #begin(batch: readonly OwnRequest[], mode: Mode, presigned?: () => void): Promise<readonly Outcome[]> {
+  #begin(
+    batch: readonly OwnRequest[],
+    mode: Mode | 'again',
+    presigned?: () => void,
+  ): Promise<readonly Outcome[]> {
     const { post, pool } = this.#context;
     const [{ request, peers, caller }] = batch as readonly [OwnRequest];
     const requests = batch.map((own) => own.request);
     const exclusive = mode === 'exclusive';
+    const isAgain = mode === 'again';
     const kind = mode === 'prepared' ? request.operation.presignatures?.(request.content) : undefined;
     const presignatures = kind ? pool.take(kind, countSignatures(requests)) : [];
     const named = presignatures.map(({ binding }) => binding.sid);
@@ -252,14 +279,16 @@ export class Scheduler {
       return { id: own.id, attempt: own.number };
     });
     const parties = [...request.participants.parties];
-    for (const peer of peers)
-      post(peer, 'begin', { requests: attempts, parties, exclusive, presignatures: named });
+    const begin = { requests: attempts, parties, exclusive, presignatures: named };
+    for (const peer of peers) post(peer, 'begin', isAgain ? { ...begin, again: true } : begin);
     return this.#during(batch, 'running', async (running) => {
       // This lets `begin` leave first. Then all participants prepare the session at the same time, not one after the other.
       await setImmediate();
       return await runOperation(this.#context, requests, {
         number: attempts[0]!.attempt,
         exclusive,
+        owners: batch,
+        isAgain,
         presignatures,
         signal: running.signal,
         tellCallers: (event) => {

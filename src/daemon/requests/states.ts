@@ -16,7 +16,7 @@ export type RequestState = (typeof REQUEST_STATES)[number];
  * - `received`: a peer's request is not in the audit log yet;
  * - `deciding`: a peer's request is before this party's operator, program or policy;
  * - `reserving`: the participants reserve the key;
- * - `released`: this party's share of the signature may have left. No other attempt follows.
+ * - `released`: this party's share of the signature may have left. A request waits again only to send a stored share again.
  */
 export type Step = RequestState | 'received' | 'deciding' | 'reserving' | 'released';
 
@@ -26,7 +26,7 @@ const TABLE: Readonly<Record<Step, { readonly state: RequestState; readonly next
   waiting: { state: 'waiting', next: ['deciding', 'reserving', 'running', ...END_STATES] },
   reserving: { state: 'waiting', next: ['waiting', ...END_STATES] },
   running: { state: 'running', next: ['waiting', 'released', ...END_STATES] },
-  released: { state: 'running', next: END_STATES },
+  released: { state: 'running', next: ['waiting', ...END_STATES] },
   done: { state: 'done', next: [] },
   rejected: { state: 'rejected', next: [] },
   cancelled: { state: 'cancelled', next: [] },

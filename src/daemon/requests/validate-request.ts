@@ -121,6 +121,16 @@ const takesNoPart = (name: PartyName, parties: readonly PartyName[]): MpcError =
 export const signaturesOf = ({ messages }: ValidRequest): number =>
   messages.reduce((sum, { digests }) => sum + digests.length, 0);
 
+/** The part of each request in a list that has an entry for every signature. */
+export function partsOf<T>(requests: readonly ValidRequest[], list: readonly T[]): readonly (readonly T[])[] {
+  let end = 0;
+  return requests.map((request) => {
+    const start = end;
+    end += signaturesOf(request);
+    return list.slice(start, end);
+  });
+}
+
 export const countSignatures = (requests: readonly ValidRequest[]): number =>
   requests.reduce((sum, request) => sum + signaturesOf(request), 0);
 

@@ -116,7 +116,15 @@ test('a request that does not fit this party any more does not begin, whoever ha
   const request = await validateRequest(bob.context, describeRequest('alice', content));
   policyApprovals.install(policyWith(TWO_PEOPLE));
   context.mock.method(bob.context, 'during', async () => assert.fail('it has begun'));
-  const attempt = { number: 1, exclusive: true, signal: nobody().signal, released() {}, done() {} };
+  const attempt = {
+    number: 1,
+    exclusive: true,
+    owners: [],
+    isAgain: false,
+    signal: nobody().signal,
+    released() {},
+    done() {},
+  };
   await assert.rejects(runOperation(bob.context, [request], attempt), { message: /does not follow/ });
 });
 

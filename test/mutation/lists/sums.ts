@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a failed request stays counted',
     file: 'daemon/requests/run-operation',
-    edits: [['counted?.takeBack();', ';']],
+    edits: [['counted?.takeBack((each) => kept.isGiven(each));', ';']],
     test: 'daemon/approvals/sums',
     named: 'the only receiver counts',
   },

@@ -235,7 +235,15 @@ export class DishonestParty implements Distortion {
       messages,
       operation: { ...operation, participants: () => participants },
     };
-    const attempt = { number: 1, exclusive: true, signal, released: () => {}, done: () => {} };
+    const attempt = {
+      number: 1,
+      exclusive: true,
+      owners: [],
+      isAgain: false,
+      signal,
+      released: () => {},
+      done: () => {},
+    };
     const done = await runOperation({ ...context, record: () => {} }, [valid], attempt).then(
       () => true,
       () => false,

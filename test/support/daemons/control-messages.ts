@@ -88,6 +88,7 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   withdrawn: { id, end: 'expired', reason: '' },
   recall: { id },
   recalled: { id },
+  given: { id, presignature: id },
   pending: { ids: [id] },
   rejection: {
     request: { from: 'alice', operation: 'sign', nonce: 'ab'.repeat(16), receiver: 'all' },

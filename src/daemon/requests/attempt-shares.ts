@@ -1,0 +1,101 @@
+/** Stores the shares of one session, for those of its requests that last. A session may serve other requests, too. */
+import { invariant, MpcError } from '../../core/errors.js';
+import type { ShareFacts, StoredSigning } from '../../party/operations/operation.js';
+import type { ShareKeeper } from '../../protocol/sign.js';
+import type { DaemonContext } from '../context.js';
+import type { OpenRequest } from './open-request.js';
+import { partsOf, type ValidRequest } from './validate-request.js';
+
+type Context = Pick<DaemonContext, 'self' | 'shares' | 'synced' | 'sync'>;
+
+/** What a session reads and changes of an open request. */
+export type ShareOwner = Pick<OpenRequest, 'lasts' | 'share'>;
+
+export class AttemptShares {
+  /** The shares of an earlier attempt, where the session finishes one. */
+  readonly stored: StoredSigning | undefined;
+  readonly #context: Context;
+  readonly #requests: readonly ValidRequest[];
+  readonly #owners: readonly ShareOwner[];
+  /** The shares of all requests, once there are such. */
+  #signing: StoredSigning | undefined;
+
+  /** `owners` are the open `requests`, in the same order. With `isAgain`, throws `DISAGREEMENT` unless a share is stored. */
+  constructor(
+    context: Context,
+    requests: readonly ValidRequest[],
+    owners: readonly ShareOwner[],
+    isAgain: boolean,
+  ) {
+    this.#context = context;
+    this.#requests = requests;
+    this.#owners = owners;
+    if (!isAgain) return;
+    this.stored = requests.length === 1 ? context.shares.signingOf(requests[0]!.id) : undefined;
+    if (this.stored === undefined)
+      throw new MpcError('DISAGREEMENT', `${context.self} has no stored share of the signature`);
+    this.#signing = this.stored;
+  }
+
+  /** `signal` ends the session. */
+  keeperOf(facts: ShareFacts, signal: AbortSignal): ShareKeeper {
+    return {
+      made: (shares) => {
+        // A session that has ended must not take the place of an earlier one.
+        signal.throwIfAborted();
+        this.#signing = { ...facts, shares };
+        const count = this.#put('stored');
+        return count === 0 ? undefined : this.#context.synced().then(() => count === this.#owners.length);
+      },
+      signed: (signatures) => {
+        const { self, shares, synced } = this.#context;
+        // The initiator stores its result itself, and asks again if it is killed before that.
+        if (this.#requests[0]!.from === self || !this.#owners.some(isGiven)) return undefined;
+        for (const [i, part] of partsOf(this.#requests, signatures).entries())
+          if (isGiven(this.#owners[i]!)) shares.putSignatures(this.#requests[i]!.id, part);
+        return synced();
+      },
+    };
+  }
+
+  /** Marks the shares as given. Call it just before the records `signing`. */
+  give(): void {
+    this.#put('given');
+  }
+
+  /** Whether the request `id` can send its share again. Its amount must stay counted then. */
+  isGiven(id: string): boolean {
+    return this.#requests.some((request, i) => request.id === id && isGiven(this.#owners[i]!));
+  }
+
+  /** Erases the given shares, durably. They have not left this party, and a share of another signer is wrong. */
+  erase(): void {
+    const { shares, sync } = this.#context;
+    if (!this.#owners.some(isGiven)) return;
+    for (const [i, owner] of this.#owners.entries()) {
+      if (isGiven(owner)) shares.giveUp(this.#requests[i]!.id);
+      owner.share = 'none';
+    }
+    sync();
+  }
+
+  /** Stores the shares of the requests that last by now. Returns how many these are. */
+  #put(share: 'stored' | 'given'): number {
+    const count = this.#owners.filter(({ lasts }) => lasts).length;
+    if (count === 0) return 0;
+    const signing = this.#signing;
+    invariant(signing !== undefined, 'shares were given before they were made');
+    const digests = partsOf(this.#requests, signing.digests);
+    const presignatures = partsOf(this.#requests, signing.presignatures);
+    const shares = partsOf(this.#requests, signing.shares);
+    for (const [i, owner] of this.#owners.entries()) {
+      if (!owner.lasts) continue;
+      const own = { ...signing, digests: digests[i]!, presignatures: presignatures[i]!, shares: shares[i]! };
+      this.#context.shares.put(this.#requests[i]!.id, own, share === 'given');
+      owner.share = share;
+    }
+    return count;
+  }
+}
+
+const isGiven = ({ share }: ShareOwner): boolean => share === 'given';
