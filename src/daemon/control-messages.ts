@@ -68,6 +68,9 @@ export const MAX_APPROVALS = 64;
 /** Most shares that one `backed-up` names. */
 export const MAX_BACKED_UP = 1_000;
 
+/** Most keys that one `epochs` names. */
+export const MAX_EPOCHS = 1_000;
+
 /** 32 bytes: nobody can find two requests of one id. */
 const id = bytesField(32);
 const code = z.string().max(40);
@@ -174,6 +177,18 @@ export const CONTROL_SCHEMAS = {
   'backed-up': z.strictObject({
     anew: z.boolean(),
     shares: z.array(z.strictObject({ key: keyIdField, shid: bytesField(32) })).max(MAX_BACKED_UP),
+  }),
+  /** The lowest and the highest epoch of the sender's shares of each key; `null`: it has none. An answer is not answered. */
+  epochs: z.strictObject({
+    isAnswer: z.boolean(),
+    keys: z
+      .array(
+        z.strictObject({
+          key: keyIdField,
+          held: z.strictObject({ oldest: epochField, newest: epochField }).nullable(),
+        }),
+      )
+      .max(MAX_EPOCHS),
   }),
   /** The sender asks who can prove that a sharing of this key has been confirmed, of the epoch `above` or a higher one. */
   unconfirmed: z.strictObject({ key: keyIdField, above: epochField }),

@@ -15,6 +15,7 @@ import { type ControlBody, type ControlMessage, decodeControl } from './control-
 import { BackupCoverage } from './keys/backup-coverage.js';
 import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
+import { Epochs } from './keys/epochs.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import { Initiator } from './requests/initiator.js';
 import type { Caller, OwnRequest } from './requests/own-request.js';
@@ -37,6 +38,7 @@ export class Daemon implements Disposable {
   readonly participant: Participant;
   readonly exchange: ApprovalExchange;
   readonly coverage: BackupCoverage;
+  readonly epochs: Epochs;
   readonly confirmations: Confirmations;
   readonly deletions: Deletions;
   readonly #options: DaemonOptions;
@@ -45,7 +47,8 @@ export class Daemon implements Disposable {
   constructor(options: DaemonOptions) {
     const { context, approval, logger, version, console } = options;
     this.#options = options;
-    this.initiator = new Initiator(context);
+    this.epochs = new Epochs(context);
+    this.initiator = new Initiator(context, (peer) => this.epochs.differsInAny(peer));
     this.coverage = new BackupCoverage(context);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
     this.participant = new Participant(context, { approval, failed, fatal: options.fatal });
@@ -63,7 +66,10 @@ export class Daemon implements Disposable {
   /** Reads a request of this party's user: see {@link Initiator.read}. */
   async read(content: Request): Promise<ValidRequest> {
     try {
-      return await this.initiator.read(content);
+      const request = await this.initiator.read(content);
+      const { key, quorum } = request.facts;
+      if (key !== undefined && quorum !== undefined) this.epochs.checkOwn(key);
+      return request;
     } catch (error) {
       this.#ended(content, false);
       throw error;
@@ -99,6 +105,7 @@ export class Daemon implements Disposable {
     const { pool, store } = this.#options.context;
     pool.keyChanged(keyId, store.key(keyId));
     this.coverage.changed(keyId);
+    this.epochs.changed(keyId);
     this.confirmations.changed(keyId);
     this.deletions.changed(keyId);
   }
@@ -107,6 +114,7 @@ export class Daemon implements Disposable {
   linkUp(peer: PartyName): void {
     this.exchange.linkUp(peer);
     this.coverage.linkUp(peer);
+    this.epochs.linkUp(peer);
     this.confirmations.linkUp(peer);
     this.deletions.linkUp(peer);
     this.initiator.answers.linkUp(peer);
@@ -118,6 +126,7 @@ export class Daemon implements Disposable {
   lost(peer: PartyName, error: MpcError): void {
     this.#guard(() => {
       this.exchange.lost(peer);
+      this.epochs.lost(peer);
       this.#options.context.pool.dropPeer(peer);
       this.initiator.answers.lost(peer, error);
       this.participant.lost(peer, error);
@@ -205,6 +214,8 @@ export class Daemon implements Disposable {
         return await this.exchange.missed(from, body);
       case 'backed-up':
         return this.coverage.told(from, body);
+      case 'epochs':
+        return this.epochs.told(from, body);
       case 'begin':
         // This party may be just about to finish its parts of the presignatures that the message names.
         if (!this.#options.context.pool.holds(from, body.presignatures)) await this.#refiller.made(from);

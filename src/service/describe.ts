@@ -242,12 +242,25 @@ export function describeStatus({ context, daemon, party, version, since, approva
       store,
       listed.filter(({ terms }) => terms.state !== 'archived'),
     ),
+    staleShares: describeStale(daemon),
     backups: describeBackups(daemon.coverage.missing(listed), listed.length),
     presignatures: pool
       .levels()
       .map(({ key, quorum, ready }) => ({ key, quorum: [...quorum], ready, wanted: settings.presignatures })),
     audit: { n, hash },
   };
+}
+
+/** The most stale shares that are named. */
+const MAX_STALE = 10;
+
+/** The stale shares of the keys whose ids `isWanted` accepts. */
+export function describeStale(
+  { epochs }: Daemon,
+  isWanted?: (key: string) => boolean,
+): Status['staleShares'] {
+  const stale = epochs.stale(MAX_STALE, isWanted);
+  return stale.length > 0 ? stale : undefined;
 }
 
 /** The most keys without all backups that are named. */

@@ -168,6 +168,19 @@ const status = z.strictObject({
   requests: z.int(),
   waitingHere: z.int(),
   ...keyList,
+  /** The first parties that cannot sign with a key, as the parties report their epochs. Missing when there are none. */
+  staleShares: z
+    .array(
+      z.strictObject({
+        key: z.string(),
+        party,
+        /** The epoch of the party's newest share. Missing when the party has none. */
+        epoch: z.int().optional(),
+        message: z.string(),
+        hint: z.string(),
+      }),
+    )
+    .optional(),
   /** The backups, as the parties report them. */
   backups: z.strictObject({
     keys: z.int(),

@@ -42,7 +42,7 @@ const date = (iso: string): string => iso.slice(0, 10);
 
 function statusLines(event: Status): string[] {
   const { party, version, since, certificateExpires, approval, links, operations, presignatures } = event;
-  const { keys, moreKeys, damagedKeys = [] } = event;
+  const { keys, moreKeys, damagedKeys = [], staleShares = [] } = event;
   return [
     field('Party', `${party}, version ${version}, up since ${since}`),
     field('Address', event.address),
@@ -71,6 +71,7 @@ function statusLines(event: Status): string[] {
     ...keys.map((key) => field('Key', `${key.keyId}, epoch ${key.epoch}, ${keyText(key)}`)),
     ...(moreKeys === undefined ? [] : [field('Keys', `${moreKeys} more: see \`ecdsa-mpc keys\``)]),
     ...damagedKeys.map((fault) => field('Damaged', fault)),
+    ...staleShares.map(({ message, hint }) => field('Stale share', `${message}: ${hint}`)),
     ...(event.backups.keys === 0 ? [] : [field('Backups', backupsText(event.backups))]),
     ...presignatures.map(({ key, quorum, ready, wanted }) =>
       field('Presignatures', `${ready} of ${wanted}, key ${key}, quorum ${quorum.join(' + ')}`),

@@ -16,19 +16,29 @@ export const ABSENT_MILLIS = 15_000;
 /** How long the proposed parties may take when others have approved. The proposed ones have failed least, and have presignatures. */
 const PROPOSED_MILLIS = 1_000;
 
+/** A peer whose shares do not fit counts as one with so many failures, and so is chosen after all others. */
+const STALE_FAILURES = 1_000_000;
+
 export class Chooser {
   readonly #context: InitiatorContext;
   readonly #canvassContext: CanvassContext;
   readonly #announcer: Announcer;
+  readonly #isStale: (peer: PartyName) => boolean;
   /** Called when a request has got its parties, or has lost them. */
   readonly #changed: (own: OwnRequest) => void;
   /** How many requests in a row have failed because of each peer. */
   readonly #failures = new Map<PartyName, number>();
 
-  constructor(context: InitiatorContext, announcer: Announcer, changed: (own: OwnRequest) => void) {
+  constructor(
+    context: InitiatorContext,
+    announcer: Announcer,
+    isStale: (peer: PartyName) => boolean,
+    changed: (own: OwnRequest) => void,
+  ) {
     const { self, store, clock, policyApprovals, fingerprintOf } = context;
     this.#context = context;
     this.#announcer = announcer;
+    this.#isStale = isStale;
     this.#changed = changed;
     this.#canvassContext = {
       ...{ self, store, clock, policyApprovals, fingerprintOf },
@@ -44,17 +54,18 @@ export class Chooser {
   }
 
   failuresOf(peer: PartyName): number {
-    return this.#failures.get(peer) ?? 0;
+    return (this.#failures.get(peer) ?? 0) + (this.#isStale(peer) ? STALE_FAILURES : 0);
   }
 
   succeeded({ peers }: OwnRequest): void {
     for (const peer of peers) this.#failures.delete(peer);
   }
 
-  /** Counts a failure for the peers that `error` names. If it names nobody, it may be any peer of a failed attempt. */
+  /** Counts a failure for the peers that `error` names. If it names no other party, it may be any peer of a failed attempt. */
   blame({ peers }: OwnRequest, { culprits }: MpcError, isOfAttempt: boolean): readonly PartyName[] {
     const named = peers.filter((peer) => culprits.includes(peer));
-    for (const peer of isOfAttempt && culprits.length === 0 ? peers : named) this.#failed(peer);
+    const isUnclear = isOfAttempt && culprits.every((name) => name === this.#context.self);
+    for (const peer of isUnclear ? peers : named) this.#failed(peer);
     return named;
   }
 
@@ -198,7 +209,7 @@ export class Chooser {
   }
 
   #failed(peer: PartyName): void {
-    this.#failures.set(peer, this.failuresOf(peer) + 1);
+    this.#failures.set(peer, (this.#failures.get(peer) ?? 0) + 1);
   }
 }
 

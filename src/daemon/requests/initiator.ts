@@ -50,10 +50,11 @@ export class Initiator {
   /** Why nothing more begins. */
   #stopping: MpcError | undefined;
 
-  constructor(context: InitiatorContext) {
+  /** `isStale` tells whether a peer's shares do not fit those of this party. */
+  constructor(context: InitiatorContext, isStale: (peer: PartyName) => boolean) {
     this.#context = context;
     this.#announcer = new Announcer(context);
-    this.#chooser = new Chooser(context, this.#announcer, (own) => this.#scheduler.changed(own));
+    this.#chooser = new Chooser(context, this.#announcer, isStale, (own) => this.#scheduler.changed(own));
     this.#cutOffs = new CutOffAttempts(context, this.#chooser);
     this.#scheduler = new Scheduler(context, (own) => this.#chooser.consider(own), this.#cutOffs);
     this.answers = new PeerAnswers(context, this.#own, this.#announcer, this.#chooser);

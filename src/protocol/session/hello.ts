@@ -43,7 +43,8 @@ function difference(field: string, peer: PartyName, theirs: Value, own: Value): 
 /**
  * Chooses the sharing with the highest epoch among those that every participant lists; `undefined` when nobody lists
  * any. Two interrupted refreshes can leave two sharings of one epoch: then the order of the first participant's list
- * decides. Throws `DISAGREEMENT`, with all lists, when the participants have no sharing in common.
+ * decides. Throws `DISAGREEMENT`, with all lists, when the participants have no sharing in common. The error names
+ * the parties whose shares are all older than those that another party has kept.
  */
 export function chooseSharing(hellos: PeerMap<HelloFrame>): HeldSharing | undefined {
   const lists = [...hellos.values()].map((hello) => hello.sharings);
@@ -53,8 +54,10 @@ export function chooseSharing(hellos: PeerMap<HelloFrame>): HeldSharing | undefi
   const newest = Math.max(...common.map((held) => held.epoch));
   const chosen = common.find((held) => held.epoch === newest);
   if (chosen) return chosen;
+  const { culprits, hint } = explainLists(hellos);
   throw new MpcError('DISAGREEMENT', `no sharing is held by every party: ${describeLists(hellos)}`, {
-    hint: explainLists(hellos),
+    culprits,
+    hint,
   });
 }
 
@@ -66,19 +69,22 @@ export const highestEpochs = (hellos: PeerMap<HelloFrame>): PeerMap<number> =>
  * Explains why the participants have no sharing in common. Usually some have missed a refresh that others completed.
  * The hint names the parties that claim so: a lying peer must not persuade a user to delete a share.
  */
-function explainLists(hellos: PeerMap<HelloFrame>): string {
+function explainLists(hellos: PeerMap<HelloFrame>): {
+  readonly culprits: readonly PartyName[];
+  readonly hint: string;
+} {
   const held = [...hellos]
     .map(([party, { sharings }]) => ({ party, all: sharings.map(({ epoch }) => epoch) }))
     .filter(({ all }) => all.length > 0);
   const oldestKept = Math.max(...held.map(({ all }) => Math.min(...all)));
   const behind = held.filter(({ all }) => Math.max(...all) < oldestKept).map(({ party }) => party);
   const ahead = held.filter(({ all }) => Math.min(...all) === oldestKept).map(({ party }) => party);
-  if (behind.length === 0) return 'recover the missing share from its newest backup';
-  return (
+  if (behind.length === 0) return { culprits: [], hint: 'recover the missing share from its newest backup' };
+  const hint =
     `recover a share of epoch ${oldestKept}, and delete nothing before that works: the shares of ` +
     `${behind.join(' and ')} are older, and ${ahead.join(' and ')} reported that older shares are no longer valid; ` +
-    'perhaps a state folder was restored from an old copy, or a share from a backup made before a refresh'
-  );
+    'perhaps a state folder was restored from an old copy, or a share from a backup made before a refresh';
+  return { culprits: behind, hint };
 }
 
 /**

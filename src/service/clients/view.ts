@@ -3,7 +3,7 @@ import { MpcError } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
-import { countRequests, describeBackups, describeKeys, describeRequest } from '../describe.js';
+import { countRequests, describeBackups, describeKeys, describeRequest, describeStale } from '../describe.js';
 import { findRequest, type ListedRequest, listRequests } from '../open-requests.js';
 import type { ServiceParts } from '../parts.js';
 import type { CommandName, CommandResult, RequestDescription, Status } from '../schemas.js';
@@ -78,6 +78,7 @@ export class ClientView {
       reservations: whole.reservations.filter(isOwnKey),
       ...countRequests(this.#listed(), whole.party),
       ...this.describeKeys(keys.filter(({ terms }) => terms.state !== 'archived')),
+      staleShares: describeStale(this.service.daemon, (key) => isOwnKey({ key })),
       backups: describeBackups(this.service.daemon.coverage.missing(keys), keys.length),
       presignatures: whole.presignatures.filter(isOwnKey),
       audit: whole.audit,

@@ -105,6 +105,7 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   reserved: { id, turn: 1, answer: 'reserved' },
   end: { id, state: 'done', code: '', reason: '' },
   ended: { id },
+  epochs: { isAnswer: false, keys: [{ key: common.key, held: { oldest: 0, newest: 1 } }] },
   'backed-up': { anew: true, shares: [{ key: common.key, shid: id }] },
   unconfirmed: { key: common.key, above: 1 },
   certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },

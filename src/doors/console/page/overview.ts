@@ -30,6 +30,9 @@ export const overview = ({ status, records, words }: ConsoleState): readonly HTM
     'Keys',
     [
       ...(status.damagedKeys ?? []).map((fault) => element('li', { class: 'warning' }, fault)),
+      ...(status.staleShares ?? []).map(({ message, hint }) =>
+        element('li', { class: 'warning' }, `${message}: ${hint}`),
+      ),
       ...status.keys.map((key) => keyItem(key, status.presignatures)),
       ...(status.moreKeys === undefined
         ? []

@@ -1,0 +1,80 @@
+// A party whose state folder comes back from an old copy is named, passed over, and told so.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { randomBytes } from '#src/core/bytes.js';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { printId } from '#src/protocol/key-share.js';
+import { Service } from '#src/service/service.js';
+import {
+  ask,
+  DaemonsWithKey,
+  failure,
+  nobody,
+  recordsOf,
+  refreshContent,
+  type TestDaemon,
+} from '../../support/daemons/daemons.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const staleAt = ({ daemon }: TestDaemon) => daemon.epochs.stale(99).map(({ party, epoch }) => [party, epoch]);
+
+async function operate<N extends 'sign' | 'reshare'>(started: TestDaemon, name: N, order: object) {
+  const service = new Service({
+    ...started,
+    approvals: started.waiting,
+    status: () => assert.fail('not asked'),
+  });
+  return await (await service.ask(name, order, { ...nobody(), authorise: (whole) => whole })).outcome;
+}
+
+/** Has this daemon choose a quorum, and sign. */
+const sign = (started: TestDaemon) => operate(started, 'sign', { items: [{ message: 'aGk=' }] });
+
+test('a party with a share from before a refresh is named at all parties, and chosen last', async () => {
+  const [{ daemons, sharing }, old] = [await shared.make(), await shared.make()];
+  await daemons.startAll();
+  const [alice, charlie] = [daemons.at('alice'), daemons.at('charlie')];
+  await alice.daemon.ask(refreshContent(sharing), nobody());
+  await until(() => recordsOf(daemons, 'bob', 'done').length > 0, 'the refresh at bob');
+  assert.deepEqual([alice, charlie].map(staleAt), [[], []]);
+
+  daemons.kill('bob');
+  const folderOf = daemons.homes.folderOf.bind(daemons.homes);
+  daemons.homes.folderOf = (self) => (self === 'bob' ? old.daemons.homes.folderOf(self) : folderOf(self));
+  const bob = await daemons.start('bob');
+  await until(
+    () => /alice reports epoch 1, charlie/.test(bob.daemon.epochs.stale(1)[0]?.message ?? ''),
+    'both',
+  );
+  await until(() => [alice, charlie].every((each) => staleAt(each).length > 0), 'the epochs of bob');
+  assert.deepEqual([alice, bob, charlie].map(staleAt), Array(3).fill([['bob', 0]]));
+
+  assert.equal((await sign(alice)).signatures?.length, 1);
+  assert.deepEqual(recordsOf(daemons, 'bob', 'requested'), []);
+  const named = await failure(ask(daemons, 'alice', sharing));
+  assert.deepEqual(named.culprits, ['bob']);
+  const own = await failure(sign(bob));
+  assert.match(own.message, /^bob has a share of epoch 0 of the key \w+, and alice reports epoch 1/);
+  assert.match(own.hint ?? '', /^ask at another party, and recover/);
+
+  await operate(alice, 'reshare', { lost: ['bob'] });
+  await until(() => [alice, bob, charlie].flatMap(staleAt).length === 0, 'the new share of bob');
+  assert.equal((await sign(bob)).signatures?.length, 1);
+});
+
+test('one peer that claims a newer share stops no signature, and fills no memory', async () => {
+  const { daemons, sharing } = await shared.make();
+  const alice = await daemons.start('alice');
+  await daemons.start('charlie');
+  const ids = [sharing.keyId, ...Array.from({ length: 100 }, () => randomBytes(16))];
+  const keys = ids.map((key) => ({ key, held: { oldest: 9, newest: 9 } }));
+  await alice.daemon.receive('bob', 'epochs', encodeControl('epochs', { isAnswer: true, keys }));
+  assert.equal(staleAt(alice).length, 10);
+  assert.match(alice.daemon.epochs.stale(1)[0]!.message, /bob reports epoch 9$/);
+  assert.ok(alice.daemon.epochs.differs('bob', printId(sharing.keyId)));
+  assert.equal((await sign(alice)).signatures?.length, 1);
+});
