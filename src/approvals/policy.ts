@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { rule } from '../config/json-file.js';
-import { OPERATION_NAMES } from '../config/operations.js';
+import { RULE_OPERATIONS } from '../config/operations.js';
 import { tokenList } from '../config/token-list.js';
 import type { Token } from '../content/kind.js';
 import type { PartyName } from '../core/errors.js';
@@ -63,7 +63,7 @@ type OtherField = 'name' | 'operation' | 'approvals' | 'of' | 'consoles';
 
 export const ruleSchema = z.strictObject({
   name: title.describe('title, which people and logs read'),
-  operation: z.enum(OPERATION_NAMES).describe(`${OPERATION_NAMES.map((name) => `\`${name}\``).join(', ')}`),
+  operation: z.enum(RULE_OPERATIONS).describe(`${RULE_OPERATIONS.map((name) => `\`${name}\``).join(', ')}`),
   ...askerShape,
   ...ruleShapeOf(CONTENT_CONDITIONS),
   hours,
@@ -79,7 +79,7 @@ export const ruleSchema = z.strictObject({
 
 /** The request of a test has at most one message, whose facts stand beside what every request has. */
 export const testRequestSchema = z.strictObject({
-  operation: z.enum(OPERATION_NAMES),
+  operation: z.enum(RULE_OPERATIONS),
   from: partyName,
   client: personName.optional(),
   key: keyName.optional(),

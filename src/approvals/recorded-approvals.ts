@@ -4,6 +4,7 @@
  * approvals. docs/audit.md says what a rewritten log can still claim.
  */
 
+import { isForPeopleOnly, ruleOperationOf } from '../config/operations.js';
 import { asMpcError, type PartyName } from '../core/errors.js';
 import type { AuditEventOf, AuditRecord } from '../storage/audit/record.js';
 import { RecordedIds } from '../storage/audit/recorded-ids.js';
@@ -184,7 +185,7 @@ export class RecordedApprovals {
     open: Open | undefined,
   ): string | undefined {
     if (by !== 'policy')
-      return open?.needsPolicy && hasId(open)
+      return open && (open.needsPolicy || isForPeopleOnly(open.request.operation)) && hasId(open)
         ? `approves ${id} by ${by}, while the approval policy decides`
         : undefined;
     const policy = this.#policy;
@@ -192,7 +193,8 @@ export class RecordedApprovals {
     if (policy === undefined || rule === undefined)
       return `approves ${id} by a rule that the approval policy does not have`;
     const { from = '', operation = rule.operation } = open?.request ?? {};
-    if (operation !== rule.operation) return `approves ${id} by "${name}", which is no rule for ${operation}`;
+    if (ruleOperationOf(operation) !== rule.operation)
+      return `approves ${id} by "${name}", which is no rule for ${operation}`;
     const unmet = open && hasId(open) ? unmetConditions(rule, policy, toldOf(open), Date.parse(time)) : [];
     if (unmet.length > 0) return `approves ${id} by "${name}", which does not allow it: ${unmet.join(', ')}`;
     const given = open?.given ?? [];

@@ -4,7 +4,7 @@
  */
 
 import { type Fault, faultyFile } from '../config/json-file.js';
-import { OPERATION_ROWS } from '../config/operations.js';
+import { OPERATION_ROWS, ruleOperationOf } from '../config/operations.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 import { approversOf, checksumFaults, consolesOf } from './checks.js';
@@ -96,7 +96,7 @@ export type RuleJudgement = Omit<RuleVerdict, 'rule'> & { readonly people: reado
 
 /** The reasons why the conditions of `rule` do not hold. */
 function* refusals(rule: Rule, { policy, request, now, spent }: Case): Generator<string> {
-  if (request.operation !== rule.operation) {
+  if (ruleOperationOf(request.operation) !== rule.operation) {
     yield `the rule is for ${rule.operation}`;
     return;
   }

@@ -1,4 +1,5 @@
 /** What commands do with the keys in a state folder when no daemon is up: see daemon-or-store.ts. */
+
 import { systemClock } from '../core/clock.js';
 import { checkDue, chooseKey } from '../party/choose-key.js';
 import { CommandLog } from '../party/key-log.js';
@@ -7,6 +8,7 @@ import { WorkerPool } from '../protocol/compute/pool.js';
 import { printId } from '../protocol/key-share.js';
 import { createBackup } from '../service/create-backup.js';
 import { describeKeys, describeOutcome, describePublicKey } from '../service/describe.js';
+import { freezeByOperator } from '../service/freezes.js';
 import type { CommandOrder, CommandResult } from '../service/schemas.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { partyOptions } from './party-command.js';
@@ -36,6 +38,10 @@ const HANDLERS: Handlers = {
     } finally {
       await pool.close();
     }
+  },
+  async freeze(store, order) {
+    using log = new CommandLog(store, programVersion(), () => {});
+    return freezeByOperator(new KeyRing(store, log), order, new Date());
   },
   async erase(store, { key }) {
     const stored = chooseKey(store, key);

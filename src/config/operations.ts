@@ -6,6 +6,8 @@
 interface Row {
   /** Whether `"auto"` and programs reject the operation unless `approveAlso` names it. */
   readonly needsPerson: boolean;
+  /** The operation has no rules of its own: people decide by the rules for this other one, in every approval mode. */
+  readonly judgedAs?: 'approvals';
   /** Whether a rule for the operation can name a key. */
   readonly hasKey: boolean;
   /** What a request does to the name of its key. */
@@ -86,6 +88,15 @@ const ROWS = {
     unseen: null,
     sideDoor: null,
   },
+  unfreeze: {
+    needsPerson: true,
+    judgedAs: 'approvals',
+    hasKey: false,
+    keyName: 'kept',
+    draft: null,
+    unseen: null,
+    sideDoor: null,
+  },
 } as const satisfies Record<string, Row>;
 
 export type OperationName = keyof typeof ROWS;
@@ -94,12 +105,28 @@ export type RowOf<N extends OperationName> = (typeof ROWS)[N];
 export const OPERATION_ROWS: Readonly<Record<OperationName, Row>> = ROWS;
 export const OPERATION_NAMES = Object.keys(ROWS) as readonly OperationName[];
 
+/** An operation that rules and `approveAlso` can name. */
+export type RuleOperation = {
+  [N in OperationName]: RowOf<N> extends { judgedAs: string } ? never : N;
+}[OperationName];
+
+/** The operation whose rules judge a request for `operation`. */
+export const ruleOperationOf = (operation: string): string =>
+  OPERATION_ROWS[operation as OperationName]?.judgedAs ?? operation;
+
+/** Whether people decide on the operation in every approval mode. */
+export const isForPeopleOnly = (operation: string): boolean => ruleOperationOf(operation) !== operation;
+
+export const RULE_OPERATIONS = OPERATION_NAMES.filter(
+  (name): name is RuleOperation => !isForPeopleOnly(name),
+);
+
 /** A value of `approveAlso`: bare digests, or an operation that needs a person. */
 export type Grave =
   | 'digests'
-  | { [N in OperationName]: RowOf<N>['needsPerson'] extends true ? N : never }[OperationName];
+  | { [N in RuleOperation]: RowOf<N>['needsPerson'] extends true ? N : never }[RuleOperation];
 
 export const GRAVE = [
   'digests',
-  ...OPERATION_NAMES.filter((name) => ROWS[name].needsPerson),
+  ...RULE_OPERATIONS.filter((name) => ROWS[name].needsPerson),
 ] as readonly Grave[];

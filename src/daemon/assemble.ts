@@ -1,7 +1,9 @@
 /**
  * Puts a daemon together. Network, disk, time and chance are given to it, so the simulation runs the same daemon as `serve`.
  */
+
 import type { ClusterConfig } from '../config/cluster.js';
+import { isForPeopleOnly } from '../config/operations.js';
 import type { Settings } from '../config/settings.js';
 import type { PartyName } from '../core/errors.js';
 import { KeyRing } from '../party/key-ring.js';
@@ -121,7 +123,9 @@ export function assemble(parts: DaemonParts): Assembled {
       peers.during(kind, ending, (session) => act({ ...session, cluster: context.cluster })),
   };
   const { version, console, logger, fatal } = parts;
-  const approval = parts.approval(policyApprovals);
+  const byMode = parts.approval(policyApprovals);
+  const approval: Approval = (request, ending) =>
+    isForPeopleOnly(request.operation) ? policyApprovals.wait(request, ending) : byMode(request, ending);
   const daemon = new Daemon({ context, approval, version, console, logger, fatal });
   assembled = { daemon, context };
   return assembled;

@@ -2,14 +2,17 @@
  * What daemons tell each other outside of sessions (docs/protocol.md §12). Control messages agree on who wants something
  * and when it begins. What is done is agreed on once more, and checked, by the sessions of the operation.
  */
+
 import { z } from 'zod';
 import { personalApprovalSchema, personalDecisionSchema } from '../approvals/assertion.js';
+import { freezeNameSchema, liftingSchema, personalFreezeSchema } from '../approvals/freeze.js';
 import { firstUse, MAX_SUSPENDED, personField } from '../approvals/people.js';
 import { bytesField, compiled, decodeAs, encodeAs, encodePlain, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
+import { MAX_TOLD } from '../party/freezes/freezes.js';
 import { keyIdField, partiesField } from '../party/operations/fields.js';
 import { sign } from '../party/operations/sign.js';
 import { operationOf, type Request, requestSchema } from '../party/operations/table.js';
@@ -70,6 +73,9 @@ export const MAX_BACKED_UP = 1_000;
 
 /** Most keys that one `epochs` names. */
 export const MAX_EPOCHS = 1_000;
+
+/** Most keys that one `frozen` names. */
+export const MAX_FROZEN = 4;
 
 /** 32 bytes: nobody can find two requests of one id. */
 const id = bytesField(32);
@@ -198,6 +204,21 @@ export const CONTROL_SCHEMAS = {
   deletion: z.strictObject({ id, key: keyIdField, at: z.int().min(0) }),
   /** The sender agrees. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */
   'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
+  /** The freezes of these keys at the sender: by its operator, and by people. `anew`: no other key is frozen there. */
+  frozen: z.strictObject({
+    anew: z.boolean(),
+    keys: z
+      .array(
+        z.strictObject({
+          key: freezeNameSchema.shape.key,
+          operator: z.boolean(),
+          freezes: z.array(personalFreezeSchema).max(MAX_TOLD),
+        }),
+      )
+      .max(MAX_FROZEN),
+  }),
+  /** The sender has lifted the freeze of a person, by this request and with these approvals. */
+  unfrozen: liftingSchema,
   /** Make presignatures now, for the sender to use. */
   presign: z.strictObject({
     id,

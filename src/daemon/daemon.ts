@@ -2,6 +2,7 @@
  * A party that stays up. It receives control messages of the other daemons and requests of its own users, and sees to
  * it that each request ends, here and in the audit log.
  */
+
 import { toHex } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../core/errors.js';
@@ -16,6 +17,7 @@ import { BackupCoverage } from './keys/backup-coverage.js';
 import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
 import { Epochs } from './keys/epochs.js';
+import { FreezeExchange } from './keys/freeze-exchange.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import { Initiator } from './requests/initiator.js';
 import type { Caller, OwnRequest } from './requests/own-request.js';
@@ -41,6 +43,7 @@ export class Daemon implements Disposable {
   readonly epochs: Epochs;
   readonly confirmations: Confirmations;
   readonly deletions: Deletions;
+  readonly freezes: FreezeExchange;
   readonly #options: DaemonOptions;
   readonly #refiller: PoolRefiller;
 
@@ -50,6 +53,7 @@ export class Daemon implements Disposable {
     this.epochs = new Epochs(context);
     this.initiator = new Initiator(context, (peer) => this.epochs.differsInAny(peer));
     this.coverage = new BackupCoverage(context);
+    this.freezes = new FreezeExchange(context);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
     this.participant = new Participant(context, { approval, failed, fatal: options.fatal });
     const { initiator, participant } = this;
@@ -100,7 +104,7 @@ export class Daemon implements Disposable {
     return await this.run(this.open(await this.read(content), caller));
   }
 
-  /** Another sharing of the key may be in force, it may have other terms, or there may be another backup of it. */
+  /** Another sharing of the key may be in force, it may have other terms or freezes, or there may be another backup of it. */
   keyChanged(keyId: Uint8Array): void {
     const { pool, store } = this.#options.context;
     pool.keyChanged(keyId, store.key(keyId));
@@ -108,10 +112,13 @@ export class Daemon implements Disposable {
     this.epochs.changed(keyId);
     this.confirmations.changed(keyId);
     this.deletions.changed(keyId);
+    this.freezes.changed(keyId);
   }
 
   /** The link to `peer` is up. */
   linkUp(peer: PartyName): void {
+    // First: the greeting may bring the suspension or the removal of a person who has frozen a key before.
+    this.freezes.linkUp(peer);
     this.exchange.linkUp(peer);
     this.coverage.linkUp(peer);
     this.epochs.linkUp(peer);
@@ -212,6 +219,10 @@ export class Daemon implements Disposable {
         return await this.exchange.enrolled(from, body);
       case 'policy-change':
         return await this.exchange.missed(from, body);
+      case 'frozen':
+        return this.freezes.toldFrozen(from, body);
+      case 'unfrozen':
+        return this.freezes.toldLifted(from, body);
       case 'backed-up':
         return this.coverage.told(from, body);
       case 'epochs':

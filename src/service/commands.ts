@@ -1,4 +1,5 @@
 /** The commands that a daemon carries out alone. Operations on keys need other parties: see way-of-request.ts. */
+
 import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { chooseKey } from '../party/choose-key.js';
@@ -21,6 +22,7 @@ import {
   describeRequest,
   describeWholeRequest,
 } from './describe.js';
+import { freezeByOperator, giveFreeze } from './freezes.js';
 import { keptRequest, searchHistory } from './history.js';
 import { findRequest, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
@@ -112,6 +114,8 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   history: searchHistory,
   'kept-request': keptRequest,
   'give-approval': giveApproval,
+  freeze: ({ context: { keys, clock } }, order) => freezeByOperator(keys, order, clock.now()),
+  'give-freeze': giveFreeze,
   enrol,
   'install-approvals': installApprovals,
   suspend,

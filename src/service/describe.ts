@@ -1,4 +1,5 @@
 /** Describes keys, requests and the state of a daemon as the results of commands. */
+
 import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
 import { equalBytes, toHex } from '../core/bytes.js';
@@ -21,6 +22,7 @@ import { rootKeyOf } from '../party/root-key.js';
 import { factsOf } from '../party/sharing-facts.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import type { Keystore, ListedKey, ListedSharing, StoredKey } from '../storage/keystore/keystore.js';
+import { describeFrozen } from './describe-frozen.js';
 import { findRequest, type ListedRequest, listRequests, notOpen } from './open-requests.js';
 import {
   type CommandResult,
@@ -122,6 +124,11 @@ export function describeKey(key: StoredKey): KeyDescription {
   };
 }
 
+function describeWithFreezes(store: Keystore, key: StoredKey): KeyDescription {
+  const frozen = describeFrozen(store, key);
+  return frozen === undefined ? describeKey(key) : { ...describeKey(key), frozen };
+}
+
 /** The most errors of damaged keys that are listed. Their number is in the metrics. */
 const MAX_DAMAGED = 10;
 
@@ -134,7 +141,7 @@ export function describeKeys(
   const rest = listed.filter(({ keyId }) => printId(keyId) > after);
   const damaged = store.faults.slice(0, MAX_DAMAGED);
   return {
-    keys: rest.slice(0, MAX_DESCRIBED).map(({ keyId }) => describeKey(store.key(keyId)!)),
+    keys: rest.slice(0, MAX_DESCRIBED).map(({ keyId }) => describeWithFreezes(store, store.key(keyId)!)),
     moreKeys: rest.length > MAX_DESCRIBED ? rest.length - MAX_DESCRIBED : undefined,
     damagedKeys: damaged.length > 0 ? damaged.map(({ message, hint }) => `${message}: ${hint}`) : undefined,
   };

@@ -11,6 +11,7 @@ import { keyField } from '../party/operations/fields.js';
 import { madeBackupField, resultHead, sharingFields } from '../party/operations/results.js';
 import { KEY_STATES } from '../storage/keystore/terms.js';
 import { newClient } from './clients/clients-file.js';
+import { FREEZE_COMMANDS, frozenDescription } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
 
 export type { DescribedSignature } from '../party/operations/sign.js';
@@ -36,6 +37,7 @@ const keyDescription = z.strictObject({
   publicKey: publicKey.optional(),
   /** Only an enabled key signs. */
   state: z.enum(KEY_STATES),
+  frozen: frozenDescription.optional(),
   /** When this party erases its share of a key that is to be deleted. */
   deletedAt: time.optional(),
   /** The state of this party's share. `pending`: made, and not known to be stored by all; `recovered`: from a backup, and not refreshed since. */
@@ -214,6 +216,7 @@ export const limitsSchema = z.strictObject({
 });
 
 export const COMMANDS = {
+  ...FREEZE_COMMANDS,
   /** Backs up the share in force. */
   backup: {
     order: z.strictObject({ key, backup: backupField }),

@@ -64,9 +64,9 @@ async function rejectedByAuto(also: readonly Grave[]): Promise<readonly Operatio
 
 test('"auto" rejects exactly the operations that say so, and approveAlso lifts that for one at a time', async () => {
   const needPerson = OPERATION_NAMES.filter((name) => !operationOf(name).autoMayApprove);
-  assert.deepEqual(needPerson.toSorted(), ['delete', 'import', 'reshare']);
+  assert.deepEqual(needPerson.toSorted(), ['delete', 'import', 'reshare', 'unfreeze']);
   assert.deepEqual(await rejectedByAuto([]), needPerson);
-  assert.deepEqual(GRAVE, ['digests', ...needPerson]);
+  assert.deepEqual(GRAVE, ['digests', ...needPerson.filter((name) => name !== 'unfreeze')]);
   for (const named of GRAVE)
     assert.deepEqual(
       await rejectedByAuto([named]),

@@ -36,7 +36,7 @@ export class Liar implements Distortion {
     const message = controlIn(bytes);
     if (message === undefined) return bytes;
     const { subject, body } = message;
-    if ('id' in body) this.#ids.push(body.id);
+    if ('id' in body && body.id instanceof Uint8Array) this.#ids.push(body.id);
     return subject === 'answer' ? frameOf({ subject, body: { ...body, approved: true } }) : bytes;
   }
 

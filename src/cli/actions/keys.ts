@@ -4,6 +4,7 @@ import type { PartyName } from '../../core/errors.js';
 import type { CommandOrder, CommandResult, KeyDescription } from '../../service/schemas.js';
 import { displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
+import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import type { PartyKeys } from '../party-keys.js';
@@ -85,6 +86,7 @@ function keyLines(key: KeyDescription): string[] {
     ['Key ID', key.keyId],
     ...(key.name === undefined ? [] : [['Name', key.name] as [string, string]]),
     ...(state === undefined ? [] : [['State', state] as [string, string]]),
+    ...(key.frozen ? frozenLines(key.frozen) : []).map((text): [string, string] => ['Frozen', text]),
     ...(share === undefined ? [] : [['Share', share] as [string, string]]),
     ...(key.publicKey === undefined ? [] : [['Public key', key.publicKey] as [string, string]]),
     ['Curve', key.curve],

@@ -6,6 +6,7 @@ import type { PartyName } from '../../core/errors.js';
 import { runCommand } from '../../doors/control/client.js';
 import type { Status } from '../../service/schemas.js';
 import { findDaemon, noDaemon } from '../daemon.js';
+import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
@@ -69,6 +70,9 @@ function statusLines(event: Status): string[] {
         : `${event.requests}, of which ${event.waitingHere} ${event.waitingHere === 1 ? 'waits' : 'wait'} for a decision here: see \`ecdsa-mpc requests\``,
     ),
     ...keys.map((key) => field('Key', `${key.keyId}, epoch ${key.epoch}, ${keyText(key)}`)),
+    ...keys.flatMap(({ keyId, name = keyId, frozen }) =>
+      (frozen ? frozenLines(frozen) : []).map((text) => field('Frozen', `${name}: ${text}`)),
+    ),
     ...(moreKeys === undefined ? [] : [field('Keys', `${moreKeys} more: see \`ecdsa-mpc keys\``)]),
     ...damagedKeys.map((fault) => field('Damaged', fault)),
     ...staleShares.map(({ message, hint }) => field('Stale share', `${message}: ${hint}`)),

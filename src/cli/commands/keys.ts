@@ -6,6 +6,7 @@ import { type CommandContext, daysOption, keyOption, kindsOption } from '../opti
 
 const actions = () => import('../actions/keys.js');
 const changeActions = () => import('../actions/keys-change.js');
+const freezeActions = () => import('../actions/keys-freeze.js');
 
 const EXAMPLES = `  $ ecdsa-mpc keys --self alice
   Key ID:        1f6c…
@@ -22,7 +23,7 @@ const EXPORT_EXAMPLES = `  $ ecdsa-mpc keys export-public 1f6c --self alice --ou
 
 export function keysCommand(context: CommandContext): Command {
   const command = new Command('keys')
-    .summary('list the stored keys, export a public key, change what a key signs, or delete a key')
+    .summary('list the stored keys, export a public key, change what a key signs, or freeze or delete a key')
     .description(
       'List the stored keys of --self, public facts only. With --key or --derive, show one key or a derived ' +
         'key, with its addresses on Ethereum and Bitcoin. Works with and without a running daemon.',
@@ -33,6 +34,8 @@ export function keysCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) => (await actions()).keys(self.optsWithGlobals(), context))
     .addCommand(exportCommand(context))
     .addCommand(termsCommand(context))
+    .addCommand(freezeCommand(context))
+    .addCommand(unfreezeCommand(context))
     .addCommand(forgetCommand(context));
   for (const verb of Object.keys(STATE_COMMANDS) as (keyof typeof STATE_COMMANDS)[])
     command.addCommand(stateCommand(verb, context));
@@ -74,6 +77,39 @@ function termsCommand(context: CommandContext): Command {
   return addExamples(
     command,
     '  $ ecdsa-mpc keys terms treasury --kinds ethereum,ethereum-message --self alice',
+  );
+}
+
+function freezeCommand(context: CommandContext): Command {
+  const command = new Command('freeze')
+    .summary("stop this party's share of a key at once")
+    .description(
+      'Stop this party from signing with a key, also for approved and running requests. No other party has to ' +
+        'agree. The command says whether the other holders can still sign. Works with and without a running daemon.',
+    )
+    .argument('<key>', 'name of the key, or the first digits of its id')
+    .action(async (key: string, _options, self: Command) =>
+      (await freezeActions()).freeze(key, self.optsWithGlobals(), context),
+    );
+  return addExamples(command, '  $ ecdsa-mpc keys freeze treasury --self bob');
+}
+
+function unfreezeCommand(context: CommandContext): Command {
+  const command = new Command('unfreeze')
+    .summary('lift a freeze of a key')
+    .description(
+      "Lift the freeze of this party's operator, with or without a running daemon. If the operator has not frozen " +
+        "the key, or with --id, ask for the lifting of a person's freeze. That needs the daemons of more than half " +
+        'of the parties, and the people of a rule for `approvals`.',
+    )
+    .argument('<key>', 'name of the key, or the first digits of its id')
+    .option('--id <id>', "the id of a person's freeze as `keys` shows it, or its first digits")
+    .action(async (key: string, _options, self: Command) =>
+      (await freezeActions()).unfreeze(key, self.optsWithGlobals(), context),
+    );
+  return addExamples(
+    command,
+    '  $ ecdsa-mpc keys unfreeze treasury --self bob\n  $ ecdsa-mpc keys unfreeze treasury --id 3f9a --self alice',
   );
 }
 

@@ -11,6 +11,7 @@ import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { type Judgement, judge } from '../../approvals/rules.js';
 import { type Counted, NOTHING_COUNTED, Spending } from '../../approvals/spending.js';
 import type { Followed } from '../../approvals/suspensions.js';
+import { isForPeopleOnly } from '../../config/operations.js';
 import type { Field, Token } from '../../content/kind.js';
 import { fromHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
@@ -37,6 +38,8 @@ export class PolicyApprovals {
   readonly people: People;
   /** Called when there is news for peers: another file, or other people who are suspended. */
   changed: () => void = () => {};
+  /** Called next, for what peers have told and did not count until now. */
+  review: () => void = () => {};
   readonly #context: PolicyContext;
   readonly #spending: Spending;
   /** Where requests wait for people. */
@@ -58,6 +61,11 @@ export class PolicyApprovals {
     this.#decisions = new OpenDecisions(context, state);
     this.#changes = new PolicyChanges(context, state);
     this.#rounds = new Rounds(context.clock, waiting, (id) => this.#judgeAgain(id));
+  }
+
+  /** Whether the approval policy decides on requests for this operation. */
+  decides(operation: string): boolean {
+    return this.isInForce || isForPeopleOnly(operation);
   }
 
   /** The tokens that the approval policy lists, where it decides. */
@@ -92,6 +100,7 @@ export class PolicyApprovals {
       // The suspension, or its end, holds until this daemon ends, also if the disk has failed.
       this.#rounds.begin();
       this.changed();
+      this.review();
     }
   }
 
@@ -207,7 +216,7 @@ export class PolicyApprovals {
    */
   confirm(requests: readonly ApprovalRequest[], isSigning = false): Counted {
     this.checkNotStopped(requests);
-    if (!this.isInForce) return NOTHING_COUNTED;
+    if (!requests.some(({ operation }) => this.decides(operation))) return NOTHING_COUNTED;
     const counts = requests.flatMap((request) => {
       if (this.#isMisread(this.#decisions.of(request.id))) throw refused(MISREAD);
       const judgement = this.judge(request);
@@ -239,6 +248,7 @@ export class PolicyApprovals {
     this.#changes.forget();
     this.#rounds.begin();
     this.changed();
+    this.review();
   }
 
   #namesOf({ key, operation, name }: ApprovalRequest): KeyNames {

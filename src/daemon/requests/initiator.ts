@@ -93,7 +93,7 @@ export class Initiator {
     const { self, policyApprovals } = this.#context;
     const asked = describeRequest(self, content);
     if (asked.bytes > MAX_REQUEST_BYTES) throw tooLong();
-    return await validateRequest(this.#context, asked, policyApprovals.isInForce);
+    return await validateRequest(this.#context, asked, policyApprovals.decides(content.operation));
   }
 
   /** Records the request, and asks the participants for approval. The caller must pass the result to {@link run}. */
@@ -234,7 +234,7 @@ export class Initiator {
     const { canvass } = own;
     const { id } = own.request;
     if (own.isReleased) canvass.approvals.set(self, 'any');
-    else if (policyApprovals.isInForce) void this.#waitForPeople(own);
+    else if (policyApprovals.decides(own.request.operation.name)) void this.#waitForPeople(own);
     else {
       record({ event: 'decided', id, decision: 'approved', by: 'asker' });
       canvass.approvals.set(self, 'any');

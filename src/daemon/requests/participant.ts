@@ -294,7 +294,7 @@ export class Participant implements Disposable {
       if (open.isReleased) return this.#approved(open, true);
       if (this.#keepsApproval(open)) return this.#approved(open, false);
       // No operator or program is asked for a quorum without this party.
-      if (policyApprovals.isInForce || valid.participants.parties.includes(self))
+      if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self))
         decision = await this.#options.approval(approvalRequest(valid), signal);
     } catch (cause) {
       if (signal.aborted) return;

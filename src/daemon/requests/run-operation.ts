@@ -4,12 +4,14 @@ import type { Counted } from '../../approvals/spending.js';
 import { toHex } from '../../core/bytes.js';
 import { asMpcError, invariant } from '../../core/errors.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
+import { checkUnfrozen } from '../../party/freezes/check.js';
 import type { Outcome, RunContext, ShareFacts } from '../../party/operations/operation.js';
 import { tellsOfShares } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
+import { liftFreeze } from '../keys/lift-freeze.js';
 import { AttemptShares, type ShareOwner } from './attempt-shares.js';
 import { approvalRequest, partsOf, type ValidRequest } from './validate-request.js';
 
@@ -112,6 +114,7 @@ export async function runOperation(
         beforeShares: async (shares) => {
           // An approval may have been taken back at this moment.
           signal.throwIfAborted();
+          checkUnfrozen(context.store, shares.keyId);
           if (isRepeated) policyApprovals.checkNotStopped(approved);
           else {
             counted = policyApprovals.confirm(approved, true);
@@ -131,6 +134,7 @@ export async function runOperation(
         maker,
         beforeBackup: context.backups.before,
         changePolicy: () => policyApprovals.change(first),
+        liftFreeze: () => liftFreeze(context, first),
       },
       requests.length === 1 ? first.content : operation.together!(requests.map(({ content }) => content)),
     );

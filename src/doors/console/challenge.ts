@@ -1,7 +1,11 @@
-/** What a passkey signs in a browser: the decision on a request, or that it is the new passkey of a person. */
+/** What a passkey signs in a browser: the decision on a request, the freeze of a key, or that it is the new passkey of a person. */
+
 import { z } from 'zod';
 import { approvalChallenge, type PersonalApproval } from '../../approvals/assertion.js';
+import { freezeChallenge, freezeNameSchema, type PersonalFreeze } from '../../approvals/freeze.js';
 import { enrolmentId, passkeyField, personField } from '../../approvals/people.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { DaemonContext } from '../../daemon/context.js';
@@ -29,11 +33,7 @@ export interface Challenge extends Pick<PersonalApproval, 'decision' | 'until' |
 /** A decision counts as long as a request waits. Throws `USAGE` for a faulty order, and when there is no approval policy. */
 export function challengeFor({ policyApprovals, settings, clock }: DaemonContext, asked: unknown): Challenge {
   const order = parse(schema, asked);
-  const { policy } = policyApprovals.file;
-  if (policy === undefined)
-    throw new MpcError('USAGE', 'there is no approval policy yet', {
-      hint: 'install a policy: ecdsa-mpc approvals install FILE',
-    });
+  const policy = policyOf(policyApprovals);
   const signed = {
     decision: 'decision' in order ? order.decision : 'approved',
     until: clock.now().getTime() + settings.requestTimeoutMillis,
@@ -43,6 +43,27 @@ export function challengeFor({ policyApprovals, settings, clock }: DaemonContext
   const id = 'id' in order ? order.id : enrolmentId(order.person, order.passkey);
   const challenge = Buffer.from(approvalChallenge(id, signed)).toString('base64url');
   return { ...signed, challenge, rpId: policy.rpId };
+}
+
+export type FreezeChallenge = Pick<Challenge, 'challenge' | 'rpId'> &
+  Pick<PersonalFreeze, 'key' | 'policy' | 'id'>;
+
+/** The challenge for a new freeze of a key. Throws as {@link challengeFor} does. */
+export function freezeChallengeFor(
+  { policyApprovals, random }: DaemonContext,
+  asked: unknown,
+): FreezeChallenge {
+  const { key } = parse(freezeNameSchema.pick({ key: true }), asked);
+  const { hash, rpId } = policyOf(policyApprovals);
+  const signed = { key, policy: hash, id: toHex(random(16)) };
+  return { ...signed, challenge: Buffer.from(freezeChallenge(signed)).toString('base64url'), rpId };
+}
+
+function policyOf({ file: { policy } }: DaemonContext['policyApprovals']): ApprovalPolicy {
+  if (policy !== undefined) return policy;
+  throw new MpcError('USAGE', 'there is no approval policy yet', {
+    hint: 'install a policy: ecdsa-mpc approvals install FILE',
+  });
 }
 
 /** Other parties show and record the reason of a rejection, so the person signs it in printable ASCII. */

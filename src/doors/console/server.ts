@@ -23,7 +23,7 @@ import type { User } from '../../service/parts.js';
 import type { Service } from '../../service/service.js';
 import { listFolder, readText } from '../../storage/files/files.js';
 import { HttpServer, type TlsIdentity } from '../http/http-server.js';
-import { challengeFor } from './challenge.js';
+import { challengeFor, freezeChallengeFor } from './challenge.js';
 import { DOCUMENT, ICON } from './document.js';
 import { News } from './news.js';
 import type { Sessions } from './sessions.js';
@@ -41,7 +41,7 @@ const querySchema = z.strictObject({
 });
 
 /** The commands of the page. A person proves each with a passkey. */
-const DECISIONS = ['give-approval', 'enrol'] as const;
+const DECISIONS = ['give-approval', 'give-freeze', 'enrol'] as const;
 
 export interface ConsoleOptions {
   readonly address: ConsoleAddress;
@@ -134,6 +134,9 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
     answer(call, await service.run('kept-request', { id: call.req.param('id') }, userOf(call))),
   );
   app.post('/challenge', async (call) => answer(call, challengeFor(service.context, await orderIn(call))));
+  app.post('/freeze-challenge', async (call) =>
+    answer(call, freezeChallengeFor(service.context, await orderIn(call))),
+  );
   app.post('/:command', async (call) => {
     const command = DECISIONS.find((name) => name === call.req.param('command'));
     if (command === undefined) return refuse('the console has no such command');

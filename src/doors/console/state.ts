@@ -77,8 +77,8 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
 const withoutText = (record: AuditRecord): AuditRecord =>
   record.event === 'approval-policy' ? { ...record, text: '', approvals: undefined } : record;
 
-function explanationOf(service: Service, { id }: RequestDescription): ShownRequest['explanation'] {
-  if (!service.context.policyApprovals.isInForce) return undefined;
+function explanationOf(service: Service, { id, operation }: RequestDescription): ShownRequest['explanation'] {
+  if (!service.context.policyApprovals.decides(operation)) return undefined;
   try {
     return explain(service, { id });
   } catch (error) {

@@ -209,6 +209,8 @@ export interface KeygenInputs {
 export interface PolicyInputs {
   /** Puts the approval policy of the request in force. Only daemons have this function. */
   readonly changePolicy?: (() => void) | undefined;
+  /** Lifts the freeze that the request names. Only daemons have this function. */
+  readonly liftFreeze?: (() => void) | undefined;
 }
 
 /** The context that code for any operation passes. Each operation sees only its own inputs. */

@@ -1,4 +1,5 @@
 /** Signs messages with a stored key (docs/protocol.md §8). Every signer reads each message and makes its digest itself. */
+
 import { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
 import { type KindName, kindByLooks, plainMessage, readContent } from '../../content/content.js';
@@ -22,6 +23,7 @@ import {
 } from '../../protocol/sign.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
+import { checkUnfrozen, frozenLast } from '../freezes/check.js';
 import { inForce, newestOf } from '../key-ring.js';
 import { chooseQuorum, resolveQuorum } from '../quorum.js';
 import { rootKeyOf } from '../root-key.js';
@@ -137,10 +139,16 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
     checkEnabled(stored, store.party, 'USAGE');
     checkParties(cluster, sharing);
     const { parties, policy, keyId } = sharing;
+    if (isUp !== undefined) checkUnfrozen(store, keyId, 'REJECTED');
     const { quorum, receivers } =
       isUp === undefined
         ? resolveQuorum(parties, policy, wanted, receiver)
-        : chooseQuorum(sharing, store.party, { isUp, failuresOf }, { quorum: wanted, receiver });
+        : chooseQuorum(
+            sharing,
+            store.party,
+            { isUp, failuresOf: frozenLast(store, keyId, failuresOf) },
+            { quorum: wanted, receiver },
+          );
     const { kinds } = stored.terms;
     return {
       operation: 'sign',
@@ -156,6 +164,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
 
   participants({ key: keyId, quorum, receivers, receiver, items }, party) {
     const signers = signersOf({ keyId, quorum }, party);
+    if (quorum.includes(party.store.party)) checkUnfrozen(party.store, keyId);
     if (quorum.filter((name) => receivers.includes(name)).join() !== receivers.join())
       throw refused('the receivers are not members of the quorum, or are named out of order');
     if (receiver !== undefined && receivers.join() !== receiversOf(quorum, receiver).join())
@@ -176,7 +185,8 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
     choose({ key, receiver }, { store }, peers) {
       const stored = store.key(key);
       if (stored === undefined || receiver === undefined) return undefined;
-      return chooseQuorum(newestOf(stored).sharing, store.party, peers, { receiver }).quorum;
+      const ranked = { ...peers, failuresOf: frozenLast(store, key, peers.failuresOf) };
+      return chooseQuorum(newestOf(stored).sharing, store.party, ranked, { receiver }).quorum;
     },
     with: (asked, quorum) =>
       asked.receiver === undefined

@@ -1,4 +1,5 @@
 /** All operations that a party can be asked to take part in. */
+
 import { z } from 'zod';
 import type { OperationName } from '../../config/operations.js';
 import type { PartyEvent } from '../events.js';
@@ -11,6 +12,7 @@ import { refresh } from './refresh.js';
 import { reshare } from './reshare.js';
 import { sign } from './sign.js';
 import { terms } from './terms.js';
+import { unfreeze } from './unfreeze.js';
 
 const TABLE = {
   approvals,
@@ -21,6 +23,7 @@ const TABLE = {
   reshare,
   sign,
   terms,
+  unfreeze,
 } as const satisfies { [N in OperationName]: { readonly name: N } };
 
 export type { OperationName };

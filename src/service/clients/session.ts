@@ -1,4 +1,5 @@
 /** The actions of an authenticated client, for both HTTPS and KMS. */
+
 import { randomUUID } from 'node:crypto';
 import { anyOf } from '../../core/abort-signal.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -11,6 +12,7 @@ import { digestsOf, itemOrder } from '../../party/operations/sign.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import { describeFrozen } from '../describe-frozen.js';
 import { parse } from '../parse.js';
 import type { Asker, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
@@ -61,6 +63,14 @@ export class ClientSession {
   /** The client's key with that name or whole id. Throws `FILE` when it is damaged. */
   key(wanted: string): StoredKey | undefined {
     return keyNamed(this.client, this.#store, wanted);
+  }
+
+  /** The holders whose freezes keep this party from having the key sign. Empty if it can. */
+  frozenAt(key: StoredKey): readonly string[] {
+    const frozen = describeFrozen(this.#store, key);
+    return frozen === undefined || (frozen.othersCanSign && !frozen.at.includes(this.#store.party))
+      ? []
+      : frozen.at;
   }
 
   /** The result of a command that needs nobody's approval, as far as the client may see it. */

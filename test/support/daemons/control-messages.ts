@@ -65,6 +65,7 @@ export const REQUESTS: { readonly [N in OperationName]: Extract<Request, { reado
     kinds: ['ethereum'],
     state: 'disabled',
   },
+  unfreeze: { operation: 'unfreeze', ...common, parties: PARTIES, person: 'ann', id: 'cd'.repeat(16) },
   delete: { operation: 'delete', ...common, number: 2, days: 30 },
 };
 
@@ -80,6 +81,8 @@ const approval: PersonalApproval = {
   signature: 'AQID',
 };
 const passkey: Passkey = { id: 'AQID', algorithm: -7, key: 'AQID' };
+const { decision: _decision, until: _until, ...assertion } = approval;
+const frozen = { key: 'ef'.repeat(16), person: 'ann', id: 'cd'.repeat(16) };
 
 export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   greeting: { version: '0.2.0', policy: null, console: null, suspended: [] },
@@ -111,6 +114,15 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },
   deletion: { id, key: common.key, at: 1_800_000_000_000 },
   'deletion-answer': { id, key: common.key, answer: 'agreed' },
+  frozen: { anew: true, keys: [{ key: frozen.key, operator: true, freezes: [{ ...frozen, ...assertion }] }] },
+  unfrozen: {
+    ...frozen,
+    from: 'alice',
+    nonce: frozen.id,
+    client: null,
+    noteHash: null,
+    approvals: [approval],
+  },
   presign: { id, key: common.key, quorum: ['alice', 'bob'], count: 8 },
 };
 

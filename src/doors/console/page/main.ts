@@ -1,10 +1,12 @@
 /** The console: shows the state of the daemon as it changes, and lets people decide with their passkeys. */
+
 import type { CommandResult } from '../../../service/schemas.js';
 import type { View } from '../paging.js';
 import type { ConsoleState } from '../state.js';
 import { ask, isSignedIn, Refusal, signIn } from './client.js';
 import { confirm } from './dialogue.js';
 import { element, type Part, update } from './elements.js';
+import { askToFreeze } from './freezes.js';
 import { overview } from './overview.js';
 import { pager, search } from './paging.js';
 import { decide, enrol, useFirst } from './passkeys.js';
@@ -75,7 +77,7 @@ function draw(state: ConsoleState): void {
         : element(
             'p',
             { class: 'quiet' },
-            `Passkeys decide nothing here: the settings of this daemon say “${status.approval}”.`,
+            `Passkeys decide only on freezes here: the settings of this daemon say “${status.approval}”.`,
           ),
     ),
     people(state),
@@ -112,6 +114,7 @@ const contentOf = (request: Request, { status: { keys } }: ConsoleState): Part =
 const ACTIONS: Readonly<Record<string, (value: string, state: ConsoleState) => Promise<void> | undefined>> = {
   approved: (id, state) => askToDecide(id, 'approved', state),
   rejected: (id, state) => askToDecide(id, 'rejected', state),
+  freeze: (keyId, state) => askToFreeze(keyId, state, tell),
   page(page) {
     document.getElementById('requests')?.focus();
     return turnTo({ ...view, page: Number(page) });

@@ -1,6 +1,8 @@
 /** What the daemon has and does: operations, keys, links, and the newest records of its audit log. */
+
 import type { ConsoleState } from '../state.js';
 import { element, type Part } from './elements.js';
+import { freezeButton, frozenFacts } from './freezes.js';
 import { capital, count, fact, list, shortId, time } from './words.js';
 
 type Status = ConsoleState['status'];
@@ -20,7 +22,7 @@ const coverage = ({ keys, complete, missing }: Status['backups']): HTMLElement =
     ),
   );
 
-export const overview = ({ status, records, words }: ConsoleState): readonly HTMLElement[] => [
+export const overview = ({ status, approvals, records, words }: ConsoleState): readonly HTMLElement[] => [
   section(
     'Running now',
     status.operations.map((each) => operation(each, words)),
@@ -33,7 +35,7 @@ export const overview = ({ status, records, words }: ConsoleState): readonly HTM
       ...(status.staleShares ?? []).map(({ message, hint }) =>
         element('li', { class: 'warning' }, `${message}: ${hint}`),
       ),
-      ...status.keys.map((key) => keyItem(key, status.presignatures)),
+      ...status.keys.map((key) => keyItem(key, status.presignatures, approvals)),
       ...(status.moreKeys === undefined
         ? []
         : [element('li', {}, `${count(status.moreKeys, 'other key')}: ecdsa-mpc keys`)]),
@@ -75,7 +77,7 @@ const operation = (
     ),
   );
 
-function keyItem(key: Key, pool: Status['presignatures']): HTMLElement {
+function keyItem(key: Key, pool: Status['presignatures'], approvals: ConsoleState['approvals']): HTMLElement {
   const { keyId, name, parties, policy, epoch, share, backedUp, backups } = key;
   const ready = pool.filter((level) => level.key === keyId);
   return element(
@@ -85,6 +87,7 @@ function keyItem(key: Key, pool: Status['presignatures']): HTMLElement {
     element(
       'dl',
       {},
+      frozenFacts(key),
       fact('signs', signs(key)),
       fact('held by', list(parties)),
       fact('can sign', policy.replaceAll(/Leaf\((.+?)\)/g, '$1')),
@@ -108,6 +111,7 @@ function keyItem(key: Key, pool: Status['presignatures']): HTMLElement {
           element('summary', {}, count(backups.length, 'backup')),
           element('ul', {}, backups.map(backup)),
         ),
+    freezeButton(key, approvals),
   );
 }
 
@@ -174,6 +178,10 @@ function sentence(record: AuditRecord, words: Words): string {
       return record.suspended
         ? `${record.by} has suspended ${record.person}`
         : `${record.by} has lifted the suspension of ${record.person}${because(record)}`;
+    case 'freeze':
+      return `${record.person ?? 'the operator'} has frozen the key ${record.key.slice(0, 8)}`;
+    case 'unfreeze':
+      return `the freeze of the key ${record.key.slice(0, 8)} by ${record.person ?? 'the operator'} is lifted`;
     case 'signing':
       return 'this party gives out its share of the signature';
     case 'done':

@@ -1,6 +1,6 @@
 /** Uses passkeys (WebAuthn): each decision of a person is signed by one, and new ones are made here. */
 import type { CommandResult } from '../../../service/schemas.js';
-import type { Challenge } from '../challenge.js';
+import type { Challenge, FreezeChallenge } from '../challenge.js';
 import type { ConsoleState } from '../state.js';
 import { ask } from './client.js';
 
@@ -21,7 +21,10 @@ const textOf = (bytes: ArrayBuffer): string =>
     .replaceAll('=', '');
 
 /** Has a person sign with one of `passkeys`, whose names are given. */
-async function sign({ challenge, rpId, ...signed }: Challenge, passkeys: ReadonlyMap<string, string>) {
+async function sign(
+  { challenge, rpId, ...signed }: Challenge | FreezeChallenge,
+  passkeys: ReadonlyMap<string, string>,
+) {
   const credential = (await navigator.credentials.get({
     publicKey: {
       challenge: bytesOf(challenge),
@@ -48,10 +51,23 @@ export async function decide(
   people: People,
   reason?: string,
 ): Promise<CommandResult<'give-approval'>> {
-  const passkeys = new Map(people.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
-  if (passkeys.size === 0) throw new Error('nobody has a passkey yet: make one below');
+  const passkeys = passkeysOf(people);
   const approval = await sign(await ask<Challenge>('/challenge', { id, decision, reason }), passkeys);
   return await ask('/give-approval', { id, approval });
+}
+
+/** Has a person freeze the key with this id, and hands that in. */
+export async function freeze(key: string, people: People): Promise<CommandResult<'give-freeze'>> {
+  const passkeys = passkeysOf(people);
+  const signed = await sign(await ask<FreezeChallenge>('/freeze-challenge', { key }), passkeys);
+  return await ask('/give-freeze', { freeze: signed });
+}
+
+/** The name of the person by the id of each passkey. */
+function passkeysOf(people: People): ReadonlyMap<string, string> {
+  const passkeys = new Map(people.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
+  if (passkeys.size === 0) throw new Error('nobody has a passkey yet: make one below');
+  return passkeys;
 }
 
 /** Makes a passkey for a person, and offers it to all parties. */

@@ -52,6 +52,13 @@ export function checkEnabled(key: StoredKey): void {
   if (key.terms.state !== 'enabled') throw new KmsError('DisabledException', 'the key is disabled');
 }
 
+/** Throws what AWS's service answers when a key is `Unavailable`: it is enabled, and cannot sign for now. */
+export function checkAvailable(session: ClientSession, key: StoredKey): void {
+  const parties = session.frozenAt(key);
+  if (parties.length > 0)
+    throw new KmsError('KMSInvalidStateException', `the key is frozen at ${parties.join(', ')}`);
+}
+
 /** The 16 bytes of the key's id as a UUID. */
 export const uuidOf = ({ keyId }: ListedKey): string =>
   printId(keyId).replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
@@ -70,6 +77,7 @@ export function specOf(key: StoredKey): object {
 export async function metadataOf(session: ClientSession, key: StoredKey): Promise<object> {
   const { name, state, deletedAt } = key.terms;
   const [made] = await session.datesOf([key]);
+  const isFrozen = state === 'enabled' && session.frozenAt(key).length > 0;
   return {
     ...specOf(key),
     AWSAccountId: ACCOUNT,
@@ -77,8 +85,8 @@ export async function metadataOf(session: ClientSession, key: StoredKey): Promis
     Arn: arnOf(key),
     CreationDate: secondsOf(made!),
     Description: name ?? '',
-    Enabled: state === 'enabled',
-    KeyState: KEY_STATES[state],
+    Enabled: state === 'enabled' && !isFrozen,
+    KeyState: isFrozen ? 'Unavailable' : KEY_STATES[state],
     DeletionDate: deletedAt === null ? undefined : secondsOf(new Date(deletedAt)),
     KeyManager: 'CUSTOMER',
     Origin: 'EXTERNAL_KEY_STORE',

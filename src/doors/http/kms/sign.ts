@@ -8,7 +8,7 @@ import { base64Field } from '../../../party/operations/fields.js';
 import type { ClientSession } from '../../../service/clients/session.js';
 import { KmsError, waitsForApproval } from './errors.js';
 import { membersOf } from './input.js';
-import { ALGORITHM, arnOf, checkEnabled, keyIdMember, keyNamed } from './keys.js';
+import { ALGORITHM, arnOf, checkAvailable, checkEnabled, keyIdMember, keyNamed } from './keys.js';
 import type { Attempt } from './retries.js';
 
 const blob = base64Field.refine(({ length }) => length > 0, 'is empty, and must have at least 1 byte');
@@ -30,6 +30,7 @@ export async function Sign(session: ClientSession, input: unknown, attempt: Atte
   const members = membersOf(SIGN, input);
   const key = keyNamed(session, members.KeyId);
   checkEnabled(key);
+  checkAvailable(session, key);
   const digest = digestOf(members);
   const isRaw = members.MessageType === 'RAW';
   const item = isRaw ? await session.identify(key, members.Message) : session.announced(key, digest);

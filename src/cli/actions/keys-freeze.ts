@@ -1,0 +1,69 @@
+/** `ecdsa-mpc keys freeze` and `ecdsa-mpc keys unfreeze`. */
+
+import type { PartyName } from '../../core/errors.js';
+import type { FrozenDescription } from '../../service/freeze-schemas.js';
+import type { CommandResult } from '../../service/schemas.js';
+import { requireDaemon } from '../daemon.js';
+import { withDaemonOrStore } from '../daemon-or-store.js';
+import { frozenLines } from '../frozen-text.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { printJson, printLine } from '../ui.js';
+import { perform } from './operation.js';
+
+interface UnfreezeOptions extends SharedOptions {
+  readonly id?: string;
+}
+
+export async function freeze(key: string, options: SharedOptions, context: CommandContext): Promise<void> {
+  const self = requireSelf(options);
+  const result = await withDaemonOrStore({ self, options, context }, (party) => party.run('freeze', { key }));
+  if (options.json) return printJson(result);
+  printLine(
+    `✓ Frozen: ${self} gives out no share of a signature with the key ${result.name ?? result.keyId}`,
+  );
+  const { others = [], othersCanSign } = result.frozen ?? {};
+  printLine(
+    othersCanSign
+      ? `! ${others.join(', ')} can still sign without ${self}: to stop the key, freeze it there, too`
+      : '  Nobody can sign with the key: no quorum is left',
+  );
+}
+
+/** Lifts the freeze of this party's operator. Where there is none, or with --id, asks for the lifting of a person's freeze. */
+export async function unfreeze(
+  key: string,
+  options: UnfreezeOptions,
+  context: CommandContext,
+): Promise<void> {
+  const self = requireSelf(options);
+  const { id } = options;
+  const own =
+    id === undefined
+      ? await withDaemonOrStore({ self, options, context }, (party) =>
+          party.run('freeze', { key, on: false }),
+        )
+      : undefined;
+  if (own !== undefined && (own.lifted || !own.frozen?.people.length))
+    return options.json ? printJson(own) : unfrozenLines(self, own).forEach(printLine);
+  await requireDaemon(options, self);
+  await perform('unfreeze', { key, id }, '✓ Unfrozen: the freeze of the person is lifted', options, context);
+}
+
+function unfrozenLines(
+  self: PartyName,
+  { keyId, name = keyId, lifted, frozen }: CommandResult<'freeze'>,
+): string[] {
+  const done = lifted
+    ? `✓ Unfrozen: the operator of ${self} has lifted their freeze of the key ${name}`
+    : `The key ${name} is not frozen at ${self}`;
+  return frozen === undefined ? [done] : [done, ...stillLines(name, frozen)];
+}
+
+const stillLines = (name: string, frozen: FrozenDescription): string[] => [
+  '! The key is still frozen:',
+  ...frozenLines(frozen).map((line) => `  ${line}`),
+  ...frozen.people.map(
+    ({ person, id }) => `  To lift the freeze of ${person}: ecdsa-mpc keys unfreeze ${name} --id ${id}`,
+  ),
+];

@@ -1,0 +1,17 @@
+/** The words of the command line for the freezes of a key. */
+import type { FrozenDescription } from '../service/freeze-schemas.js';
+
+/** Who has frozen the key, one line for each, and a last line that says whether the key can still sign. */
+export function frozenLines({ operators, people, at, others, othersCanSign }: FrozenDescription): string[] {
+  const elsewhere = at.filter((party) => !operators.includes(party));
+  return [
+    ...operators.map((party) => `at ${party}, by its operator`),
+    ...people.map(({ person, id, since }) => `by ${person}, since ${since}, id ${id}`),
+    ...(elsewhere.length === 0 || people.length > 0
+      ? []
+      : [`at ${elsewhere.join(', ')}, by a person: see \`ecdsa-mpc keys\` there`]),
+    othersCanSign
+      ? `${others.join(', ')} can still sign without ${at.join(', ')}`
+      : `nobody can sign: no quorum is left without ${at.join(', ')}`,
+  ];
+}

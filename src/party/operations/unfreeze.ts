@@ -1,0 +1,135 @@
+/**
+ * Lifts a person's freeze of a key: docs/freeze.md. People decide by the rules for `approvals`, whatever the approval mode of a
+ * party is. The lifting proves itself by their approvals: parties that take no part, or are cut off, get it from the others.
+ */
+
+import { z } from 'zod';
+import { type FreezeName, freezeNameSchema, textOfName, unfreezeItem } from '../../approvals/freeze.js';
+import { MpcError } from '../../core/errors.js';
+import { allOf } from '../../crypto/access/policy.js';
+import { curveByName } from '../../crypto/curve/curve.js';
+import { printId } from '../../protocol/key-share.js';
+import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
+import { nameOf } from '../../storage/keystore/terms.js';
+import { chooseKey } from '../choose-key.js';
+import { freezesOf } from '../freezes/freezes.js';
+import { openSession } from '../session.js';
+import { askedBy, askedFields, keyField, keyIdField, needsDaemon, partiesField } from './fields.js';
+import { anyMajority, checkMajority, reachableMajority } from './majority.js';
+import type { OrderedOperation, PolicyInputs } from './operation.js';
+import { resultOf } from './results.js';
+
+const order = z.strictObject({
+  key: keyField,
+  /** The id of the freeze, or its first digits. May be left out where one freeze of a person stands. */
+  id: z.string().min(1).max(32).optional(),
+});
+
+const request = z.strictObject({
+  operation: z.literal('unfreeze'),
+  ...askedFields,
+  /** More than half of all parties. */
+  parties: partiesField,
+  key: keyIdField,
+  person: freezeNameSchema.shape.person,
+  id: freezeNameSchema.shape.id,
+});
+export type UnfreezeRequest = z.output<typeof request>;
+
+const result = resultOf({}, () => ({}));
+
+/** The freeze that a request names. */
+export const freezeOf = ({ key, person, id }: UnfreezeRequest): FreezeName => ({
+  key: printId(key),
+  person,
+  id,
+});
+
+export const unfreeze: OrderedOperation<
+  z.output<typeof order>,
+  UnfreezeRequest,
+  typeof result,
+  PolicyInputs
+> = {
+  name: 'unfreeze',
+  words: 'lift the freeze of a key',
+  autoMayApprove: false,
+  makesShares: false,
+  order,
+  request,
+  result,
+  exclusive: true,
+
+  requestOf({ key, id: digits }, party) {
+    const { store, policyApprovals } = party;
+    const stored = chooseKey(store, key);
+    const { person, id } = chooseFreeze(store, stored, digits);
+    if (policyApprovals === undefined) throw needsDaemon(store.party, 'lift the freeze of a person');
+    const parties = reachableMajority(party, party.isUp ?? (() => true));
+    return { operation: 'unfreeze', ...askedBy(party), parties, key: stored.keyId, person, id };
+  },
+
+  participants({ parties }, party) {
+    checkMajority(parties, party);
+    // No share is used, and some participants may hold none.
+    return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
+  },
+
+  nameAfter: () => undefined,
+
+  isToldByFacts: true,
+  choice: anyMajority(),
+
+  facts(asked) {
+    const freeze = freezeOf(asked);
+    const summary = `lift the freeze of the key ${freeze.key} by ${freeze.person}`;
+    return { summary, key: freeze.key, items: [unfreezeItem(freeze)] };
+  },
+
+  async read(asked, { store }) {
+    const freeze = freezeOf(asked);
+    const [listed] = store.list([asked.key]);
+    const standing = freezesOf(store).byPeople(freeze.key);
+    const own = standing.find((each) => textOfName(each.freeze) === textOfName(freeze));
+    const staying = standing.filter((each) => each !== own).map((each) => each.freeze.person);
+    const fields = [
+      { name: 'frozen by', value: freeze.person },
+      {
+        name: 'frozen since',
+        value: own?.since ?? `not known: this freeze does not stand at ${store.party}`,
+      },
+      { name: 'id of the freeze', value: freeze.id },
+      ...(staying.length === 0 ? [] : [{ name: 'stays frozen by', value: [...new Set(staying)].join(', ') }]),
+    ];
+    const summary = `the lifting of ${freeze.person}'s freeze of the key ${listed ? nameOf(listed) : freeze.key}`;
+    const message = new TextEncoder().encode(textOfName(freeze));
+    return [{ kind: 'unfreeze', path: [], message, summary, fields, facts: {}, digests: [] }];
+  },
+
+  async run({ session, name, liftFreeze }, asked) {
+    const terms = { freeze: textOfName(freezeOf(asked)) };
+    const plan = { id: name, operation: 'unfreeze', parties: asked.parties, rounds: [], terms };
+    await openSession(session, plan, async () => {});
+    liftFreeze?.();
+    return {};
+  },
+};
+
+/** The freeze on the key whose id begins with `digits`. Throws `USAGE`, listing the freezes, unless exactly one fits. */
+function chooseFreeze(store: Keystore, stored: StoredKey, digits = ''): FreezeName {
+  const name = nameOf(stored);
+  const all = freezesOf(store)
+    .byPeople(printId(stored.keyId))
+    .map(({ freeze }) => freeze);
+  if (all.length === 0)
+    throw new MpcError('USAGE', `no freeze of a person stands on the key ${name} at ${store.party}`, {
+      hint: 'see who has frozen the key, and ask at a party where the freeze stands: ecdsa-mpc keys',
+    });
+  const [first, ...more] = all.filter(({ id }) => id.startsWith(digits.toLowerCase()));
+  // Two people have the same id only if one has copied it. Their freezes are lifted one after the other.
+  if (first !== undefined && more.every(({ id }) => id === first.id)) return first;
+  const what = first === undefined ? 'no freeze of that id stands' : 'several freezes of people stand';
+  throw new MpcError('USAGE', `${what} on the key ${name}`, {
+    hint: `name one with --id: ${all.map(({ id, person }) => `${id} (${person})`).join(', ')}`,
+  });
+}

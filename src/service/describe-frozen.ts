@@ -1,0 +1,27 @@
+/** Describes the freezes of a key, as far as this party knows them. */
+import { isSatisfied } from '../crypto/access/policy.js';
+import { freezesOf } from '../party/freezes/freezes.js';
+import { inForce } from '../party/key-ring.js';
+import { printId } from '../protocol/key-share.js';
+import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
+import type { FrozenDescription } from './freeze-schemas.js';
+
+/** Undefined when no holder is known to have frozen the key. */
+export function describeFrozen(store: Keystore, stored: StoredKey): FrozenDescription | undefined {
+  const freezes = freezesOf(store);
+  const key = printId(stored.keyId);
+  const { parties, policy } = inForce(stored).sharing;
+  const isSelf = (name: string): boolean => name === store.party;
+  const at = parties.filter((name) => (isSelf(name) ? freezes.isFrozen(key) : freezes.isFrozenAt(name, key)));
+  if (at.length === 0) return undefined;
+  const others = parties.filter((name) => !at.includes(name));
+  return {
+    operators: at.filter((name) =>
+      isSelf(name) ? freezes.byOperator(key) !== undefined : freezes.told.get(name)?.get(key)?.operator,
+    ),
+    people: freezes.byPeople(key).map(({ freeze: { person, id }, since }) => ({ person, id, since })),
+    at,
+    others,
+    othersCanSign: isSatisfied(policy, new Set(others)),
+  };
+}

@@ -1,0 +1,146 @@
+// The operator's freeze stops one party's share, however far a request has come.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { freezesOf } from '#src/party/freezes/freezes.js';
+import { sign } from '#src/party/operations/sign.js';
+import { printId } from '#src/protocol/key-share.js';
+import { decodeFrame } from '#src/protocol/session/frames.js';
+import { describeKeys } from '#src/service/describe.js';
+import { freezeByOperator } from '#src/service/freezes.js';
+import { isFrozen } from '../../support/approvals/freezes.js';
+import {
+  ask,
+  assertAgreement,
+  assertSigned,
+  type DaemonSettings,
+  DaemonsWithKey,
+  failure,
+  hasPresignatures,
+  nobody,
+  recordsOf,
+  refreshContent,
+  type TestDaemon,
+} from '../../support/daemons/daemons.js';
+import type { Intercept } from '../../support/protocol/memory-network.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const FROZEN_AT_BOB = /the key \w+ is frozen at bob by its operator/;
+
+const freeze = ({ context }: TestDaemon, on = true) => freezeByOperator(context.keys, { on }, new Date());
+const shownAt = ({ keystore }: TestDaemon) => describeKeys(keystore).keys[0]!.frozen;
+
+async function start(settings: DaemonSettings = {}, intercept?: Intercept) {
+  const { daemons, sharing } = await shared.make(intercept);
+  await daemons.startAll(settings);
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  return { daemons, sharing, key: printId(sharing.keyId), alice, bob };
+}
+
+const orderAt = ({ context }: TestDaemon) =>
+  sign.requestOf({ items: [{ message: Uint8Array.of(1) }] }, { ...context, client: undefined });
+
+test('a frozen party signs nothing, also after a restart, until its operator lifts the freeze', async () => {
+  const { daemons, sharing, bob } = await start();
+  freeze(bob);
+  assert.throws(() => orderAt(bob), { code: 'REJECTED', message: FROZEN_AT_BOB });
+  await daemons.restart('bob');
+  const error = await failure(ask(daemons, 'alice', sharing));
+  assert.equal(error.code, 'REJECTED');
+  assert.match(error.message, FROZEN_AT_BOB);
+  assert.deepEqual(
+    [freeze(daemons.at('bob'), false).lifted, freeze(daemons.at('bob'), false).lifted],
+    [true, false],
+  );
+  await daemons.restart('bob');
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+  assert.deepEqual(
+    ['freeze', 'unfreeze'].map((event) => recordsOf(daemons, 'bob', event).length),
+    [1, 1],
+  );
+  await assertAgreement(daemons);
+});
+
+test('a freeze stops a running request with a ready presignature at the last check', async () => {
+  let atReady = (): void => {};
+  const { daemons, sharing, alice, bob } = await start({ presignatures: 2 }, (from, _to, bytes) => {
+    const frame = decodeFrame(bytes);
+    if (from === 'alice' && frame.kind === 'round' && `${frame.step}/${frame.round}` === 'sign/ready')
+      atReady();
+    return undefined;
+  });
+  await ask(daemons, 'alice', sharing);
+  await hasPresignatures(alice, { keyId: sharing.keyId, quorum: ['alice', 'bob'] }, 2);
+  atReady = () => void freeze(bob);
+  assert.match((await failure(ask(daemons, 'alice', sharing))).message, /is frozen at bob/);
+  assert.equal(recordsOf(daemons, 'bob', 'signing').length, 1);
+});
+
+test('all parties show the freeze and who can still sign, and initiators pass the frozen party over', async () => {
+  const { daemons, alice, bob } = await start();
+  assert.deepEqual(orderAt(alice).quorum, ['alice', 'bob']);
+  const one = {
+    operators: ['bob'],
+    people: [],
+    at: ['bob'],
+    others: ['alice', 'charlie'],
+    othersCanSign: true,
+  };
+  assert.deepEqual(freeze(bob).frozen, one);
+  assert.deepEqual(await until(() => shownAt(alice), 'the freeze at alice'), one);
+  assert.deepEqual(orderAt(alice).quorum, ['alice', 'charlie']);
+
+  const charlie = await daemons.restart('charlie');
+  await until(() => shownAt(charlie), 'the freeze at charlie after its restart');
+  assert.equal(freeze(charlie).frozen?.othersCanSign, false);
+  freeze(charlie, false);
+  freeze(bob, false);
+  await until(() => shownAt(alice) === undefined, 'the liftings at alice');
+  assert.deepEqual(orderAt(alice).quorum, ['alice', 'bob']);
+});
+
+test('a peer that has lifted its freeze without its daemon is not shown as frozen', async () => {
+  const { daemons, key, alice, bob } = await start();
+  freeze(bob);
+  await until(() => shownAt(alice), 'the freeze at alice');
+  freezesOf(bob.keystore).setByOperator(key, undefined);
+  freezesOf(bob.keystore).write();
+  await daemons.restart('bob');
+  await until(() => shownAt(alice) === undefined, 'the lifting at alice');
+});
+
+test("a peer's word freezes nothing here, and is kept only for stored keys", async () => {
+  const { key, alice } = await start();
+  const keys = [key, 'ab'.repeat(16)].map((each) => ({ key: each, operator: true, freezes: [] }));
+  alice.daemon.freezes.toldFrozen('bob', { anew: true, keys });
+  assert.equal(isFrozen(alice, key), false);
+  assert.deepEqual([...freezesOf(alice.keystore).told.get('bob')!.keys()], [key]);
+});
+
+test('a refresh goes on, and leaves the freeze as it is', async () => {
+  const { sharing, key, alice, bob } = await start();
+  freeze(bob);
+  assert.equal((await alice.daemon.ask(refreshContent(sharing), nobody())).sharing?.epoch, 1);
+  assert.equal(isFrozen(bob, key), true);
+});
+
+test('a disk that fails leaves the key frozen', async () => {
+  const { key, bob } = await start();
+  bob.keystore.writeOwn = () => assert.fail('the disk is full');
+  assert.throws(() => freeze(bob), { hint: /^the freeze holds only until this process ends/ });
+  assert.equal(isFrozen(bob, key), true);
+  assert.throws(() => freeze(bob, false), /the disk is full/);
+  assert.equal(isFrozen(bob, key), true);
+});
+
+test('a damaged file of freezes is not taken for none', async () => {
+  const { daemons } = await shared.make();
+  writeFileSync(join(daemons.homes.folderOf('bob'), 'freezes'), 'rubbish', { mode: 0o600 });
+  using store = await daemons.homes.open('bob');
+  assert.throws(() => freezesOf(store), { code: 'FILE', message: /freezes/ });
+});

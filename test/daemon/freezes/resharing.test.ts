@@ -1,0 +1,86 @@
+// A resharing is no way around a freeze.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { checkResharing } from '#src/party/freezes/check.js';
+import { freezesOf } from '#src/party/freezes/freezes.js';
+import { reshare } from '#src/party/operations/reshare.js';
+import { printId } from '#src/protocol/key-share.js';
+import { CONSOLES } from '../../support/approvals/approvals.js';
+import { isFrozen, signedFreeze } from '../../support/approvals/freezes.js';
+import { assertAgreement, failure } from '../../support/daemons/daemons.js';
+import { HOLDERS, HoldersOfKey } from '../../support/daemons/holders.js';
+import { until } from '../../support/until.js';
+
+const shared = new HoldersOfKey();
+after(() => shared[Symbol.dispose]());
+
+const ALL = [...HOLDERS, 'dave'];
+
+test('a new holder has the freezes of people before its share, and knows which were lifted', async () => {
+  const holders = await shared.start({}, ALL);
+  const key = printId(holders.sharing.keyId);
+  const make = () => signedFreeze('ann', { key, policy: 'ab'.repeat(32) }, CONSOLES.alice);
+  const [standing, lifted, disputed] = [make(), make(), make()];
+  // No party can check these freezes, so that only the resharing brings them.
+  holders.at('alice').context.keys.freezer.take(standing, new Date(), ['bob']);
+  holders.at('alice').context.keys.freezer.take(disputed, new Date(), ['bob']);
+  for (const self of ['alice', 'charlie']) freezesOf(holders.at(self).keystore).lift(lifted);
+  freezesOf(holders.at('bob').keystore).lift(disputed);
+
+  const { keystore } = holders.at('dave');
+  const addSharing = keystore.addSharing.bind(keystore);
+  keystore.addSharing = (...share) => {
+    assert.ok(freezesOf(keystore).stands(standing));
+    addSharing(...share);
+  };
+  await holders.order('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } });
+  const freezes = freezesOf((await holders.daemons.restart('dave')).keystore);
+  assert.deepEqual(
+    [standing, lifted, disputed].map((each) => [freezes.stands(each), freezes.isLifted(each)]),
+    [
+      [true, false],
+      [false, true],
+      [true, false],
+    ],
+  );
+  assert.match(
+    (await failure(holders.assertSigns(['dave', 'charlie'].toSorted()))).message,
+    /frozen at \w+ by ann/,
+  );
+  await assertAgreement(holders.daemons);
+});
+
+test("an operator's frozen share does not help to make holders that sign without it", async () => {
+  const holders = await shared.start({}, ALL);
+  const key = printId(holders.sharing.keyId);
+  const { context, keystore } = holders.at('bob');
+  context.keys.freezer.freeze(key, new Date());
+  const isAllowed = (order: object): boolean => {
+    try {
+      checkResharing(keystore, reshare.requestOf(order, holders.at('alice').context));
+      return true;
+    } catch (error) {
+      assert.match(
+        String(error),
+        /is frozen at bob by its operator, and the new holders could sign without bob/,
+      );
+      return false;
+    }
+  };
+  const away = { policy: { and: ['alice', 'dave'] } };
+  await until(() => freezesOf(keystore).told.size === 3, 'the word of all peers');
+  assert.equal(isAllowed(away), true, 'alice and charlie could do it alone');
+  assert.equal(isAllowed({ lost: ['charlie'] }), false, 'charlie would get a new share');
+
+  holders.at('charlie').context.keys.freezer.freeze(key, new Date());
+  await until(() => freezesOf(keystore).isFrozenAt('charlie', key), "charlie's freeze at bob");
+  assert.equal(isAllowed({}), true, 'no holder changes');
+  assert.match((await failure(holders.order('alice', 'reshare', away))).message, /is frozen at/);
+  freezesOf(keystore).told.delete('charlie');
+  assert.equal(isAllowed(away), false, 'charlie has not told');
+
+  await holders.order('alice', 'reshare', { lost: ['charlie'], policy: { and: ['bob', 'dave'] } });
+  assert.equal(isFrozen(holders.at('bob'), key), true);
+  await until(() => freezesOf(holders.at('dave').keystore).isFrozenAt('bob', key), "bob's freeze at dave");
+});

@@ -1,0 +1,60 @@
+/** Freezes of people, and their liftings, as passkeys sign them. */
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import {
+  type FreezeName,
+  freezeChallenge,
+  type Lifting,
+  type PersonalFreeze,
+  requestIdOf,
+} from '#src/approvals/freeze.js';
+import { randomBytes, toHex } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import { freezesOf } from '#src/party/freezes/freezes.js';
+import { newNonce } from '#src/party/operations/fields.js';
+import type { TestDaemon } from '../daemons/daemons.js';
+import { PEOPLE } from './approvals.js';
+import { decisionAt, originOf } from './people.js';
+
+type Person = keyof typeof PEOPLE;
+
+/** What `person` signs at the console with this origin to freeze a key. */
+export function signedFreeze(
+  person: Person,
+  signed: Pick<PersonalFreeze, 'key' | 'policy'> & { readonly id?: string },
+  origin: string,
+): PersonalFreeze {
+  const { key, policy, id = toHex(randomBytes(16)) } = signed;
+  const challenge = Buffer.from(freezeChallenge({ key, policy, id })).toString('base64url');
+  const decided = { person, decision: 'approved', until: 0, policy } as const;
+  const made = PEOPLE[person].approve(policy, decided, { origin, clientData: { challenge } });
+  const { decision: _decision, until: _until, reason: _reason, ...assertion } = made;
+  return { key, id, ...assertion };
+}
+
+/** The same at the console of this daemon, under its approval policy. */
+export const freezeAt = (daemon: TestDaemon, person: Person, key: string): PersonalFreeze =>
+  signedFreeze(person, { key, policy: daemon.context.policyApprovals.file.policy!.hash }, originOf(daemon));
+
+/** A lifting that alice has asked for. The first of `people` approves it at alice's console, the second at bob's. */
+export function liftingOf(
+  daemon: TestDaemon,
+  { key, person, id }: FreezeName,
+  decided: Partial<PersonalApproval> = {},
+  people: readonly Person[] = ['bea', 'cleo'],
+): Lifting {
+  const nonce = toHex(newNonce({ clock: systemClock, random: randomBytes }));
+  const asked = { key, person, id, from: 'alice', nonce, client: null, noteHash: null, approvals: [] };
+  const approvals = people.map((each, at) =>
+    decisionAt({ ...daemon, self: at === 0 ? 'alice' : 'bob' }, each, requestIdOf(asked), decided),
+  );
+  return { ...asked, approvals };
+}
+
+export const isFrozen = ({ keystore }: TestDaemon, key: string): boolean => freezesOf(keystore).isFrozen(key);
+
+/** `peer` tells this daemon that these freezes stand there. */
+export const tellFrozen = ({ daemon }: TestDaemon, peer: string, ...freezes: PersonalFreeze[]): void =>
+  daemon.freezes.toldFrozen(peer, {
+    anew: false,
+    keys: [{ key: freezes[0]!.key, operator: false, freezes }],
+  });
