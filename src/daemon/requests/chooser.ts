@@ -123,6 +123,7 @@ export class Chooser {
     own.chosen = undefined;
     if (this.#hasProposal(own)) own.chosen = this.#choose(own, isLate);
     if (own.chosen === before) return;
+    if (own.chosen !== undefined) this.#show(own, own.chosen);
     own.queue?.leave(own);
     own.condition.changed();
     this.#changed(own);
@@ -200,9 +201,15 @@ export class Chooser {
   }
 
   #propose(own: OwnRequest, request: ValidRequest): void {
-    const { self, emit } = this.#context;
     for (const peer of own.canvass.propose(request)) this.#announcer.announce(own, peer);
-    if (own.canvass.isToAll) return;
+    if (!own.canvass.isToAll) this.#show(own, request);
+  }
+
+  /** Tells the caller of another quorum. The last event `request` names the parties that sign. */
+  #show(own: OwnRequest, request: ValidRequest): void {
+    const { self, emit } = this.#context;
+    if (request.facts.quorum?.join() === own.shown.facts.quorum?.join()) return;
+    own.shown = request;
     const event = requestEvent(self, request);
     own.caller.emit(event);
     emit(event);

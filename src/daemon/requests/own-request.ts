@@ -65,6 +65,8 @@ export class OwnRequest extends OpenRequest {
   isAgain = false;
   /** How many attempts were cut off although no party was lost. */
   breaks = 0;
+  /** The request, as the caller was told of it last. */
+  shown: ValidRequest;
   /** Where it waits for a session, and how many requests that may serve: fewer after each failure. */
   queue: Queue | undefined;
   most = MAX_ITEMS;
@@ -91,6 +93,7 @@ export class OwnRequest extends OpenRequest {
     readonly self: PartyName,
   ) {
     super(canvass.proposal.id, 'waiting');
+    this.shown = canvass.proposal;
     this.mode = canvass.proposal.operation.exclusive ? 'exclusive' : 'prepared';
   }
 

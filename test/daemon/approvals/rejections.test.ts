@@ -342,7 +342,9 @@ for (const at of ['alice', 'bob'])
       await approveAt(alice, bob);
       const error = await failure(late);
       assert.ok(error instanceof MpcError);
-      assert.match(error.message, /^the rejection is too late: this party has given out its share/);
+      const why =
+        moment === 'done' ? 'the request is done' : 'this party has given out its share of the signature';
+      assert.equal(error.message, `the rejection is too late: ${why}`);
       await end;
       assert.deepEqual([alice.faults, bob.faults], [[], []]);
     });

@@ -2,6 +2,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { NOTHING_COUNTED } from '#src/approvals/spending.js';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { Caller } from '#src/daemon/requests/own-request.js';
@@ -248,6 +249,7 @@ test('a request that a signer does not take part in any more fails alone', async
   let refused = '';
   context.mock.method(policyApprovals, 'confirm', (requests: readonly { readonly id: string }[]) => {
     if (requests.some(({ id }) => id === refused)) throw new MpcError('DISAGREEMENT', 'not today');
+    return NOTHING_COUNTED;
   });
   const asking = askTogether(alice, sharing, 8);
   await until(() => bob.daemon.participant.list().length === 8, 'all requests');

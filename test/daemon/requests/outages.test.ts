@@ -476,15 +476,13 @@ test('a party that was cut off after its signing had begun does not count as hav
   // Its initiator has lost sight of it, and asks again.
   await bob.daemon.receive('alice', 'request', encodeControl('request', { content }));
   const [to, subject, said] = posted.calls.at(-1)!.arguments;
-  assert.deepEqual([to, subject, (said as ControlBody<'failed'>).code], ['alice', 'failed', 'PEER_LEFT']);
+  assert.deepEqual([to, subject, (said as ControlBody<'withdrawn'>).end], ['alice', 'withdrawn', 'done']);
 
   await daemons.restart('bob', { approval: undecided });
   const asked = failure(daemons.at('alice').daemon.ask(signContent(sharing), nobody()));
   await hasRequests(daemons.at('bob'), 1);
   const [open] = daemons.at('alice').daemon.initiator.list();
   const id = fromHex(open!.request.id)!;
-  daemons
-    .at('bob')
-    .context.post('alice', 'failed', { id, attempt: 0, code: 'PEER_LEFT', reason: 'it had begun' });
+  daemons.at('bob').context.post('alice', 'withdrawn', { id, end: 'signing', reason: 'it had begun' });
   assert.equal((await asked).code, 'PEER_LEFT');
 });

@@ -31,7 +31,7 @@ import {
   signContent,
   undecided,
 } from '../../support/daemons/daemons.js';
-import { keygenContent } from '../../support/storage/stores.js';
+import { itemOf, keygenContent } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
@@ -402,6 +402,7 @@ describe('a request that its initiator ends early', () => {
       begin: (attempt: number) =>
         say('begin', { requests: [{ id, attempt }], exclusive: false, presignatures: [] }),
       end: (done: boolean) => say('end', { id, state: done ? 'done' : 'cancelled', code: '', reason: '' }),
+      lose: () => daemon.lost('alice', new MpcError('PEER_LEFT', 'alice is lost')),
       isRunning: () => runs(bob),
       requested: () => recordsOf(daemons, 'bob', 'requested').length,
       isOver: async () => {
@@ -432,13 +433,24 @@ describe('a request that its initiator ends early', () => {
     await isOver();
   });
 
-  test('while an attempt is ending is open once more, however often it is asked for again', async () => {
-    const { request, begin, end, isRunning, isOver, requested } = await approving();
+  test('stays over, however often it is asked for again', async () => {
+    const { request, end, isOver, requested } = await approving();
+    request();
+    await settled();
+    end(false);
+    request();
+    await settled();
+    assert.equal(requested(), 1);
+    await isOver();
+  });
+
+  test('by its loss during an attempt is open once more, however often it is asked for again', async () => {
+    const { request, begin, end, lose, isRunning, isOver, requested } = await approving();
     request();
     await new Promise(setImmediate);
     begin(1);
     await isRunning();
-    end(false);
+    lose();
     for (let again = 0; again < 3; again += 1) request();
     await until(() => requested() > 1, 'the second request');
     await settled();
@@ -516,11 +528,11 @@ test('a client with many requests that wait for approval keeps no other client w
       request.client === 'busy' ? undecided(request, signal) : always(request, signal),
   });
   const alice = await daemons.start('alice');
-  const waiting = Array.from({ length: 100 }, () => {
-    const content = signContent(sharing, { client: 'busy' });
+  const waiting = Array.from({ length: 20 }, () => {
+    const content = signContent(sharing, { client: 'busy', items: [itemOf(new Uint8Array(1_000_000))] });
     return failure(alice.daemon.ask(content, nobody()));
   });
-  await hasRequests(daemons.at('bob'), 64);
+  await hasRequests(daemons.at('bob'), 8);
   const { signatures } = await alice.daemon.ask(signContent(sharing, { client: 'shop' }), nobody());
   assert.equal(signatures?.length, 1);
   daemons.kill('alice');

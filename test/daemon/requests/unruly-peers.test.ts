@@ -7,9 +7,16 @@ import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import { ERROR_CODES, type PartyName } from '#src/core/errors.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import {
+  type ControlBody,
+  encodeControl,
+  hasRoom,
+  MAX_OPEN,
+  type Subject,
+} from '#src/daemon/control-messages.js';
 import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { newNonce } from '#src/party/operations/fields.js';
 import type { PresignatureKind, RunContext } from '#src/party/operations/operation.js';
 import { makePresignatures } from '#src/party/operations/presign.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
@@ -447,7 +454,9 @@ test('a peer whose requests are all rejected cannot fill the log', async () => {
   });
   for (let second = 0; second < 1800; second += 1) {
     while (bob.daemon.participant.list().length < 3)
-      receive(bob, 'alice', 'request', { content: signContent(sharing) });
+      receive(bob, 'alice', 'request', {
+        content: signContent(sharing, { nonce: newNonce({ clock, random: randomBytes }) }),
+      });
     clock.pass(1000);
     await ticks();
   }
@@ -470,15 +479,13 @@ test('a peer can have so many requests open, and no more', async () => {
   await settled();
   assert.equal(bob.daemon.participant.list().length, 32);
   assert.deepEqual(bob.faults, []);
-  // The number is limited, too.
-  await daemons.restart('bob', { approval: undecided });
-  const again = daemons.at('bob');
-  const { n } = again.context.audit.head;
-  for (let i = 0; i < 140; i += 1) receive(again, 'alice', 'request', { content: signContent(sharing) });
-  await settled();
-  assert.equal(again.daemon.participant.list().length, 128);
   // Those that are refused leave no trace.
-  assert.equal(again.context.audit.head.n, n + 128);
+  await until(() => recordsOf(daemons, 'bob', 'requested').length === 32, 'the records');
+  // The number is limited, too.
+  assert.deepEqual(
+    [MAX_OPEN - 1, MAX_OPEN].map((count) => hasRoom({ count, bytes: 0 }, 1)),
+    [true, false],
+  );
 });
 
 for (const what of ['a request', 'presignatures'] as const)

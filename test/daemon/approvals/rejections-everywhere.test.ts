@@ -1,0 +1,153 @@
+// A person's rejection goes from its console to every holder, also to one that does not know the request.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import { randomBytes } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import { describeRequest, identityOf } from '#src/daemon/requests/validate-request.js';
+import { approvals } from '#src/party/operations/approvals.js';
+import { newNonce } from '#src/party/operations/fields.js';
+import type { Request } from '#src/party/operations/table.js';
+import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import {
+  assertAgreement,
+  DaemonsWithKey,
+  failure,
+  hasRequests,
+  nobody,
+  recordsOf,
+  settled,
+  signContent,
+  type TestDaemon,
+} from '../../support/daemons/daemons.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const policy = policyWith(TWO_PEOPLE);
+const ANY = { receiver: 'alice' };
+
+const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>
+  daemon.receive(from, subject, encodeControl(subject, body));
+
+const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PersonalApproval> = {}) =>
+  decisionAt(daemon, 'cleo', id, { decision: 'rejected', ...more });
+
+/** The message with which bob tells `to` that cleo has rejected a request of alice. */
+function messageOf(to: TestDaemon, content: Request): ControlBody<'rejection'> {
+  const asked = describeRequest('alice', content);
+  const request = JSON.parse(JSON.stringify(identityOf(asked)));
+  return { request, approval: rejectionAt(to, asked.id) };
+}
+
+test('a rejection at a console outside the quorum ends the request everywhere, with its reason', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy });
+  const charlie = daemons.at('charlie');
+  const asked = failure(daemons.at('alice').daemon.ask(signContent(sharing), nobody()));
+  const id = await waitingAt(charlie);
+  const rejection = rejectionAt(charlie, id, { reason: 'wrong payee' });
+  assert.throws(() => charlie.daemon.exchange.decide(id, { ...rejection, reason: 'another' }), {
+    code: 'FORBIDDEN',
+  });
+  const approval = decisionAt(charlie, 'ann', id, { reason: 'fine' });
+  assert.throws(() => charlie.daemon.exchange.decide(id, approval), {
+    message: /only a rejection can have$/,
+  });
+  charlie.daemon.exchange.decide(id, rejection);
+  assert.match((await asked).message, /cleo has rejected the request: wrong payee$/);
+  await hasRequests(daemons.at('bob'), 0);
+  assert.equal(daemons.at('bob').audit.begun('alice').endOf(id), 'rejected');
+  await assertAgreement(daemons);
+});
+
+test('an initiator cannot show the approvals alone to a party that was away', async () => {
+  const { daemons, sharing } = await shared.make();
+  const first = await daemons.start('bob', { policy });
+  const content = signContent(sharing, ANY);
+  await send('alice', first, 'request', { content, toAll: true });
+  const id = await waitingAt(first);
+  first.daemon.exchange.decide(id, rejectionAt(first, id));
+  await first.context.synced();
+  await daemons.restart('bob');
+  await daemons.start('charlie', { policy });
+  await until(() => recordsOf(daemons, 'charlie', 'rejection').length === 1, 'the rejection at charlie');
+  const charlie = await daemons.restart('charlie');
+  await send('alice', charlie, 'request', { content: { ...content, quorum: ['alice', 'charlie'] } });
+  await settled();
+  assert.deepEqual([charlie.daemon.participant.list(), recordsOf(daemons, 'charlie', 'requested')], [[], []]);
+  await assertAgreement(daemons);
+});
+
+test('a rejection is sent again until it is acknowledged', async (context) => {
+  const { daemons, sharing } = await shared.make();
+  const clock = new TestClock();
+  const bob = await daemons.start('bob', { policy, clock });
+  const charlie = await daemons.start('charlie', { policy });
+  await send('alice', bob, 'request', { content: signContent(sharing) });
+  const id = await waitingAt(bob);
+  await settled();
+  const { mock: received } = context.mock.method(charlie.daemon.exchange, 'rejected');
+  received.mockImplementationOnce(() => {});
+  bob.daemon.exchange.decide(id, rejectionAt(bob, id));
+  for (const count of [1, 2, 2]) {
+    await until(() => received.callCount() >= count, 'the rejection');
+    await settled();
+    assert.equal(received.callCount(), count);
+    clock.pass(60_000);
+  }
+});
+
+test('a rejection ends a lasting request that only the log of a restarted holder has', async () => {
+  const { daemons, sharing } = await shared.make();
+  const content = signContent(sharing);
+  const first = await daemons.start('bob', { policy });
+  await send('alice', first, 'request', { content, lasts: true });
+  await waitingAt(first);
+  first.audit.sync();
+  const bob = await daemons.restart('bob');
+  await send('charlie', bob, 'rejection', messageOf(bob, content));
+  assert.match(recordsOf(daemons, 'bob', 'failed').join(), /"state":"rejected"/);
+});
+
+test('what is no rejection of that request by a person who may reject is not stored', async () => {
+  const { daemons, sharing } = await shared.make();
+  const charlie = await daemons.start('charlie', { policy });
+  const message = messageOf(charlie, signContent(sharing));
+  const { request } = message;
+  const later = newNonce({ clock: { now: () => new Date(Date.now() + 3_600_000) }, random: randomBytes });
+  const { id } = describeRequest('alice', signContent(sharing));
+  const text = JSON.stringify({
+    ...JSON.parse(policy),
+    previous: charlie.context.policyApprovals.file.policy!.hash,
+  });
+  const change = approvals.requestOf({ text }, { ...charlie.context, isUp: () => true });
+  charlie.context.policyApprovals.suspend('cleo', true);
+  const approved = signContent(sharing);
+  for (const forged of [
+    { ...message, request: { ...request, from: 'bob' } },
+    { ...message, approval: rejectionAt(charlie, id) },
+    {
+      ...messageOf(charlie, approved),
+      approval: decisionAt(charlie, 'ann', describeRequest('alice', approved).id),
+    },
+    messageOf(charlie, signContent(sharing, { nonce: later })),
+    messageOf(charlie, change),
+  ])
+    await send('bob', charlie, 'rejection', forged);
+  assert.deepEqual([recordsOf(daemons, 'charlie', 'rejection'), charlie.faults], [[], []]);
+  for (let times = 0; times < 2; times += 1) await send('bob', charlie, 'rejection', message);
+  assert.equal(recordsOf(daemons, 'charlie', 'rejection').length, 1);
+});
+
+test('a peer with a passkey cannot fill the log with rejections of invented requests', async () => {
+  const { daemons, sharing } = await shared.make();
+  const charlie = await daemons.start('charlie', { policy, clock: new TestClock() });
+  for (let i = 0; i < 140; i += 1)
+    await send('bob', charlie, 'rejection', messageOf(charlie, signContent(sharing)));
+  assert.equal(recordsOf(daemons, 'charlie', 'rejection').length, 128);
+});

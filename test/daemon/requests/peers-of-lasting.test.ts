@@ -1,0 +1,182 @@
+// What participants keep of a lasting request while one of the two daemons restarts.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { fromHex } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import type { Approval } from '#src/daemon/approvals/approval-request.js';
+import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import type { Request } from '#src/party/operations/table.js';
+import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import {
+  assertAgreement,
+  type Daemons,
+  DaemonsWithKey,
+  failure,
+  hasRequests,
+  nobody,
+  recordsOf,
+  settled,
+  signContent,
+  type TestDaemon,
+  undecided,
+} from '../../support/daemons/daemons.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const policy = policyWith(TWO_PEOPLE);
+const ANY = { receiver: 'alice' };
+const byOperator: Approval = async () => ({ decision: 'approved', by: 'user' });
+
+const send = <S extends Subject>({ daemon }: TestDaemon, subject: S, body: ControlBody<S>): Promise<void> =>
+  daemon.receive('alice', subject, encodeControl(subject, body));
+
+const lastOf = (daemons: Daemons, self: PartyName, event: string): Record<string, unknown> | undefined =>
+  recordsOf(daemons, self, event)
+    .map((line) => JSON.parse(line))
+    .at(-1);
+
+const lasting = ({ daemon }: TestDaemon, content: Request) =>
+  daemon.ask(content, { ...nobody(), lasts: true });
+
+/** The daemon takes up a request of which its folder knows nothing, as after a restore. */
+const resumed = ({ daemon }: TestDaemon, content: Request) =>
+  daemon.ask(content, { ...nobody(), isResumed: true });
+
+test('approvals of people outlive a restart of the participant that has taken them', async () => {
+  const { daemons, sharing } = await shared.make();
+  const [alice, first] = [await daemons.start('alice', { policy }), await daemons.start('bob', { policy })];
+  const asked = lasting(alice, signContent(sharing));
+  const id = await waitingAt(first);
+  first.context.policyApprovals.add(id, decisionAt(first, 'bea', id));
+  first.audit.sync();
+  const bob = await daemons.restart('bob');
+  await until(() => alice.context.policyApprovals.given(id).length === 1, 'the approval at alice');
+  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
+  await asked;
+  await hasRequests(bob, 0);
+  const counts = ['requested', 'approval', 'failed'].map((event) => recordsOf(daemons, 'bob', event).length);
+  assert.deepEqual(counts, [1, 2, 0]);
+  await assertAgreement(daemons);
+});
+
+test('an approval of the operator outlives a restart, and that of a program does not', async () => {
+  for (const by of ['user', 'command'] as const) {
+    const { daemons, sharing } = await shared.make();
+    const content = signContent(sharing);
+    const first = await daemons.start('bob', { approval: async () => ({ decision: 'approved', by }) });
+    await send(first, 'request', { content, lasts: true });
+    await until(() => recordsOf(daemons, 'bob', 'decided').length === 1, 'the approval');
+    const bob = await daemons.restart('bob', { approval: undecided });
+    await send(bob, 'request', { content, lasts: true });
+    await until(() => bob.daemon.participant.list()[0]?.valid, 'the request is read');
+    assert.equal(bob.daemon.participant.list()[0]?.isApproved, by === 'user');
+  }
+});
+
+test('an approval of the operator does not hold for another quorum after a restart', async () => {
+  const { daemons, sharing } = await shared.make();
+  const content = signContent(sharing, ANY);
+  await send(await daemons.start('bob', { approval: byOperator }), 'request', { content, lasts: true });
+  await until(() => recordsOf(daemons, 'bob', 'decided').length === 1, 'the approval');
+  const bob = await daemons.restart('bob', { approval: undecided });
+  await send(bob, 'request', {
+    content: { ...content, quorum: ['alice', 'charlie'] },
+    lasts: true,
+    toAll: true,
+  });
+  await until(() => bob.daemon.participant.list()[0]?.valid, 'the request is read');
+  assert.equal(bob.daemon.participant.list()[0]?.isApproved, false);
+});
+
+test('people decide while the initiator is away, and it signs when it is back', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy });
+  const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
+  const content = signContent(sharing, ANY);
+  const cutOff = failure(lasting(daemons.at('alice'), content));
+  const id = await waitingAt(bob);
+  await waitingAt(charlie);
+  daemons.kill('alice');
+  await cutOff;
+  await daemons.lose('alice');
+  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  charlie.daemon.exchange.decide(id, decisionAt(charlie, 'cleo', id));
+  assert.equal((await resumed(await daemons.start('alice'), content)).signatures?.length, 1);
+  await assertAgreement(daemons);
+});
+
+test('a holder that was away learns the end, and records no failure', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy });
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const asked = lasting(alice, signContent(sharing, ANY));
+  const id = await waitingAt(daemons.at('charlie'));
+  daemons.at('charlie').audit.sync();
+  daemons.kill('charlie');
+  await waitingAt(bob);
+  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
+  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  await asked;
+  await daemons.start('charlie');
+  await until(() => lastOf(daemons, 'charlie', 'done')?.unneeded, 'the end at charlie');
+  await assertAgreement(daemons);
+});
+
+test('a request whose initiator does not come back expires in the log of a restarted participant', async () => {
+  const { daemons, sharing } = await shared.make();
+  await send(await daemons.start('bob'), 'request', { content: signContent(sharing), lasts: true });
+  await until(() => recordsOf(daemons, 'bob', 'decided').length === 1, 'the approval');
+  const clock = new TestClock();
+  await daemons.restart('bob', { clock });
+  assert.equal(lastOf(daemons, 'bob', 'failed'), undefined);
+  clock.pass(60_000);
+  assert.equal(lastOf(daemons, 'bob', 'failed')?.state, 'expired');
+});
+
+test('a stop of a participant leaves a lasting request open, and ends the others', async () => {
+  const { daemons, sharing } = await shared.make();
+  const bob = await daemons.start('bob', { approval: undecided });
+  for (const lasts of [true, false]) await send(bob, 'request', { content: signContent(sharing), lasts });
+  await until(() => bob.audit.unfinished().size === 2, 'the records');
+  bob.daemon.stop();
+  await bob.daemon.settled(AbortSignal.timeout(60_000));
+  assert.deepEqual(
+    [...bob.audit.unfinished().values()].map(({ lasts }) => lasts),
+    [true],
+  );
+});
+
+for (const [end, code] of [
+  ['done', 'UNDECIDED'],
+  ['cancelled', 'INTERRUPTED'],
+] as const)
+  test(`an initiator with an old folder does not sign with others what is ${end} at one holder`, async () => {
+    const { daemons, sharing } = await shared.make();
+    const content = signContent(sharing, ANY);
+    const { id } = describeRequest('alice', content);
+    const charlie = await daemons.start('charlie', { approval: undecided });
+    await send(charlie, 'request', { content: { ...content, quorum: ['alice', 'charlie'] }, lasts: true });
+    await until(() => charlie.audit.unfinished().has(id), 'the record');
+    await send(charlie, 'end', { id: fromHex(id)!, state: end, code: '', reason: '' });
+    await daemons.start('bob');
+    assert.equal((await failure(resumed(await daemons.start('alice'), content))).code, code);
+    assert.deepEqual([recordsOf(daemons, 'bob', 'signing'), daemons.at('alice').faults], [[], []]);
+  });
+
+test('a resumed request waits for an absent holder as long as for a lost peer', async () => {
+  const { daemons, sharing } = await shared.make();
+  const clock = new TestClock();
+  const bob = await daemons.start('bob');
+  const asked = resumed(await daemons.start('alice', { clock }), signContent(sharing, ANY));
+  await until(() => bob.daemon.participant.list()[0]?.isApproved, 'the approval');
+  clock.pass(14_999);
+  await settled();
+  assert.deepEqual([bob.context.running.list(), recordsOf(daemons, 'bob', 'signing')], [[], []]);
+  clock.pass(1);
+  assert.equal((await asked).signatures?.length, 1);
+});
