@@ -94,7 +94,7 @@ export class RecordedApprovals {
         this.#open.set(record.id, {
           request: record,
           given: [],
-          keyNames: record.keyName === undefined ? undefined : [record.keyName],
+          keyNames: [record.keyName],
           needsPolicy: this.#decidesByPolicy(),
           hasFacts: this.#settings.facts === true,
         });

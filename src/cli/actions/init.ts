@@ -122,6 +122,7 @@ function makeSettings(folder: string, cluster: ClusterConfig, self: PartyName, m
   const path = join(folder, SETTINGS_FILE);
   if (exists(path)) return;
   const { address } = usualConsole(partiesOf(cluster), self);
-  writeNewFile(path, `${JSON.stringify({ approval: 'manual', console: { address } }, null, 2)}\n`, SECRET);
+  const settings = { approval: 'manual', console: { address }, audit: { facts: true } };
+  writeNewFile(path, `${JSON.stringify(settings, null, 2)}\n`, SECRET);
   made(path);
 }

@@ -23,6 +23,7 @@ import { at, expiryOf, tooLateTo } from './open-request.js';
 import { type Caller, type InitiatorContext, OwnRequest, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
 import { cancelled, expired, rejected, tooLong, unfinished } from './request-errors.js';
+import { recordFacts, recordRequested } from './request-records.js';
 import { Scheduler } from './scheduler.js';
 import { byCaller, stateAfter } from './states.js';
 import {
@@ -30,7 +31,6 @@ import {
   describeRequest,
   failureRecord,
   requestEvent,
-  requestedRecord,
   type ValidRequest,
   validateRequest,
 } from './validate-request.js';
@@ -98,13 +98,14 @@ export class Initiator {
 
   /** Records the request, and asks the participants for approval. The caller must pass the result to {@link run}. */
   open(request: ValidRequest, caller: Caller): OwnRequest {
-    const { self, record, audit, settings, pool, clock, policyApprovals } = this.#context;
+    const { self, audit, settings, pool, clock, policyApprovals } = this.#context;
     if (this.#stopping) throw this.#stopping;
     caller.signal.throwIfAborted();
     const { id, operation, content } = request;
     const kind = operation.presignatures?.(content);
     if (kind !== undefined && settings.presignatures > 0) pool.want(kind);
-    if (!caller.isResumed || !audit.unfinished().has(id)) record(requestedRecord(request));
+    if (!caller.isResumed || !audit.unfinished().has(id)) recordRequested(this.#context, request);
+    recordFacts(this.#context, request);
     const decisions = policyApprovals.open(id, operation.name);
     const own = new OwnRequest(this.#chooser.canvass(request), caller, clock.millis(), decisions, self);
     this.#own.set(id, own);

@@ -22,6 +22,7 @@ import { expiryOf, tooLateTo } from './open-request.js';
 import { PeerAttempts } from './peer-attempts.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { PeerRequests, toldEnding } from './peer-requests.js';
+import { recordFacts } from './request-records.js';
 import {
   type AnyRequest,
   approvalRequest,
@@ -290,6 +291,7 @@ export class Participant implements Disposable {
       const valid = await this.#read(open);
       signal.throwIfAborted();
       open.valid = valid;
+      recordFacts(this.#context, valid);
       // The stored share says with which quorum it can be sent again.
       if (open.isReleased) return this.#approved(open, true);
       if (this.#keepsApproval(open)) return this.#approved(open, false);

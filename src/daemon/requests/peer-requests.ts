@@ -8,8 +8,9 @@ import { at, expiryOf } from './open-request.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
 import { unfinished } from './request-errors.js';
+import { recordRequested } from './request-records.js';
 import { type Ending, type EndState, stateAfter } from './states.js';
-import { type AnyRequest, failureRecord, requestEvent, requestedRecord } from './validate-request.js';
+import { type AnyRequest, failureRecord, requestEvent } from './validate-request.js';
 
 export class PeerRequests {
   readonly pacing: PeerPacing;
@@ -69,9 +70,9 @@ export class PeerRequests {
 
   /** Puts the request in the audit log, unless it is there. */
   record(open: PeerRequest): void {
-    const { audit, record, emit, self } = this.#context;
+    const { audit, emit, self } = this.#context;
     if (open.step !== 'received') return;
-    if (!audit.unfinished().has(open.request.id)) record(requestedRecord(open.request));
+    if (!audit.unfinished().has(open.request.id)) recordRequested(this.#context, open.request);
     open.move('deciding');
     if (open.lasts) this.keep(open);
     emit(requestEvent(self, open.request));

@@ -158,14 +158,6 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
   };
 }
 
-/** The audit record of a new request. */
-export const requestedRecord = (request: AnyRequest): AuditEvent => ({
-  event: 'requested',
-  id: request.id,
-  made: request.made,
-  ...identityOf(request),
-});
-
 /** The audit record of a request that ends without a result here. With `state`, the end is final. */
 export function failureRecord(
   id: string,

@@ -1,0 +1,295 @@
+/** Whoever can write a log can compute its chain anew. `audit verify` finds a signature that stands without its approvals all the same. */
+import assert from 'node:assert/strict';
+import { mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { auditFiles } from '#src/storage/audit/log.js';
+import { type AuditEvent, type AuditEventOf, FORMAT_VERSION } from '#src/storage/audit/record.js';
+import { hashOfContent, madeOf, requestId } from '#src/storage/audit/request-id.js';
+import { verifyLogs } from '#src/storage/audit/verify.js';
+import { CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
+import {
+  forgedLines,
+  KEY,
+  putLog,
+  QUORUM,
+  sessionId,
+  signed,
+  signing,
+  writeLog,
+} from '../support/storage/audit-logs.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
+
+const { folder, remove } = temporaryFolder();
+after(remove);
+
+const free = (name: string, conditions: object) => ({ name, operation: 'sign', approvals: 0, ...conditions });
+const RULES = [
+  { name: 'two', operation: 'sign', approvals: 2 },
+  { name: 'changes', operation: 'approvals', approvals: 2 },
+  { name: 'new shares', operation: 'refresh', approvals: 0 },
+  free('texts', { kind: 'text' }),
+  free('of bob', { from: 'bob' }),
+  free('of the shop', { from: 'alice', client: 'shop' }),
+  free('rehearsals', { key: 'rehearsal' }),
+  free('at night', { hours: { days: ['thu'], from: '03:00', to: '04:00', zone: 'UTC' } }),
+  free('small', { chain: 1, asset: 'ETH', function: 'transfer', amount: '0.1', fee: '0.01' }),
+];
+
+function fileWith(fields: object): AuditEventOf<'approval-policy'> {
+  const text = JSON.stringify({ ...policyFile(), rules: RULES, ...fields });
+  return { event: 'approval-policy', policy: parseApprovalPolicy(text, 'it').hash, text };
+}
+
+const POLICY = fileWith({});
+const NOTE = 'invoice 17';
+const nonce = `019b00000000${'ab'.repeat(10)}`;
+const identity = {
+  ...{ from: 'alice', operation: 'sign', nonce, key: KEY, quorum: QUORUM, receivers: ['alice'] },
+  ...{ items: [`ethereum ${sessionId(1)} 50`], noteHash: hashOfContent(NOTE) },
+};
+const id = requestId(identity);
+const request = { id, made: madeOf(nonce), ...identity, keyName: 'treasury' };
+
+function decisionOf(person: keyof typeof PEOPLE, more: Partial<PersonalApproval> = {}): PersonalApproval {
+  const decided = { person, decision: 'approved', until: 2 ** 45, policy: POLICY.policy, ...more } as const;
+  return PEOPLE[person].approve(id, decided, { origin: person === 'ann' ? CONSOLES.alice : CONSOLES.bob });
+}
+
+const APPROVALS = [decisionOf('ann'), decisionOf('bea')];
+const REJECTION = decisionOf('cleo', { decision: 'rejected' });
+const PAID = { chain: 1, asset: 'ETH', function: 'transfer', to: [PAYEE], amount: '7', fee: '0.001' };
+const OPENED: AuditEventOf<'opened'> = {
+  ...{
+    event: 'opened',
+    party: 'alice',
+    version: '0.3.0',
+    format: FORMAT_VERSION,
+    approval: 'policy',
+    facts: true,
+  },
+};
+
+const LOG: readonly AuditEvent[] = [
+  OPENED,
+  POLICY,
+  { event: 'requested', ...request },
+  { event: 'facts', id, note: NOTE, facts: [PAID] },
+  ...APPROVALS.map((approval): AuditEvent => ({ event: 'approval', id, ...approval })),
+  { event: 'decided', id, decision: 'approved', by: 'policy', rule: 'two' },
+  { ...signing(1), id },
+  { ...signed(1, 'alice'), id },
+];
+
+/** By event: other fields, or `null` for records that are left out. A field that is `undefined` is left out. */
+type Changes = { readonly [E in AuditEvent['event']]?: Partial<AuditEventOf<E>> | null };
+
+const changed = (changes: Changes, events = LOG): AuditEvent[] =>
+  events.flatMap((event) => {
+    const change = changes[event.event];
+    return change === null ? [] : [JSON.parse(JSON.stringify({ ...event, ...change }))];
+  });
+
+/** `events` with `more` before the first record of this event. */
+const inserted = (before: AuditEvent['event'], more: readonly AuditEvent[], events = LOG): AuditEvent[] =>
+  events.toSpliced(
+    events.findIndex(({ event }) => event === before),
+    0,
+    ...more,
+  );
+
+/** The verdict on one chain of these records. Each `continued` begins another file. */
+async function verdictOf(events: readonly AuditEvent[], order = (paths: string[]) => paths) {
+  const lines = forgedLines('alice', events);
+  const starts = events.flatMap(({ event }, at) => (at === 0 || event === 'continued' ? [at] : []));
+  const paths = starts.map((start, n) => putLog(folder, lines.slice(start, starts[n + 1]), `log-${n}`));
+  const verdict = await verifyLogs(order(paths), { peopleChecker: () => new RecordedApprovals() });
+  return { ...verdict, found: verdict.faults.map(({ fault }) => fault).join('; ') };
+}
+
+const faultsOf = async (events: readonly AuditEvent[]): Promise<string> => (await verdictOf(events)).found;
+
+test('a sound log tells by which rule each request was signed, and what was installed by hand', async () => {
+  const { found, logs } = await verdictOf(LOG);
+  const { approved, installed, olderRequests } = logs[0]!;
+  assert.deepEqual(
+    [found, approved, installed, olderRequests],
+    ['', [{ by: 'policy', rule: 'two', count: 1 }], [POLICY.policy], 0],
+  );
+});
+
+test('approvals do not stand beside another request', async () => {
+  for (const requested of [
+    { items: [`ethereum ${sessionId(2)} 50`] },
+    { from: 'bob' },
+    { client: 'shop' },
+    { key: 'f'.repeat(32) },
+    { quorum: ['alice', 'charlie'] },
+    { receiver: 'alice' },
+    { details: sessionId(3) },
+    { noteHash: undefined },
+    { messageHash: sessionId(2) },
+  ])
+    assert.match(
+      await faultsOf(changed({ requested })),
+      /^tells of another request than \w+: the id does not fit/,
+    );
+  assert.match(await faultsOf(changed({ requested: { made: 1 } })), /at another time than its nonce$/);
+  for (const note of ['invoice 18', undefined])
+    assert.match(await faultsOf(changed({ facts: { note } })), /^has another note than the one in the id/);
+});
+
+test('a request without its nonce is a fault, unless the whole log is of an earlier format', async () => {
+  const old = { nonce: undefined, noteHash: undefined };
+  const earlier = { format: 3, approval: undefined, facts: undefined };
+  assert.match(await faultsOf(changed({ requested: old })), /^asks for \w+ without the nonce/);
+  assert.match(
+    await faultsOf(changed({ opened: earlier, requested: { nonce: undefined } })),
+    /without the nonce/,
+  );
+  assert.match(
+    await faultsOf(changed({ opened: { format: 3 }, requested: old })),
+    /^names an earlier format/,
+  );
+  const whole = changed({ opened: earlier, requested: old, facts: null });
+  const { found, logs } = await verdictOf(whole);
+  assert.deepEqual([found, logs[0]!.olderRequests], ['', 1]);
+  assert.match(await faultsOf([OPENED, ...whole]), /^goes back to an earlier format/);
+  const next: AuditEvent = { event: 'continued', party: 'alice', format: 3 };
+  assert.match(await faultsOf([OPENED, next, ...whole.slice(1)]), /^goes back to an earlier format/);
+  assert.match(
+    await faultsOf(inserted('signing', [OPENED], whole)),
+    /^is signing, and the id \w+ cannot be computed/,
+  );
+});
+
+const underRule = (rule: string, more: Changes = {}): AuditEvent[] =>
+  changed({ approval: null, decided: { rule }, ...more });
+
+test('a signature does not stand under a rule that needs fewer people', async () => {
+  for (const [rule, fault] of [
+    ['two', /without the approvals that its rule needs/],
+    ['new shares', /which is no rule for sign$/],
+    ['texts', /which does not allow it: the kind ethereum is not text$/],
+    ['of bob', /which does not allow it: the party that asks alice is not bob$/],
+    ['of the shop', /which does not allow it: the client is not known$/],
+    ['rehearsals', /which does not allow it: the key treasury is not rehearsal$/],
+    ['at night', /which does not allow it: the rule is for thu, 03:00 to 04:00/],
+    ['small', /which does not allow it: the amount 7 is above 0.1$/],
+  ] as const)
+    assert.match(await faultsOf(underRule(rule)), fault);
+  assert.match(await faultsOf(underRule('small', { facts: null })), /the amount is not known/);
+  assert.match(
+    await faultsOf(underRule('rehearsals', { requested: { keyName: undefined } })),
+    /is not rehearsal$/,
+  );
+});
+
+test('a rule is judged only by what the log can know', async () => {
+  const off: AuditEvent = { event: 'settings', approval: 'policy', facts: false };
+  const renamed: AuditEvent = { event: 'terms', key: KEY, name: 'rehearsal', kinds: [], state: 'enabled' };
+  for (const events of [
+    underRule('small', { facts: { facts: [{ ...PAID, amount: '0.1' }] } }),
+    underRule('small', { facts: { facts: [{}], omitted: 6, factsHash: sessionId(4) } }),
+    underRule('small', { opened: { facts: false }, facts: null }),
+    inserted('decided', [off], underRule('small')),
+    inserted('decided', [renamed], underRule('rehearsals')),
+  ])
+    assert.equal(await faultsOf(events), '');
+});
+
+test('nobody else approves while the approval policy decides', async () => {
+  const byUser = (more: Changes) =>
+    changed({ approval: null, decided: { by: 'user', rule: undefined }, ...more });
+  for (const more of [{}, { 'approval-policy': null }, { opened: { approval: undefined } }])
+    assert.match(await faultsOf(byUser(more)), /^approves \w+ by user, while the approval policy decides$/);
+  const manual: AuditEvent = { event: 'settings', approval: 'manual', facts: true };
+  const { found, logs } = await verdictOf(inserted('decided', [manual], byUser({})));
+  assert.deepEqual([found, logs[0]!.approved], ['', [{ by: 'user', rule: undefined, count: 1 }]]);
+});
+
+test('a party that was not needed has no signature', async () => {
+  const unneeded = changed({ approval: null, decided: null, signing: null, done: { unneeded: true } });
+  assert.match(await faultsOf(unneeded), /^is done, and this party takes part in the signing/);
+});
+
+test('nothing is signed after a person has rejected it', async () => {
+  const rejected = inserted('signing', [{ event: 'approval', id, ...REJECTION }]);
+  assert.match(await faultsOf(rejected), /^signs \w+, which cleo has rejected$/);
+  const before = inserted('requested', [{ event: 'rejection', ...request, ...REJECTION }]);
+  assert.match(await faultsOf(before), /^asks for \w+ a second time/);
+});
+
+test('a rejection of a request that is not open proves itself', async () => {
+  const faultsWith = (more: object) =>
+    faultsOf([OPENED, POLICY, { event: 'rejection', ...request, ...REJECTION, ...more }]);
+  assert.equal(await faultsWith({}), '');
+  for (const more of [{ person: 'ann' }, { reason: 'too much' }, { policy: sessionId(5) }, APPROVALS[0]!])
+    assert.match(
+      await faultsWith(more),
+      /^has a rejection of \w+ that no passkey of \w+ in the approval policy has signed$/,
+    );
+  assert.match(await faultsWith({ from: 'bob' }), /the id does not fit its fields$/);
+});
+
+test('a decision does not hide behind an approval policy that the log lacks', async () => {
+  const hidden = inserted('decided', [{ event: 'approval', id, ...REJECTION, policy: sessionId(5) }]);
+  assert.match(await faultsOf(hidden), /^has a decision of cleo that no approval policy of the log proves$/);
+});
+
+test('a file takes over only what the file before has left open', async () => {
+  const next: AuditEvent = { event: 'continued', party: 'alice', format: FORMAT_VERSION };
+  const carried: AuditEventOf<'carried'> = {
+    ...{ event: 'carried', ...request, approved: true, signing: false, by: 'policy', rule: 'two' },
+  };
+  const over = (records: number, more: Partial<typeof carried> = {}) => [
+    ...[...LOG.slice(0, records), next, POLICY, { ...carried, ...more }, ...LOG.slice(-2)],
+  ];
+  assert.equal(await faultsOf(over(7)), '');
+  const FAULT = /^takes over \w+ in a state in which no earlier file has left it$/;
+  for (const events of [
+    over(2),
+    over(4),
+    over(7, { rule: 'small' }),
+    [OPENED, POLICY, carried, ...LOG.slice(-2)],
+  ])
+    assert.match(await faultsOf(events), FAULT);
+  assert.match((await verdictOf(over(4), (paths) => paths.toReversed())).found, FAULT);
+  assert.match(
+    await faultsOf(over(7, { items: [`text ${sessionId(2)} 5`] })),
+    /the id does not fit its fields/,
+  );
+  // Without the earlier file nothing can be said, and the file is missing.
+  const { found, missing } = await verdictOf(over(4), (paths) => paths.slice(1));
+  assert.deepEqual([found, missing.length], ['', 1]);
+});
+
+test('the files that a daemon writes verify, wherever they end', async () => {
+  const written = join(folder, 'written');
+  mkdirSync(written, { mode: 0o700 });
+  writeLog(written, 'alice', LOG, 1);
+  const files = auditFiles(written);
+  assert.match(
+    readFileSync(files.at(-1)!, 'utf8'),
+    /"event":"settings".*\n.*"event":"carried".*\n.*"event":"facts"/,
+  );
+  for (const some of [files, ...files.map((file) => [file])])
+    assert.deepEqual((await verifyLogs(some, { peopleChecker: () => new RecordedApprovals() })).faults, []);
+});
+
+test('the approvals of a payment do not prove another approval policy', async () => {
+  const lax = fileWith({ previous: POLICY.policy, rules: [free('all', {})] });
+  const change = { ...lax, request: id, from: 'alice', approvals: APPROVALS };
+  assert.match(await faultsOf([...LOG, { ...change, nonce }]), /that the request \w+ did not ask for$/);
+  const next: AuditEvent = { event: 'continued', party: 'alice', format: FORMAT_VERSION };
+  for (const more of [[change], [next, change]]) {
+    const { logs } = await verdictOf([...LOG, ...more]);
+    assert.deepEqual(
+      logs.flatMap(({ installed }) => installed),
+      [POLICY.policy, lax.policy],
+    );
+  }
+});
