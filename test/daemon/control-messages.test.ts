@@ -26,12 +26,15 @@ test('the message with the most values can be decoded', () => {
   assert.deepEqual(decodeControl('backed-up', encodeControl('backed-up', body)).body, body);
 });
 
+/** These messages are told apart by their subjects alone. */
+const ID_ONLY: readonly string[] = ['ended', 'lasting', 'recall', 'recalled', 'rejection-stored'];
+
 test('every message decodes to what was encoded, under its own subject only', () => {
   for (const [subject, bytes] of MESSAGES) {
     const message = decodeControl(subject, bytes);
     assert.deepEqual(encodeControl(message.subject, message.body as never), bytes);
     for (const [other] of MESSAGES)
-      if (other !== subject)
+      if (other !== subject && !(ID_ONLY.includes(subject) && ID_ONLY.includes(other)))
         assert.throws(() => decodeControl(other, bytes), UndecodableError, `${subject} as ${other}`);
   }
   for (const subject of ['', 'message', '__proto__', 'constructor'])

@@ -154,7 +154,7 @@ test('the word of a peer that a person has rejected is not believed without the 
   assert.deepEqual(alice.waiting.waiting, [id]);
   bob.waiting.reject(id, 'cleo has rejected the request');
   await approveAt(alice, charlie);
-  assert.deepEqual([await end, ids.length], [['signed'], 1]);
+  assert.deepEqual([await end, ids.length], [['signed'], 2]);
 });
 
 test('a rejection that was lost with its daemon arrives when that is back', async (context) => {

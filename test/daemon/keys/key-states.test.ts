@@ -6,6 +6,7 @@ import { safeEncode } from 'zod';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { deletion } from '#src/party/operations/delete.js';
+import { newNonce } from '#src/party/operations/fields.js';
 import { operationOf, type Request } from '#src/party/operations/table.js';
 import { terms } from '#src/party/operations/terms.js';
 import type { Sharing } from '#src/protocol/key-share.js';
@@ -25,6 +26,7 @@ import {
   recordsOf,
   refreshContent,
   settled,
+  signContent,
 } from '../../support/daemons/daemons.js';
 import { until } from '../../support/until.js';
 
@@ -148,7 +150,8 @@ test('a deletion is cancelled by a change that enables the key, and by no other'
   await settled();
   const { state, deletedAt } = termsAt(daemons, 'alice', sharing)!;
   assert.deepEqual([state, deletedAt], ['enabled', null]);
-  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+  const content = signContent(sharing, { nonce: newNonce({ clock, random: randomBytes }) });
+  assert.equal((await daemons.at('alice').daemon.ask(content, nobody())).signatures?.length, 1);
 });
 
 test('a resharing has nobody erase a share', () => {
