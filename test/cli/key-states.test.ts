@@ -46,6 +46,25 @@ test('a disabled key says how it is enabled; lists leave an archived one out', a
   assert.doesNotMatch(await keys(), /State:/);
 });
 
+test('a frozen key signs nothing without daemons, and says who has frozen it', async () => {
+  assert.match(
+    await keys('freeze', 'treasury'),
+    /^✓ Frozen: alice gives out no share .*\n {2}Nobody can sign/,
+  );
+  assert.match(await keys(), /\nFrozen: +at alice, by its operator\nFrozen: +nobody can sign/);
+  const { status, stderr } = await processes.run('alice', 'sign', '--message=x');
+  assert.equal(status, 4);
+  assert.match(
+    unfolded({ stderr }),
+    /the key treasury is frozen at alice by its operator.*keys unfreeze treasury/s,
+  );
+  assert.match(await keys('unfreeze', 'treasury'), /^✓ Unfrozen: [^\n]*\n$/);
+  assert.equal(await keys('unfreeze', 'treasury'), 'The key treasury is not frozen at alice\n');
+  assert.doesNotMatch(await keys(), /Frozen:/);
+  const { stdout } = await processes.run('alice', 'audit', 'show');
+  assert.match(stdout, / freeze key=\w+ by=operator\n.* unfreeze key=\w+ by=operator\n/s);
+});
+
 test('a deleted key shows when; after that time the operator erases its share, and no other command does', async () => {
   const refused = await processes.run('alice', 'keys', 'delete', 'treasury', '--days=6');
   assert.match(refused.stderr, /write a number of days from 7 to 365/);

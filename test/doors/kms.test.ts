@@ -287,6 +287,23 @@ test('Verify has a dry run, and refuses an empty message and a disabled key', as
   }
 });
 
+test('a frozen key is unavailable: it signs nothing, and still verifies', async () => {
+  const kms = kmsOf(clientOf(['notes']));
+  const { Signature } = await kms.sign({ ...NOTES, ...HELLO });
+  await order({ do: 'freeze', key: 'notes' });
+  try {
+    await assert.rejects(kms.sign({ ...NOTES, ...HELLO }), {
+      name: 'KMSInvalidStateException',
+      message: /frozen at alice/,
+    });
+    const { Enabled, KeyState } = (await kms.describeKey(NOTES)).KeyMetadata!;
+    assert.deepEqual([Enabled, KeyState], [false, 'Unavailable']);
+    assert.ok((await kms.verify({ ...NOTES, ...HELLO, Signature })).SignatureValid);
+  } finally {
+    await order({ do: 'freeze', key: 'notes', on: false });
+  }
+});
+
 test('a dry run asks nobody, and fails where the call would', async () => {
   const kms = kmsOf(clientOf(['hashes']));
   const dry = { ...HELLO, KeyId: 'alias/hashes', MessageType: 'DIGEST', DryRun: true } as const;

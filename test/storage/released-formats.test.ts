@@ -1,4 +1,5 @@
 /** Stored structures may change only together with their versions. */
+
 import { test } from 'node:test';
 import { peopleSchema } from '#src/approvals/people.js';
 import { approvalPolicySchema } from '#src/approvals/policy.js';
@@ -6,6 +7,7 @@ import { spendingSchema } from '#src/approvals/spending.js';
 import { bundleSchema } from '#src/certificates/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { storedChange } from '#src/daemon/approvals/policy-file.js';
+import { freezesSchema } from '#src/party/freezes/freezes.js';
 import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/protocol/backup/backup-file.js';
 import { clientsSchema } from '#src/service/clients/clients.js';
 import { FORMAT_VERSION as AUDIT_VERSION, recordSchema } from '#src/storage/audit/record.js';
@@ -25,6 +27,7 @@ for (const [name, version, schema] of [
   // Its files say version 1: it has only gained fields that can be left out.
   ['approval-policy', 2, approvalPolicySchema],
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
+  ['freezes', freezesSchema.shape.version.value, freezesSchema],
   ['people', peopleSchema.shape.version.value, peopleSchema],
   ['spending', spendingSchema.shape.version.value, spendingSchema],
 ] as const)

@@ -132,6 +132,32 @@ test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => 
   await again;
 });
 
+test('one person freezes a key at all parties, and two lift the freeze', { skip: NO_BROWSER }, async () => {
+  const [ann, ben, cleo] = people as [Approver, Approver, Approver];
+  await visit(cleo, 'charlie');
+  await cleo.page.getByRole('button', { name: 'Freeze treasury' }).click();
+  await cleo.page.getByRole('button', { name: 'Freeze with passkey' }).click();
+  await cleo.page.getByText('at alice, bob and charlie: nobody can sign').waitFor();
+  await assert.rejects(signed('text', Buffer.from('late')), {
+    code: 'REJECTED',
+    message: /frozen at alice by cleo/,
+  });
+  assert.match((await daemons.run('bob', 'status')).stdout, /\nFrozen: +treasury: by cleo, since /);
+
+  const lifted = daemons.run('alice', 'keys', 'unfreeze', 'treasury');
+  for (const [person, party] of [
+    [ann, 'alice'],
+    [ben, 'bob'],
+  ] as const) {
+    await visit(person, party);
+    await person.decide('Approve', /^The lifting of cleo's freeze of the key treasury/);
+  }
+  assert.match((await lifted).stdout, /✓ Unfrozen/);
+  await cleo.page.getByText('frozen by').waitFor({ state: 'detached' });
+  await cleo.page.getByText(/the freeze of the key \w+ by cleo is lifted/).waitFor();
+  assert.deepEqual(faults, []);
+});
+
 test('each of many requests can be reached and approved', { skip: NO_BROWSER }, async () => {
   const ann = people[0]!;
   const { page } = ann;
