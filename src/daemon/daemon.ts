@@ -20,6 +20,7 @@ import { Epochs } from './keys/epochs.js';
 import { FreezeExchange } from './keys/freeze-exchange.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import { Initiator } from './requests/initiator.js';
+import { LastingRequests } from './requests/lasting/lasting-requests.js';
 import type { Caller, OwnRequest } from './requests/own-request.js';
 import { type FailureListener, Participant } from './requests/participant.js';
 import type { ValidRequest } from './requests/validate-request.js';
@@ -37,6 +38,7 @@ export interface DaemonOptions {
 
 export class Daemon implements Disposable {
   readonly initiator: Initiator;
+  readonly lasting: LastingRequests;
   readonly participant: Participant;
   readonly exchange: ApprovalExchange;
   readonly coverage: BackupCoverage;
@@ -52,6 +54,7 @@ export class Daemon implements Disposable {
     this.#options = options;
     this.epochs = new Epochs(context);
     this.initiator = new Initiator(context, (peer) => this.epochs.differsInAny(peer));
+    this.lasting = new LastingRequests(context, this);
     this.coverage = new BackupCoverage(context);
     this.freezes = new FreezeExchange(context);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
@@ -82,8 +85,12 @@ export class Daemon implements Disposable {
 
   /** Asks the participants: see {@link Initiator.open}. */
   open(request: ValidRequest, caller: Caller): OwnRequest {
+    const ends: Caller['ends'] = (end) => {
+      this.lasting.ended(request, end);
+      caller.ends?.(end);
+    };
     try {
-      return this.initiator.open(request, caller);
+      return this.initiator.open(request, { ...caller, ends });
     } catch (error) {
       this.#ended(request.content, false);
       throw error;
@@ -125,6 +132,7 @@ export class Daemon implements Disposable {
     this.confirmations.linkUp(peer);
     this.deletions.linkUp(peer);
     this.initiator.answers.linkUp(peer);
+    this.lasting.linkUp();
     this.participant.linkUp(peer);
     this.#refiller.look();
   }
@@ -163,6 +171,7 @@ export class Daemon implements Disposable {
       hint: 'ask again when the daemon has been started',
     });
     this.#refiller[Symbol.dispose]();
+    this.lasting.stop();
     this.initiator.stop(reason);
     this.participant.stop(reason);
   }

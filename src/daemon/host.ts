@@ -128,6 +128,8 @@ export class Host implements Disposable {
     this.waiting.timeoutMillis = settings.requestTimeoutMillis;
     this.context.settings = settings;
     this.context.backups = backups;
+    // The new settings may allow what the old ones have refused, also to the clients of peers.
+    this.context.policyApprovals.changed();
     this.context.kept.sweep();
   }
 

@@ -134,7 +134,9 @@ class Server implements ServiceControl {
   async run(): Promise<void> {
     const { self, settings, version, logger, signal, becomeService } = this.#options;
     const { daemon, context } = this.#host;
-    for await (const door of openDoors(settings, this.#doorContext())) this.#doors.push(door);
+    const doorContext = this.#doorContext();
+    await daemon.lasting.resume(doorContext.service.clients);
+    for await (const door of openDoors(settings, doorContext)) this.#doors.push(door);
     this.#party.prepareSetups(1);
     becomeService(this);
     const { control, monitor, api } = settings;

@@ -24,6 +24,7 @@ import {
 } from './describe.js';
 import { freezeByOperator, giveFreeze } from './freezes.js';
 import { keptRequest, searchHistory } from './history.js';
+import { cancel, listAllLasting, requestState } from './lasting.js';
 import { findRequest, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { ServiceParts, User } from './parts.js';
@@ -63,6 +64,9 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
       .map((listed) => describeForApprovers(context, listed)),
   }),
   request: ({ context, daemon }, { id }) => describeWholeRequest(daemon, context, id),
+  'request-state': requestState,
+  cancel,
+  'lasting-requests': listAllLasting,
   async forget({ context: { self, store }, daemon }, { key }, { signal }) {
     const stored = chooseKey(store, key);
     await daemon.confirmations.forget(stored, signal);

@@ -2,9 +2,11 @@
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
-import type { Caller } from '../daemon/requests/own-request.js';
+import type { Repetition } from '../daemon/requests/lasting/store.js';
+import type { Caller, OwnRequest } from '../daemon/requests/own-request.js';
+import type { OperationName } from '../party/operations/table.js';
 import type { Clients, Order } from './clients/clients.js';
-import type { Status } from './schemas.js';
+import type { OperationResult, Status } from './schemas.js';
 
 export interface ServiceParts {
   readonly context: DaemonContext;
@@ -27,4 +29,25 @@ export interface User extends Pick<Caller, 'emit' | 'signal'> {
 export interface Asker extends User, Pick<Caller, 'maker'> {
   /** Returns the order as the user may give it. Throws `FORBIDDEN` for an order beyond the user's rights. */
   readonly authorise: (order: Order) => Order;
+  /** The access key id of the client: another client may get the name of one that was removed. Missing for the operator. */
+  readonly owner?: string | undefined;
+  /** What finds the request again, once it lasts. */
+  readonly repetition?: Repetition | undefined;
+  /** Set when the request lasts from its first moment, with the hashes of its order. */
+  readonly lasting?: { readonly orders: readonly string[] } | undefined;
+}
+
+/** A request that the parties have been asked for. */
+export interface Asked<N extends OperationName> {
+  readonly id: string;
+  readonly outcome: Promise<OperationResult<N>>;
+  /** Missing for a request that lasts from its first moment: `daemon.lasting` knows of it. */
+  readonly open?: OpenOrder | undefined;
+}
+
+/** What a door can learn of a request that it has made, and do with it. */
+export interface OpenOrder {
+  readonly progress: Pick<OwnRequest, 'state' | 'isRefusedByRules'>;
+  /** Makes the request last. Returns whether it is still open. */
+  keep(): boolean;
 }

@@ -13,6 +13,7 @@ import { KEY_STATES } from '../storage/keystore/terms.js';
 import { newClient } from './clients/clients-file.js';
 import { FREEZE_COMMANDS, frozenDescription } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
+import { requestIdField as id, LASTING_COMMANDS } from './lasting-schemas.js';
 
 export type { DescribedSignature } from '../party/operations/sign.js';
 export type { OperationResult } from './operation-result.js';
@@ -21,8 +22,6 @@ const party = z.string();
 const parties = z.array(party);
 const time = z.iso.datetime();
 
-/** Require the full id: an attacker can craft two requests whose ids share a prefix. */
-const id = z.string().regex(/^[0-9a-f]{64}$/, 'is not the id of a request: give all of its 64 hex digits');
 const key = z.string().max(80).optional();
 
 /** A public key: SEC 1 uncompressed, hex. */
@@ -201,20 +200,6 @@ export type Status = z.output<typeof status>;
 
 const nothing = z.strictObject({});
 
-const millis = z
-  .int()
-  .min(1)
-  .max(2 ** 31 - 1)
-  .optional();
-
-/** The time limits that a caller gives beside the order of an operation, in milliseconds from the request on. */
-export const limitsSchema = z.strictObject({
-  /** The time until the operation is done. */
-  timeout: millis,
-  /** The time until all participants are connected. */
-  connectTimeout: millis,
-});
-
 export const COMMANDS = {
   ...FREEZE_COMMANDS,
   /** Backs up the share in force. */
@@ -263,6 +248,7 @@ export const COMMANDS = {
       messages: z.array(messageDescription),
     }),
   },
+  ...LASTING_COMMANDS,
   ...historyCommands(id, messageDescription),
   /** A link that opens the console once. */
   console: {

@@ -1,17 +1,13 @@
 /** What the doors may ask of a daemon. No result, error or event reaches a user before the audit log on the disk has it. */
 import type { EventSink } from '../party/events.js';
 import type { OperationName } from '../party/operations/table.js';
+import { askLasting, isToLast } from './ask-lasting.js';
 import { runCommand } from './commands.js';
-import type { Asker, ServiceParts, User } from './parts.js';
-import type { CommandName, CommandResult, OperationResult } from './schemas.js';
+import { notKept } from './lasting.js';
+import type { Detached } from './lasting-schemas.js';
+import type { Asked, Asker, OpenOrder, ServiceParts, User } from './parts.js';
+import type { CommandName, CommandResult } from './schemas.js';
 import { wayOfRequest } from './way-of-request.js';
-
-/** A request that the parties have been asked for. */
-export interface Asked<N extends OperationName> {
-  /** The id of the first request for the order. The id stays when another quorum is asked. */
-  readonly id: string;
-  readonly outcome: Promise<OperationResult<N>>;
-}
 
 export class Service implements ServiceParts {
   readonly context: ServiceParts['context'];
@@ -37,9 +33,22 @@ export class Service implements ServiceParts {
 
   /** Asks the parties for an operation on keys. Throws what ends the order before any party is asked. */
   ask<N extends OperationName>(name: N, order: object, asker: Asker): Promise<Asked<N>> {
+    if (!isToLast(order)) return this.#ask(name, order, asker);
+    return askLasting(this, name, order, asker, (lasting) => this.#ask(name, order, lasting));
+  }
+
+  /** The answer to an order with `detach`, whose request has that id. */
+  async detached(id: string): Promise<Detached> {
+    const state = this.daemon.lasting.find(id)?.state;
+    await this.context.synced();
+    if (state === undefined) throw notKept();
+    return { event: 'detached', party: this.context.self, id, state };
+  }
+
+  #ask<N extends OperationName>(name: N, order: object, asker: Asker): Promise<Asked<N>> {
     return new Promise((resolve, reject) => {
-      const asked = (id: string): void =>
-        void this.context.synced().then(() => resolve({ id, outcome }), reject);
+      const asked = (id: string, open: OpenOrder): void =>
+        void this.context.synced().then(() => resolve({ id, outcome, open }), reject);
       const emit = this.#afterSync(asker.emit);
       const outcome = this.#onRecord(wayOfRequest(this, name, order, { ...asker, emit }, asked));
       outcome.catch(reject);

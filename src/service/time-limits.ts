@@ -5,8 +5,9 @@ import { formatDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
-import { timedOut } from '../daemon/requests/request-errors.js';
-import type { limitsSchema } from './schemas.js';
+import { notDone } from '../daemon/requests/request-errors.js';
+import type { limitsSchema } from './lasting-schemas.js';
+import type { ServiceParts } from './parts.js';
 
 type Context = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
 
@@ -21,7 +22,7 @@ export class TimeLimits implements Disposable {
   constructor(
     { timeout, connectTimeout }: z.output<typeof limitsSchema>,
     signal: AbortSignal,
-    context: Context,
+    { context, daemon }: Pick<ServiceParts, 'context' | 'daemon'>,
   ) {
     this.#ending = timeout === undefined && connectTimeout === undefined ? undefined : anyOf(signal);
     this.signal = this.#ending?.signal ?? signal;
@@ -32,7 +33,10 @@ export class TimeLimits implements Disposable {
       if (millis === undefined) continue;
       const giveUp = (): void => {
         const error = errorOf(formatDuration(millis), this.#own, context);
-        if (error !== undefined) this.#ending?.abort(error);
+        if (error === undefined) return;
+        // No signal ends a lasting request.
+        if (this.#own?.lasts) daemon.initiator.giveUp(this.#own.request.id, error);
+        else this.#ending?.abort(error);
       };
       this.#timers.push(context.clock.after(millis, giveUp));
     }
@@ -56,9 +60,4 @@ function unconnected(time: string, own: OwnRequest | undefined, { isUp }: Contex
     hint: 'see why: ecdsa-mpc status; or wait longer with --connect-timeout',
     culprits: missing,
   });
-}
-
-function notDone(time: string, own: OwnRequest | undefined, context: Context): MpcError {
-  const hint = 'the request is withdrawn: ask again, and allow more time with --timeout';
-  return timedOut(`the request was not done within ${time}`, own?.waitingFor ?? [], context, hint);
 }

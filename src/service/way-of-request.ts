@@ -3,11 +3,11 @@ import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { Requester } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
-import { orderSchema } from './clients/clients.js';
+import { keepingOf, openOrder, splitOrder } from './asking.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
-import type { Asker, ServiceParts } from './parts.js';
-import { limitsSchema, type OperationResult } from './schemas.js';
+import type { Asker, OpenOrder, ServiceParts } from './parts.js';
+import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /** Carries out an operation on keys. Calls `asked` with the id of the request, once the other parties are being asked. */
@@ -16,22 +16,22 @@ export async function wayOfRequest<N extends OperationName>(
   name: N,
   sent: object,
   asker: Asker,
-  asked: (id: string) => void,
+  asked: (id: string, open: OpenOrder) => void,
 ): Promise<OperationResult<N>> {
   const { context, daemon } = parts;
   const { emit, client, maker } = asker;
   const operation = operationOf(name);
 
-  // 1. Parse the fields that all orders share: the time limits, and what rights depend on.
-  const { timeout, connectTimeout, ...fields } = parse(compiled(orderSchema), sent);
-  using limits = new TimeLimits(parse(limitsSchema, { timeout, connectTimeout }), asker.signal, context);
+  // 1. Parse the fields that all orders share: the time limits, the note, and what rights depend on.
+  const { asking, fields } = splitOrder(sent);
+  using limits = new TimeLimits(asking, asker.signal, parts);
 
   // 2. Authorise. A client's order comes back with the whole id of its key, and a kind for each message.
   const order = parse(compiled(operation.order), asker.authorise(fields));
   using privateKey = operation.privateKey?.(order);
 
   // 3. Read. The order becomes a request with a quorum. This party reads each message as its peers will.
-  const content = operation.requestOf(order, requester(parts, client));
+  const content = operation.requestOf(order, requester(parts, client, asking.note));
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(order);
   if (target !== undefined) context.backups.check(target);
@@ -39,15 +39,11 @@ export async function wayOfRequest<N extends OperationName>(
 
   // 4. Ask. The request is recorded, and goes to each participant, whose rules or people decide.
   const backupTarget = target && (() => target);
-  const own = daemon.open(request, {
-    emit,
-    signal: limits.signal,
-    backupTarget,
-    privateKey,
-    maker,
-  });
+  const caller = { emit, signal: limits.signal, backupTarget, privateKey, maker };
+  const keeping = keepingOf(asker, asking, order);
+  const own = asker.lasting ? daemon.lasting.open(request, caller, keeping) : daemon.open(request, caller);
   limits.watch(own);
-  asked(request.id);
+  asked(request.id, openOrder(daemon, own, keeping));
 
   // 5. Sign, or run the other operation, once all have approved. If a party fails, another quorum is asked.
   const outcome = await daemon.run(own);
@@ -58,7 +54,11 @@ export async function wayOfRequest<N extends OperationName>(
 }
 
 /** What an operation needs to choose a quorum. */
-export function requester({ context, daemon }: ServiceParts, client: string | undefined): Requester {
+export function requester(
+  { context, daemon }: ServiceParts,
+  client: string | undefined,
+  note?: string,
+): Requester {
   const { cluster, store, policyApprovals, fingerprintOf, clock, random } = context;
   return {
     cluster,
@@ -68,6 +68,7 @@ export function requester({ context, daemon }: ServiceParts, client: string | un
     clock,
     random,
     client,
+    note,
     isUp: context.isUp,
     failuresOf: (peer) => daemon.initiator.failuresOf(peer),
   };

@@ -43,7 +43,7 @@ before(async () => {
   bob = await daemons.start('bob', {
     approval: (asked, signal) => (asked.client === 'patient' ? undecided : always)(asked, signal),
   });
-  alice = await daemons.start('alice');
+  alice = await daemons.start('alice', { resumes: true });
   const keys = [toHex(sharing.keyId)];
   patient = alice.clients.add({ name: 'patient', keys, may: ['sign'] });
   shop = alice.clients.add({ name: 'shop', keys, may: ['sign', 'refresh'] });
@@ -284,7 +284,8 @@ test('a wrong method gets status 405 with the right ones, and HEAD gets no body'
     ['PUT', '/v1/messages', 405, 'POST'],
     ['DELETE', '/v1/keys', 405, 'GET, HEAD, POST'],
     ['DELETE', '/v1/keys/any', 405, 'GET, HEAD'],
-    ['POST', '/v1/requests/any', 405, 'GET, HEAD'],
+    ['POST', '/v1/requests/any', 405, 'GET, HEAD, DELETE'],
+    ['DELETE', '/v1/requests', 405, 'GET, HEAD, POST'],
     ['POST', '/v1/openapi.json', 405, 'GET, HEAD'],
     ['GET', '/v1/nonsense', 404, undefined],
     ['HEAD', '/v1/keys', 200, undefined],

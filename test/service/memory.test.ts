@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { MpcError } from '#src/core/errors.js';
 import { Lines } from '#src/doors/control/lines.js';
-import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import { Announcements, ClientRequests, repeatable } from '#src/service/clients/requests.js';
 import { Room } from '#src/service/clients/room.js';
 import type { OperationResult } from '#src/service/schemas.js';
 import { TestClock } from '../support/daemons/clock.js';
@@ -23,7 +23,7 @@ const ask = (
   id: string,
   act: () => Promise<OperationResult>,
   order = {},
-) => requests.ask(client, { id, order }, async () => ({ id, outcome: act() }));
+) => requests.ask(client, repeatable({ id, order }), async () => ({ id, outcome: act() }));
 
 test('an ended request holds its answer, and nothing of its order', async () => {
   const requests = new ClientRequests(new TestClock());

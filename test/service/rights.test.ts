@@ -118,7 +118,14 @@ const lastRecord = (event: string, id: string) =>
 
 test('a client with all rights is refused every other command and operation', async () => {
   const bot = clientWith(PERMISSIONS);
-  const given: readonly string[] = [...PERMISSIONS, 'keys', 'public-key'];
+  const given: readonly string[] = [
+    ...PERMISSIONS,
+    'keys',
+    'public-key',
+    'request-state',
+    'cancel',
+    'lasting-requests',
+  ];
   for (const name of [...Object.keys(COMMANDS), 'constructor'].filter((each) => !given.includes(each)))
     await assert.rejects(bot.run(name, { key: 'quick' }), { code: 'FORBIDDEN' }, name);
   for (const name of ['approvals', 'delete', 'import', 'reshare', 'terms'] as const)

@@ -70,6 +70,8 @@ export interface ExchangeOptions {
 }
 
 export class ApprovalExchange {
+  /** Grows whenever the rules or settings of this party or a peer may have changed. */
+  rulesNumber = 0;
   readonly rejections: Rejections;
   readonly #options: ExchangeOptions;
   readonly #greetings = new Map<PartyName, Greeting>();
@@ -86,6 +88,7 @@ export class ApprovalExchange {
     this.#options = options;
     this.rejections = new Rejections(options.context, options.participant.dormant);
     options.context.policyApprovals.changed = () => {
+      this.rulesNumber += 1;
       for (const peer of this.#peersUp()) this.#greet(peer);
       for (const peer of this.#greetings.keys()) this.#follow(peer);
     };
@@ -165,6 +168,7 @@ export class ApprovalExchange {
     const policy = told.policy === null ? undefined : toHex(told.policy);
     const isNews = this.#greetings.get(peer)?.policy !== policy;
     const { version, suspended } = told;
+    this.rulesNumber += 1;
     this.#greetings.set(peer, { version, policy, console: told.console ?? undefined, suspended });
     this.#follow(peer);
     await this.#inTurn(peer, () => {

@@ -169,10 +169,10 @@ export class Initiator {
   }
 
   /** Ends the lasting request `id` as its caller would, however far it is. It may be one that this daemon cannot read again. */
-  giveUp(id: string, error: MpcError): void {
+  giveUp(id: string, error: MpcError, state = byCaller(error).state): void {
     const own = this.#own.get(id);
-    if (own !== undefined) own.end(byCaller(error));
-    else this.answers.giveUp(id, error);
+    if (own !== undefined) own.end({ error, state });
+    else this.answers.giveUp(id, { error, state });
   }
 
   /** Begins nothing more. Requests that do not last end with `error`, unless their running attempt succeeds. */
@@ -308,6 +308,7 @@ export class Initiator {
 
   #record(own: OwnRequest, end: RequestEnd, event: AuditEvent): void {
     own.move(end.state);
+    own.isRefusedByRules = end.state !== 'done' && end.isByRules;
     own.caller.ends?.(end);
     this.#context.record(event);
   }

@@ -80,6 +80,8 @@ export class OwnRequest extends OpenRequest {
   /** After a restart: the holders that have not told yet whether the request has ended there. */
   unrecalled: Set<PartyName> | undefined;
   readonly timers: Partial<Record<Wait, Disposable | undefined>> = {};
+  /** Whether the request has ended with a refusal that a change of rules could change. */
+  isRefusedByRules = false;
   /** Stops listening to the caller's signal. */
   unlisten: () => void = () => {};
 

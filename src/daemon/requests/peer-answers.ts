@@ -176,11 +176,12 @@ export class PeerAnswers {
   }
 
   /** Ends a lasting request that is open in the audit log only. */
-  giveUp(id: string, error: MpcError): void {
+  giveUp(id: string, ending: Ending): void {
+    const { error } = ending;
     const { audit, record, post } = this.#context;
     const logged = audit.unfinished().get(id);
     if (logged === undefined) return;
-    const state = logged.hasBegun ? 'undecided' : stateAfter(error, undefined);
+    const state = logged.hasBegun ? 'undecided' : stateAfter(error, ending);
     record(failureRecord(id, error, state));
     const told = { id: fromHex(id)!, state, code: error.code, reason: toldOf(error, MAX_REASON) };
     for (const peer of this.#peersUp()) post(peer, 'end', told);

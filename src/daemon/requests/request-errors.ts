@@ -1,5 +1,6 @@
 /** What the user is told when a request of this party fails because of its peers. */
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
 import type { Ending } from './states.js';
 
 /**
@@ -84,4 +85,15 @@ export const unfinished = (failure: MpcError): MpcError =>
         hint: 'count the message as signed until you know that it is not',
       });
 
-export const cancelled = (): MpcError => new MpcError('INTERRUPTED', 'the request was cancelled');
+export const cancelled = (reason?: string): MpcError =>
+  new MpcError('INTERRUPTED', `the request was cancelled${reason ? `: ${printable(reason, 300)}` : ''}`);
+
+/** The error for a request whose caller's `timeout`, which is `time`, is over. */
+export function notDone(
+  time: string,
+  own: { readonly waitingFor: readonly PartyName[] } | undefined,
+  context: Parameters<typeof timedOut>[2],
+): MpcError {
+  const hint = 'the request is withdrawn: ask again, and allow more time with --timeout';
+  return timedOut(`the request was not done within ${time}`, own?.waitingFor ?? [], context, hint);
+}

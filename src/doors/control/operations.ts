@@ -4,8 +4,9 @@ import { KINDS } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { type OperationName, type OrderOf, operationOf } from '../../party/operations/table.js';
+import type { limitsSchema } from '../../service/lasting-schemas.js';
 import { resultSchemaOf } from '../../service/operation-result.js';
-import type { limitsSchema, OperationResult } from '../../service/schemas.js';
+import type { OperationResult } from '../../service/schemas.js';
 import { ask, type ClientOptions } from './client.js';
 
 /** Asks for an operation on keys, which the daemon withdraws when one of the `limits` is over. */

@@ -88,6 +88,8 @@ const unrecognised = (): AuthenticationError =>
 const invalid = (message: string, hint: string): AuthenticationError =>
   new AuthenticationError('InvalidSignatureException', message, hint);
 
+export const IDEMPOTENCY_HEADER = 'idempotency-key';
+
 /** Credential=ID/DATE/REGION/SERVICE/aws4_request, SignedHeaders=A;B, Signature=HEX; with or without spaces. */
 const SIGNED =
   /^AWS4-HMAC-SHA256 +Credential=([^/, ]+)\/(\d{8})\/([^/, ]+)\/([^/, ]+)\/aws4_request *, *SignedHeaders=([^, ]+) *, *Signature=([0-9a-f]{64})$/;
@@ -111,6 +113,13 @@ export async function checkSignature(
       'IncompleteSignatureException',
       'the signature does not have the form of AWS Signature Version 4 with host, x-amz-date or date, and x-amz-target',
       'use a client of AWS',
+    );
+  // With another key, a captured request would be a new one.
+  if (IDEMPOTENCY_HEADER in headers && !signed.has(IDEMPOTENCY_HEADER))
+    throw new AuthenticationError(
+      'IncompleteSignatureException',
+      'the signature does not cover the header Idempotency-Key',
+      'sign that header, too, or give the field idempotencyKey in the body',
     );
   const difference = signingDate.getTime() - now.getTime();
   // Clients of AWS know these words: they correct their clock by the answer's, and ask again.

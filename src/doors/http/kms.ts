@@ -11,7 +11,7 @@ import * as reading from './kms/read.js';
 import type { Attempt } from './kms/retries.js';
 import { Sign, Verify } from './kms/sign.js';
 
-export { describeKmsError, INTERNAL } from './kms/errors.js';
+export { describeKmsError } from './kms/errors.js';
 export { attemptOf } from './kms/retries.js';
 
 /** The header that names the command. */

@@ -1,10 +1,12 @@
 /** The description of the HTTPS door for programs (OpenAPI 3.1), made from the schemas of its commands. */
 
 import { z } from 'zod';
+import { REQUEST_STATES } from '../../daemon/requests/states.js';
 import { keyField } from '../../party/operations/fields.js';
 import { itemOrder } from '../../party/operations/sign.js';
 import { operationOf } from '../../party/operations/table.js';
 import { clientBackupField, clientBackupOrder } from '../../service/clients/backups.js';
+import { askingSchema, idempotencyKeyField } from '../../service/lasting-schemas.js';
 import { operationResult } from '../../service/operation-result.js';
 import { COMMANDS, type CommandName } from '../../service/schemas.js';
 
@@ -19,6 +21,8 @@ const POSTED = {
   backup: 'Back up the share of this party into the folder of its settings',
   status: 'The state of the daemon, and of the keys of this client',
   requests: 'The open requests for the keys of this client',
+  'request-state': 'The state of a lasting request of this client, with its result or error',
+  cancel: 'Withdraw a request of this client, and give a reason',
   approve: 'Have this party take part in a request',
   reject: 'Have this party take no part in a request',
 } as const satisfies Partial<Record<CommandName, string>>;
@@ -41,20 +45,35 @@ const json = (schema: object) => ({ content: { 'application/json': { schema } } 
 /** Also an order without fields has a body: `{}`. */
 const body = (schema: object) => ({ required: true, ...json(schema) });
 const answer = (schema: object) => ({ description: 'the result', ...json(schema) });
-const parameter = (name: string, at: 'path' | 'query', description: string) => ({
+const parameter = (
+  name: string,
+  at: 'path' | 'query' | 'header',
+  description: string,
+  schema: object = { type: 'string' },
+) => ({
   name,
   in: at,
   description,
   required: at === 'path',
-  schema: { type: 'string' },
+  schema,
 });
 
+const state = { type: 'string', enum: REQUEST_STATES };
+const requestId = parameter('id', 'path', 'id of the request, from the first answer');
+const idempotencyKey = parameter(
+  'Idempotency-Key',
+  'header',
+  'the same key with the same content is the same request; with other content the status is 409',
+  schemaOf(idempotencyKeyField),
+);
+
 const waiting = {
-  description: 'the request waits for approval: get its result at /v1/requests/ID',
-  ...json({ type: 'object', properties: { request: { type: 'string' } }, required: ['request'] }),
+  description: 'the request is open or detached, and lasts: get its result at /v1/requests/ID',
+  ...json({ type: 'object', properties: { request: { type: 'string' }, state }, required: ['request'] }),
 };
 const failed = {
-  description: 'an error',
+  description:
+    'an error; `request` and `state` tell that it has ended that request, or that it is too late to cancel it',
   ...json({
     type: 'object',
     properties: {
@@ -62,6 +81,8 @@ const failed = {
       message: { type: 'string' },
       hint: { type: 'string' },
       culprits: { type: 'array', items: { type: 'string' } },
+      request: { type: 'string' },
+      state,
     },
     required: ['code', 'message'],
   }),
@@ -70,11 +91,15 @@ const failed = {
 export function openApi(version: string): object {
   const result = { $ref: '#/components/schemas/Result' };
   const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
-    const order = schemaOf(ORDERS[name] ?? operationOf(name as keyof typeof OPERATIONS).order, 'input');
+    const own = (ORDERS[name] ?? operationOf(name as keyof typeof OPERATIONS).order) as z.ZodObject;
+    const order = schemaOf(own.extend(askingSchema.shape), 'input');
     const responses = { 200: answer(result), 202: waiting, default: failed };
-    return [`/v1/${name}`, { post: { summary, requestBody: body(order), responses } }];
+    return [
+      `/v1/${name}`,
+      { post: { summary, parameters: [idempotencyKey], requestBody: body(order), responses } },
+    ];
   });
-  const posted = Object.entries(POSTED).map(([name, summary]) => {
+  const commands = Object.entries(POSTED).map(([name, summary]): [string, object] => {
     const command = COMMANDS[name as keyof typeof POSTED];
     const responses = { 200: answer(schemaOf(command.result)), default: failed };
     return [
@@ -82,6 +107,7 @@ export function openApi(version: string): object {
       { post: { summary, requestBody: body(schemaOf(ORDERS[name] ?? command.order, 'input')), responses } },
     ];
   });
+  const posted = Object.fromEntries(commands);
   return {
     openapi: '3.1.0',
     info: { title: 'ecdsa-mpc', version },
@@ -90,12 +116,17 @@ export function openApi(version: string): object {
       ...Object.fromEntries(operations),
       '/v1/requests/{id}': {
         get: {
-          summary: 'The result of a request that had to wait',
+          summary: 'The result of a lasting request',
           parameters: [
-            parameter('id', 'path', 'id of the request, from the first answer'),
+            requestId,
             parameter('wait', 'query', 'how many seconds to wait for the result, up to 60'),
           ],
           responses: { 200: answer(result), 202: waiting, default: failed },
+        },
+        delete: {
+          summary: 'Withdraw a request; the status is 409 when that is too late',
+          parameters: [requestId],
+          responses: { 200: answer(schemaOf(COMMANDS.cancel.result)), default: failed },
         },
       },
       '/v1/keys': {
@@ -128,7 +159,19 @@ export function openApi(version: string): object {
           },
         },
       },
-      ...Object.fromEntries(posted),
+      ...posted,
+      '/v1/requests': {
+        ...posted['/v1/requests'],
+        get: {
+          summary: 'The lasting requests of this client, the oldest first, at most 100 in one answer',
+          parameters: [
+            parameter('state', 'query', 'only requests in this state', state),
+            parameter('key', 'query', 'only requests for the key of this name or id'),
+            parameter('after', 'query', 'id of the last request of the answer before'),
+          ],
+          responses: { 200: answer(schemaOf(COMMANDS['lasting-requests'].result)), default: failed },
+        },
+      },
     },
     components: {
       schemas: { Result: schemaOf(operationResult) },

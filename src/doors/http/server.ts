@@ -14,16 +14,26 @@ import { CollectedBytes } from '../../core/collected-bytes.js';
 import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
+import { isEnd } from '../../daemon/requests/states.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { isOperation } from '../../party/operations/table.js';
+import { INTERNAL } from '../../service/clients/client-errors.js';
 import { type Order, orderSchema } from '../../service/clients/clients.js';
-import { isForClients } from '../../service/clients/rights.js';
+import type { ClientRequest } from '../../service/clients/requests.js';
+import { isForClients, MAX_WAIT_MILLIS } from '../../service/clients/rights.js';
 import { type Place, Room } from '../../service/clients/room.js';
 import { ClientSession, type ClientsContext } from '../../service/clients/session.js';
 import { parse } from '../../service/parse.js';
-import { AuthenticationError, checkSignature, clientOf, isBearer, type Signed } from './authenticate.js';
+import {
+  AuthenticationError,
+  checkSignature,
+  clientOf,
+  IDEMPOTENCY_HEADER,
+  isBearer,
+  type Signed,
+} from './authenticate.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
-import { answerKms, attemptOf, describeKmsError, INTERNAL, TARGET_HEADER } from './kms.js';
+import { answerKms, attemptOf, describeKmsError, TARGET_HEADER } from './kms.js';
 import { openApi } from './openapi.js';
 import { ReplayGuard } from './replay.js';
 
@@ -33,8 +43,6 @@ const MAX_BODY_BYTES = 1_500_000;
 const MAX_SIGNED_BYTES = 128 * 1024;
 /** Most fields and list entries of an order, and most levels. With more, it would keep the daemon busy for seconds. */
 const MAX_MARKS = 2_000;
-/** Longest time that `GET /v1/requests/ID?wait=…` waits. */
-const MAX_WAIT_SECONDS = 60;
 
 /**
  * How long a connection stays open for a further request. A load balancer must be the one that closes it, or it may send a
@@ -45,7 +53,13 @@ const KEEP_ALIVE_MILLIS = 620_000;
 const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
 
 /** Commands that change nothing. A repeated request does no harm. */
-const REPEATABLE: readonly string[] = ['status', 'requests', 'public-key'];
+const REPEATABLE: readonly string[] = [
+  'status',
+  'requests',
+  'public-key',
+  'request-state',
+  'lasting-requests',
+];
 
 export interface ApiLimits {
   /**
@@ -181,17 +195,17 @@ function appOf(
     const order = { key: call.req.param('key'), path: call.req.query('path') };
     return call.json(await call.get('session').run('public-key', order));
   });
-  app.get('/v1/requests/:id', async (call) => {
-    const session = call.get('session');
-    const request = session.request(call.req.param('id'));
-    if (request === undefined) return fail(404, 'no open or recent request of this client has that id');
-    const seconds = Number.parseInt(call.req.query('wait') ?? '0', 10);
-    const result = await session.answerTo(
-      request,
-      1000 * Math.min(Math.max(0, seconds || 0), MAX_WAIT_SECONDS),
-    );
-    return answer(call, request.id, result);
+  app.get('/v1/requests', async (call) => {
+    // A form sends an empty value for a field that is not filled in.
+    const [state, key, after] = ['state', 'key', 'after'].map((name) => call.req.query(name) || undefined);
+    return call.json(await call.get('session').run('lasting-requests', { state, key, after }));
   });
+  app.get('/v1/requests/:id', async (call) => {
+    const seconds = Number.parseInt(call.req.query('wait') ?? '0', 10) || 0;
+    const request = requestOf(call, call.req.param('id'));
+    return await answer(call, request, Math.min(Math.max(0, 1000 * seconds), MAX_WAIT_MILLIS));
+  });
+  app.delete('/v1/requests/:id', (call) => cancel(call, requestOf(call, call.req.param('id'))));
   app.post('/v1/messages', async (call) =>
     call.json({ digests: await call.get('session').announce(orderIn(call)) }),
   );
@@ -202,14 +216,16 @@ function appOf(
     const guard = replays.of(session, call.get('signed'));
     if (command !== 'sign' && !REPEATABLE.includes(command)) guard.use();
     if (!isOperation(command)) return call.json(await session.run(command, order));
-    const ask = () => session.ask(command, order);
+    const asked = withIdempotencyKey(order, call.req.header(IDEMPOTENCY_HEADER));
+    const ask = () => session.ask(command, asked);
     const request = await (command === 'sign' ? guard.once(ask) : ask());
-    return answer(call, request.id, await session.answerTo(request));
+    return order.detach === true ? accepted(call, request) : await answer(call, request);
   });
 
   for (const path of ['/', '/v1/messages']) app.all(path, only('POST'));
-  for (const path of ['/v1/keys/:key', '/v1/requests/:id']) app.all(path, only(READS));
-  app.all('/v1/keys', only(`${READS}, POST`));
+  app.all('/v1/keys/:key', only(READS));
+  app.all('/v1/requests/:id', only(`${READS}, DELETE`));
+  for (const path of ['/v1/keys', '/v1/requests']) app.all(path, only(`${READS}, POST`));
   app.all('/v1/:command', (call) =>
     isForClients(call.req.param('command')) ? only('POST')(call) : call.notFound(),
   );
@@ -286,9 +302,59 @@ function orderIn(call: Call): Order {
   return order;
 }
 
-/** 200 with the result, or 202 with the id by which the client can ask again. */
-const answer = (call: Call, request: string, result: object | undefined): Response =>
-  result === undefined ? call.json({ request }, 202) : call.json(result);
+/** The order with the key of the header, which may stand in quotes, as the IETF's draft has it. */
+function withIdempotencyKey(order: Order, header: string | undefined): Order {
+  if (header === undefined) return order;
+  const idempotencyKey = /^"([^"\\]*)"$/.exec(header)?.[1] ?? header;
+  if (order.idempotencyKey !== undefined && order.idempotencyKey !== idempotencyKey)
+    fail(400, 'the header Idempotency-Key and the field idempotencyKey differ');
+  return { ...order, idempotencyKey };
+}
+
+const requestOf = (call: Call, id: string): ClientRequest =>
+  call.get('session').request(id) ?? fail(404, 'no open or recent request of this client has that id');
+
+/** 200 with the result, 202 while the request is open, or the error that has ended it. */
+async function answer(call: Call, request: ClientRequest, millis?: number): Promise<Response> {
+  try {
+    const result = await call.get('session').answerOrKeep(request, millis);
+    return result === undefined ? accepted(call, request) : call.json(result);
+  } catch (error) {
+    const { state } = request;
+    // Any other error tells nothing of the request.
+    if (state === undefined || !isEnd(state) || state === 'done' || asMpcError(error).code === 'BUG')
+      throw error;
+    // Status 503 would tell the client to ask again for what it has withdrawn.
+    const isWithdrawn = state === 'cancelled' && asMpcError(error).code === 'INTERRUPTED';
+    return errorAbout(call, request, error, isWithdrawn ? 409 : undefined);
+  }
+}
+
+/** 202 with the id by which the client can ask again. */
+const accepted = (call: Call, { id, state }: ClientRequest): Response =>
+  call.json({ request: id, state }, 202);
+
+async function cancel(call: Call, request: ClientRequest): Promise<Response> {
+  try {
+    return call.json(await call.get('session').run('cancel', { id: request.id }));
+  } catch (error) {
+    if (asMpcError(error).code !== 'USAGE') throw error;
+    const { id, state } = request;
+    const ended = new MpcError('USAGE', `it is too late to cancel the request: its state is ${state}`, {
+      hint: `get its result: GET /v1/requests/${id}`,
+    });
+    return errorAbout(call, request, state === undefined || !isEnd(state) ? error : ended, 409);
+  }
+}
+
+function errorAbout(call: Call, { id, state }: ClientRequest, error: unknown, status?: number): Response {
+  const told = describeHttpError(error);
+  return call.body(
+    asciiJson({ ...told.body, request: id, state }),
+    (status ?? told.status) as 400,
+    JSON_TYPE,
+  );
+}
 
 const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
   USAGE: 400,

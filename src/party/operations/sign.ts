@@ -218,9 +218,13 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
 const receiversOf = (quorum: readonly PartyName[], receiver: string): PartyName[] =>
   receiver === 'all' ? [...quorum] : [receiver];
 
+/** The kind of an item that names none, for a key that signs `kinds`. */
+export const defaultKind = (kinds: readonly string[]): KindName =>
+  kinds.length === 1 ? (kinds[0] as KindName) : 'bytes';
+
 /** The kind of an item for a key that signs `kinds`. Throws `USAGE` unless the key signs it. */
 export function kindOf({ kind, message }: z.output<typeof itemOrder>, kinds: readonly string[]): KindName {
-  const chosen = kind ?? (kinds.length === 1 ? (kinds[0] as KindName) : 'bytes');
+  const chosen = kind ?? defaultKind(kinds);
   if (kinds.includes(chosen)) return chosen;
   throw kind === undefined ? unnamedKind(kinds, kindByLooks(message)) : otherKinds(kind, kinds);
 }

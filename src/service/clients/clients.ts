@@ -36,6 +36,8 @@ export const secretText = ({ secret }: Client): string => Buffer.from(secret).to
 const DEFAULT_KINDS = ['bytes'] as const;
 
 export class Clients {
+  /** Called when a client has been removed: its lasting requests must end. */
+  onRemoved: (accessKeyId: string) => void = () => {};
   readonly #store: Keystore;
   #clients: readonly Client[];
   /** By access key id: aborted when the client is removed. */
@@ -114,6 +116,7 @@ export class Clients {
     this.#write(this.#clients.filter((each) => each !== client));
     this.#removals.get(client.accessKeyId)?.abort(removed(client));
     this.#removals.delete(client.accessKeyId);
+    this.onRemoved(client.accessKeyId);
   }
 
   /**

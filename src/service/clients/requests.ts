@@ -1,14 +1,15 @@
 /**
  * What clients have asked for over the network. People decide on it, which takes longer than a client holds a connection. So a
  * request goes on when its client hangs up, and a client that asks for the same again gets the answer to its first request.
- * Of a request that has ended only that answer is kept, as text.
+ * Of a request that has ended only that answer is kept, as text. All this is in memory: what outlasts the daemon is in `daemon.lasting`.
  */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, describeError, type ErrorDescription, MpcError } from '../../core/errors.js';
+import type { RequestState } from '../../daemon/requests/states.js';
 import type { OperationName } from '../../party/operations/table.js';
+import type { Asked, OpenOrder } from '../parts.js';
 import type { OperationResult } from '../schemas.js';
-import type { Asked } from '../service.js';
 import { Room, type RoomLimits } from './room.js';
 
 /** How long the end of a request is remembered, and a message that was announced. */
@@ -25,20 +26,60 @@ type End<N extends OperationName = OperationName> =
   | { readonly result: OperationResult<N> }
   | { readonly error: ErrorDescription };
 
+/** A request of a client. */
+export interface ClientRequest<N extends OperationName = OperationName> {
+  readonly id: string;
+  readonly state: RequestState | undefined;
+  readonly outcome: Promise<OperationResult<N>>;
+  /** The outcome, or `undefined` when that takes longer than so many milliseconds. */
+  within(clock: Clock, millis: number): Promise<OperationResult<N> | undefined>;
+  /** Makes the request last. Returns whether it is still open, or has lasted already. */
+  keep(): boolean;
+}
+
+/** An order as it is compared with earlier ones. */
+export interface Repeatable {
+  readonly hash: string;
+  readonly bytes: number;
+  /** Stands for the rules in force at all parties. A refusal by rules answers a repetition only while this is the same. */
+  readonly rules?: unknown;
+}
+
+export function repeatable(order: object, rules?: unknown): Repeatable {
+  const text = JSON.stringify(order);
+  return { hash: createHash('sha256').update(text).digest('hex'), bytes: text.length, rules };
+}
+
 /** A request that is open or remembered. */
-export class ClientRequest<N extends OperationName = OperationName> {
+class RecentRequest<N extends OperationName = OperationName> implements ClientRequest<N> {
+  readonly id: string;
   /** The promise of its result; after its end, the {@link End} as JSON. */
   #state: Promise<OperationResult<N>> | string;
+  /** The request at the daemon; after its end, only its last state. */
+  #open: OpenOrder | RequestState | undefined;
   /** Those who wait for its end. */
   readonly #waiting = new Set<() => void>();
 
   constructor(
     /** Its access key id: another client may get the name of one that was removed. */
     readonly client: string,
-    readonly id: string,
-    outcome: Promise<OperationResult<N>>,
+    { id, outcome, open }: Asked<N>,
   ) {
+    this.id = id;
     this.#state = outcome;
+    this.#open = open;
+  }
+
+  get state(): RequestState | undefined {
+    return typeof this.#open === 'object' ? this.#open.progress.state : this.#open;
+  }
+
+  get isRefusedByRules(): boolean {
+    return typeof this.#open === 'object' && this.#open.progress.isRefusedByRules;
+  }
+
+  keep(): boolean {
+    return typeof this.#open === 'object' && this.#open.keep();
   }
 
   get outcome(): Promise<OperationResult<N>> {
@@ -49,10 +90,7 @@ export class ClientRequest<N extends OperationName = OperationName> {
       : Promise.reject(new MpcError(end.error.code, end.error.message, end.error));
   }
 
-  /**
-   * The outcome, or `undefined` when that takes longer than so many milliseconds. `Promise.race` would leave something behind
-   * at each call, for as long as the request is open.
-   */
+  /** `Promise.race` would leave something behind at each call, for as long as the request is open. */
   within(clock: Clock, millis: number): Promise<OperationResult<N> | undefined> {
     if (typeof this.#state === 'string') return this.outcome;
     return new Promise((resolve) => {
@@ -72,6 +110,7 @@ export class ClientRequest<N extends OperationName = OperationName> {
   end(end: End): number {
     for (const ended of this.#waiting) ended();
     this.#waiting.clear();
+    this.#open = this.state;
     this.#state = JSON.stringify(end);
     return this.#state.length;
   }
@@ -84,12 +123,22 @@ interface Ended {
   bytes: number;
 }
 
+/** The request that answers an order. */
+interface Answer {
+  /** The client and the hash of the order. */
+  readonly name: string;
+  readonly request: Promise<RecentRequest>;
+  /** The rules when the request was made, and whether they have refused it. */
+  readonly rules: unknown;
+  isRefusedByRules: boolean;
+}
+
 export class ClientRequests {
   readonly #clock: Clock;
   readonly #limits: RoomLimits;
   /** By client and order: those whose answer also answers a repetition. */
-  readonly #byOrder = new Map<string, Promise<ClientRequest>>();
-  readonly #byId = new Map<string, ClientRequest>();
+  readonly #byOrder = new Map<string, Answer>();
+  readonly #byId = new Map<string, RecentRequest>();
   readonly #open: Room;
   readonly #ended = new Map<string, Ended>();
   /** What is remembered of all clients. */
@@ -111,22 +160,25 @@ export class ClientRequests {
    * Has `act` carry out `order`, unless `client` has asked for the same and the answer is to come, or was a signature or a
    * rejection. Throws what ends the request before it is understood.
    */
-  ask<N extends OperationName>(client: string, order: object, act: Act<N>): Promise<ClientRequest<N>> {
+  ask<N extends OperationName>(client: string, order: Repeatable, act: Act<N>): Promise<ClientRequest<N>> {
     // An order names its operation, so an equal order has the same type of result.
     return this.#ask(client, order, act) as Promise<ClientRequest<N>>;
   }
 
-  async #ask(client: string, order: object, act: Act<OperationName>): Promise<ClientRequest> {
-    const text = JSON.stringify(order);
-    const name = `${client} ${createHash('sha256').update(text).digest('hex')}`;
+  async #ask(
+    client: string,
+    { hash, bytes, rules }: Repeatable,
+    act: Act<OperationName>,
+  ): Promise<ClientRequest> {
+    const name = `${client} ${hash}`;
     const same = this.#byOrder.get(name);
-    if (same !== undefined) return await same;
-    const place = this.#open.take(client, text.length);
-    const asked = this.#begin(client, act);
-    this.#byOrder.set(name, asked);
+    if (same !== undefined && (!same.isRefusedByRules || same.rules === rules)) return await same.request;
+    const place = this.#open.take(client, bytes);
+    const answer: Answer = { name, request: this.#begin(client, act), rules, isRefusedByRules: false };
+    this.#byOrder.set(name, answer);
     try {
-      const request = await asked;
-      void this.#follow(request, name, place);
+      const request = await answer.request;
+      void this.#follow(request, answer, place);
       return request;
     } catch (error) {
       place[Symbol.dispose]();
@@ -135,15 +187,14 @@ export class ClientRequests {
     }
   }
 
-  async #begin(client: string, act: Act<OperationName>): Promise<ClientRequest> {
-    const { id, outcome } = await act();
-    const request = new ClientRequest(client, id, outcome);
-    this.#byId.set(id, request);
+  async #begin(client: string, act: Act<OperationName>): Promise<RecentRequest> {
+    const request = new RecentRequest(client, await act());
+    this.#byId.set(request.id, request);
     return request;
   }
 
-  /** Waits for the end of an open request, whose order has that `name`. */
-  async #follow(request: ClientRequest, name: string, place: Disposable): Promise<void> {
+  /** Waits for the end of an open request. */
+  async #follow(request: RecentRequest, answer: Answer, place: Disposable): Promise<void> {
     let end: End;
     try {
       end = { result: await request.outcome };
@@ -152,18 +203,19 @@ export class ClientRequests {
     }
     place[Symbol.dispose]();
     const isAnswer = 'result' in end ? end.result.signatures !== undefined : end.error.code === 'REJECTED';
-    if (!isAnswer) this.#byOrder.delete(name);
-    this.#remember(request, request.end(end), isAnswer ? name : undefined);
+    if (!isAnswer) this.#byOrder.delete(answer.name);
+    answer.isRefusedByRules = request.isRefusedByRules;
+    this.#remember(request, request.end(end), answer);
   }
 
-  /** Forgets `request` after a while, or when its room is needed. With a `name`, it answers that order until then. */
-  #remember({ client, id }: ClientRequest, bytes: number, name: string | undefined): void {
+  /** Forgets `request` and its `answer` after a while, or when its room is needed. */
+  #remember({ client, id }: RecentRequest, bytes: number, answer: Answer): void {
     const own = this.#ended.get(client) ?? { forgetters: new Set(), bytes: 0 };
     const all = this.#remembered;
     const forget = (): void => {
       timer[Symbol.dispose]();
       this.#byId.delete(id);
-      if (name !== undefined) this.#byOrder.delete(name);
+      if (this.#byOrder.get(answer.name) === answer) this.#byOrder.delete(answer.name);
       own.forgetters.delete(forget);
       own.bytes -= bytes;
       all.count -= 1;

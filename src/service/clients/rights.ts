@@ -9,6 +9,7 @@ import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { isCommand } from '../commands.js';
+import { listLasting, notKept } from '../lasting.js';
 import { parse } from '../parse.js';
 import { COMMANDS, type CommandName, type CommandResult } from '../schemas.js';
 import { backUpFor, checkBackup } from './backups.js';
@@ -59,6 +60,10 @@ const OPERATION_RIGHTS: { readonly [N in OperationName]?: OperationRight | typeo
 const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NEVER } = {
   keys: { needs: 'nothing', answer: listKeys },
   'public-key': { needs: 'nothing', answer: (view, asked, run) => run(onOwnKey(view, asked)) },
+  // These three are about the requests that the client has made itself.
+  'request-state': { needs: 'nothing', answer: ownRequestState },
+  cancel: { needs: 'nothing', answer: cancelOwn },
+  'lasting-requests': { needs: 'nothing', answer: listOwnLasting },
   status: { needs: 'status', answer: async (view, asked, run) => view.status(await run(asked)) },
   requests: { needs: 'requests', answer: listRequests },
   approve: { needs: 'approve', answer: approve },
@@ -176,6 +181,42 @@ function listRequests(view: ClientView, asked: Order): CommandResult<'requests'>
   const { from } = parse(COMMANDS.requests.order, asked);
   const requests = view.requests().filter((each) => from === undefined || each.from === from);
   return { event: 'requests', party: view.service.context.self, requests };
+}
+
+/** The longest time for which a client's question about a request is held back. */
+export const MAX_WAIT_MILLIS = 60_000;
+
+const isOwnLasting = ({ service, client }: ClientView, id: string): boolean =>
+  service.daemon.lasting.entry(id)?.owner === client.accessKeyId;
+
+function ownRequestState(
+  view: ClientView,
+  asked: Order,
+  run: Run<'request-state'>,
+): Promise<CommandResult<'request-state'>> {
+  const { id, wait = 0, messages } = parse(COMMANDS['request-state'].order, asked);
+  if (!isOwnLasting(view, id)) throw notKept();
+  return run({ id, wait: Math.min(wait, MAX_WAIT_MILLIS), messages });
+}
+
+/** Throws the same for the request of somebody else as for one that there is not. */
+function cancelOwn(view: ClientView, asked: Order, run: Run<'cancel'>): Promise<CommandResult<'cancel'>> {
+  const order = parse(COMMANDS.cancel.order, asked);
+  const { lasting, initiator } = view.service.daemon;
+  const isOwn =
+    lasting.entry(order.id) === undefined
+      ? initiator.find(order.id)?.request.facts.client === view.client.name
+      : isOwnLasting(view, order.id);
+  if (!isOwn) throw notKept();
+  return run(order);
+}
+
+async function listOwnLasting(view: ClientView, asked: Order): Promise<CommandResult<'lasting-requests'>> {
+  const { key, ...order } = parse(COMMANDS['lasting-requests'].order, asked);
+  const keyId = key === undefined ? undefined : printId(view.key(key).keyId);
+  const page = listLasting(view.service, { ...order, key: keyId, owner: view.client.accessKeyId });
+  await view.service.context.synced();
+  return page;
 }
 
 /** Throws the same for a request that the client does not see as for one that there is not. */

@@ -12,17 +12,27 @@ import { digestsOf, itemOrder } from '../../party/operations/sign.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import { isToLast } from '../ask-lasting.js';
 import { describeFrozen } from '../describe-frozen.js';
+import { recentLasting } from '../lasting.js';
 import { parse } from '../parse.js';
-import type { Asker, User } from '../parts.js';
+import type { Asked, Asker, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
 import type { Service } from '../service.js';
+import { withoutOtherKeys } from './client-errors.js';
 import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clients.js';
 import { dryRun } from './dry-run.js';
 import { identifyKind } from './identify.js';
-import type { Announced, Announcements, ClientRequest, ClientRequests } from './requests.js';
+import { LastingClientRequest } from './lasting-request.js';
+import {
+  type Announced,
+  type Announcements,
+  type ClientRequest,
+  type ClientRequests,
+  repeatable,
+} from './requests.js';
 import { answerCommand, checkNaming, checkRight, permitted } from './rights.js';
-import { ClientView, withoutOtherKeys } from './view.js';
+import { ClientView } from './view.js';
 
 /** How long a client waits for an answer before it is told to come back. Some hang up after 15 s. */
 const ANSWER_MILLIS = 10_000;
@@ -124,7 +134,26 @@ export class ClientSession {
     request: ClientRequest<N>,
     millis = ANSWER_MILLIS,
   ): Promise<OperationResult<N> | undefined> {
-    return await request.within(this.clock, millis);
+    try {
+      return await request.within(this.clock, millis);
+    } catch (error) {
+      // A stop of the daemon ends the waiting for a lasting request, and not the request.
+      if (this.#context.service.daemon.lasting.isOpen(request.id)) return undefined;
+      throw error;
+    }
+  }
+
+  /** As {@link answerTo}, for a client that will be told the id. So a request without a result is made to last, on the disk. */
+  async answerOrKeep<N extends OperationName>(
+    request: ClientRequest<N>,
+    millis?: number,
+  ): Promise<OperationResult<N> | undefined> {
+    const result = await this.answerTo(request, millis);
+    if (result !== undefined) return result;
+    const { daemon, context } = this.#context.service;
+    if (daemon.lasting.entry(request.id) === undefined && !request.keep()) return await request.outcome;
+    await context.synced();
+    return undefined;
   }
 
   /**
@@ -140,9 +169,13 @@ export class ClientSession {
     return (await this.answerTo(request))?.signatures?.[index];
   }
 
-  /** The request of this client with that id, open or remembered. */
+  /** The request of this client with that id, lasting, open or remembered. */
   request(id: string): ClientRequest | undefined {
-    return this.#context.requests.find(this.client.accessKeyId, id);
+    const { service, requests } = this.#context;
+    const { accessKeyId } = this.client;
+    return service.daemon.lasting.entry(id)?.owner === accessKeyId
+      ? this.#lasting(id)
+      : requests.find(accessKeyId, id);
   }
 
   /**
@@ -195,29 +228,55 @@ export class ClientSession {
   }
 
   /** Orders with different labels are different requests. */
-  #ask<N extends OperationName>(
+  async #ask<N extends OperationName>(
     operation: N,
     asked: Order,
     authorise: Asker['authorise'],
     label?: string,
   ): Promise<ClientRequest<N>> {
     const { service, requests } = this.#context;
+    const { accessKeyId } = this.client;
+    if (asked.idempotencyKey !== undefined) return await this.#askLasting(operation, asked, { authorise });
     // A repetition must be allowed, too. It is found by the allowed order, whichever name it has for the key.
     const order = authorise(asked);
-    return requests.ask(this.client.accessKeyId, { operation, order, label }, async () => {
+    const content = { ...order, detach: undefined };
+    const same = repeatable({ operation, order: content, label }, service.daemon.exchange.rulesNumber);
+    const asker = { authorise, repetition: { order: same.hash } };
+    if (isToLast(order)) return await this.#askLasting(operation, order, asker);
+    const lasting = recentLasting(service, accessKeyId, asker.repetition);
+    if (lasting !== undefined) return this.#lasting(lasting.id);
+    return await requests.ask(accessKeyId, same, async () => {
       const user = this.#user();
-      const failed = (error: unknown): never => {
-        user[Symbol.dispose]();
-        throw withoutOtherKeys(error);
-      };
       try {
-        const maker = operation === 'keygen' ? service.clients.makerFor(this.client) : undefined;
-        const { id, outcome } = await service.ask(operation, order, { ...user, maker, authorise });
-        return { id, outcome: outcome.catch(failed).finally(user[Symbol.dispose]) };
+        const { id, outcome, open } = await this.#askService(operation, order, { ...user, ...asker });
+        return { id, open, outcome: outcome.catch(throwForClient).finally(user[Symbol.dispose]) };
       } catch (error) {
-        return failed(error);
+        user[Symbol.dispose]();
+        throw error;
       }
     });
+  }
+
+  async #askLasting<N extends OperationName>(
+    operation: N,
+    order: Order,
+    asker: Pick<Asker, 'authorise' | 'repetition'>,
+  ): Promise<ClientRequest<N>> {
+    using user = this.#user();
+    const { id } = await this.#askService(operation, order, { ...user, ...asker });
+    return this.#lasting(id);
+  }
+
+  #askService<N extends OperationName>(operation: N, order: Order, asker: Asker): Promise<Asked<N>> {
+    const { service } = this.#context;
+    const maker = operation === 'keygen' ? service.clients.makerFor(this.client) : undefined;
+    return service
+      .ask(operation, order, { ...asker, maker, owner: this.client.accessKeyId })
+      .catch(throwForClient);
+  }
+
+  #lasting<N extends OperationName>(id: string): ClientRequest<N> {
+    return new LastingClientRequest(this.#context.service, this.client.name, id);
   }
 
   get #store(): Keystore {
@@ -228,7 +287,7 @@ export class ClientSession {
     return digestsOf(parse(itemOrder, item), key, this.#context.service.context.cluster);
   }
 
-  /** The client as the service knows it. Its orders go on when it hangs up, and end with its removal or with the daemon. */
+  /** The client as the service knows it. Its orders go on when it hangs up. Those that do not last end with the daemon. */
   #user(): User & Disposable {
     const { context, clients } = this.#context.service;
     const ending = anyOf(context.signal, clients.removalOf(this.client));
@@ -243,6 +302,11 @@ export class ClientSession {
       [Symbol.dispose]: ending[Symbol.dispose],
     };
   }
+}
+
+/** Throws `error` as a client is told it. */
+function throwForClient(error: unknown): never {
+  throw withoutOtherKeys(error);
 }
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');

@@ -105,14 +105,3 @@ export class ClientView {
     return ({ key }) => key !== undefined && ids.has(key);
   }
 }
-
-/** A rule's part in the reason of a rejection, if the rule is for other keys: it names them, and what they may do. */
-const RULE_FOR_OTHER_KEYS = /(?<=: |; )[^;:]*: [^;]*?\bthe key \S+ is not [^;]*/g;
-
-/** `error` as a client is told it. The reason may be that of any party, so it is text. */
-export function withoutOtherKeys(error: unknown): unknown {
-  if (!(error instanceof MpcError)) return error;
-  const { code, message, hint, culprits } = error;
-  const told = message.replace(RULE_FOR_OTHER_KEYS, 'a rule is for other keys');
-  return told === message ? error : new MpcError(code, told, { hint, culprits });
-}

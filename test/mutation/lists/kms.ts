@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'two callers get the same key',
     file: 'service/clients/session',
-    edits: [['{ operation, order, label }', '{ operation, order }']],
+    edits: [['order: content, label }', 'order: content }']],
     test: 'doors/kms',
     named: 'calls at the same time get a key each',
   },

@@ -59,6 +59,8 @@ export interface DaemonSettings {
   /** Default: none. */
   readonly presignatures?: number;
   readonly requestTimeoutMillis?: number;
+  /** Whether the daemon takes up the lasting requests of its journal, as `serve` does. Default: the test takes them up. */
+  readonly resumes?: boolean;
   /** Default: seven days. */
   readonly keepResultsMillis?: number;
   /** Default: the system's. */
@@ -197,6 +199,7 @@ export class Daemons {
         peer.daemon.linkUp(self);
       });
     this.#running.set(self, started);
+    if (settings.resumes) await daemon.lasting.resume(clients);
     return started;
   }
 

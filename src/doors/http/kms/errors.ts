@@ -1,6 +1,7 @@
 /** Errors as clients of AWS know them. These clients ask again after a status of 500 or more, and when they are throttled. */
 import { HTTPException } from 'hono/http-exception';
 import { asMpcError, type ErrorCode } from '../../../core/errors.js';
+import { INTERNAL } from '../../../service/clients/client-errors.js';
 
 export class KmsError extends Error {
   constructor(
@@ -15,9 +16,6 @@ export class KmsError extends Error {
 /** The error while people have not decided. `what` is their subject, such as "the signature". */
 export const waitsForApproval = (what: string): KmsError =>
   new KmsError('DependencyTimeoutException', `${what} waits for approval: ask again`, 503);
-
-/** What a client is told of an error of this program. The log says more. */
-export const INTERNAL = 'the daemon has failed: its log says more';
 
 const LATER = { type: 'DependencyTimeoutException', status: 503 };
 

@@ -1,0 +1,161 @@
+/** Takes up the lasting requests of an earlier daemon, one in each turn of the event loop: new requests are served in between. */
+import { setImmediate } from 'node:timers/promises';
+import { Condition } from '../../../core/condition.js';
+import { formatDuration } from '../../../core/duration.js';
+import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
+import { newTarget } from '../../../party/backups/stored-backup.js';
+import { timeOf } from '../../../party/operations/fields.js';
+import type { KeyMaker, Outcome } from '../../../party/operations/operation.js';
+import type { Request } from '../../../party/operations/table.js';
+import type { DaemonContext } from '../../context.js';
+import type { Initiator } from '../initiator.js';
+import { at, expiryOf } from '../open-request.js';
+import type { Caller, OwnRequest } from '../own-request.js';
+import { notDone, timedOut } from '../request-errors.js';
+import type { ValidRequest } from '../validate-request.js';
+import type { Entry } from './catalogue.js';
+import type { Failure } from './healing.js';
+import { contentOf, type LastingStore } from './store.js';
+
+/** The part of the daemon that makes requests. */
+export interface Asking {
+  readonly initiator: Initiator;
+  read(content: Request): Promise<ValidRequest>;
+  open(request: ValidRequest, caller: Caller): OwnRequest;
+  run(own: OwnRequest): Promise<Outcome>;
+}
+
+/** A start waits so long for the requests, so that lists are whole at once unless there are many. */
+const AWAITED_MILLIS = 500;
+
+export interface ResumingOptions {
+  readonly context: DaemonContext;
+  readonly daemon: Asking;
+  readonly store: LastingStore;
+  /** Ends a lasting request, whether it has been resumed or not. */
+  readonly end: (id: string, failure: Failure) => void;
+  /** The maker of the key that this client asks for. */
+  readonly makerOf: (owner: string) => KeyMaker | undefined;
+}
+
+export class Resuming {
+  readonly #options: ResumingOptions;
+  /** Changes when a link is up. */
+  readonly #links = new Condition();
+  readonly #stop = new AbortController();
+
+  constructor(options: ResumingOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when all requests are resumed, or after {@link AWAITED_MILLIS}. The others follow. Never rejects. */
+  begin(entries: readonly Entry[]): Promise<void> {
+    const { clock } = this.#options.context;
+    const start = clock.millis();
+    return new Promise((resolve) => {
+      const resumeAll = async (): Promise<void> => {
+        for (const entry of entries) {
+          if (this.#isOver) return;
+          await new Promise<void>((next) => void this.#resume(entry, next).then(next));
+          await setImmediate();
+          if (clock.millis() - start > AWAITED_MILLIS) resolve();
+        }
+      };
+      void resumeAll().then(resolve);
+    });
+  }
+
+  linkUp(): void {
+    this.#links.changed();
+  }
+
+  /** What is not resumed yet stays as it is, for the next daemon. */
+  stop(): void {
+    this.#stop.abort();
+  }
+
+  get #isOver(): boolean {
+    return this.#stop.signal.aborted || this.#options.context.signal.aborted;
+  }
+
+  /** Runs the request to its end. Calls `next` when the next request may have its turn. */
+  async #resume(entry: Entry, next: () => void): Promise<void> {
+    const { daemon, store, end } = this.#options;
+    const isOpen = (): boolean => !this.#isOver && store.catalogue.get(entry.id) === entry;
+    if (!isOpen()) return;
+    try {
+      const { content, caller, deadline } = this.#read(entry);
+      using _deadline = deadline;
+      await this.#linked(entry.id, content, next);
+      const request = await daemon.read(content);
+      if (!isOpen()) return;
+      invariant(request.id === entry.id, 'a stored request has another id');
+      const own = daemon.open(request, caller);
+      next();
+      // The end is stored and recorded, and nobody waits here.
+      await daemon.run(own).catch(() => {});
+    } catch (cause) {
+      if (isOpen())
+        this.#guarded(() => end(entry.id, { state: 'failed', error: notResumed(asMpcError(cause)) }));
+    }
+  }
+
+  #read(entry: Entry): { content: Request; caller: Caller; deadline: Disposable | undefined } {
+    const { context, daemon, store, makerOf } = this.#options;
+    const { id, owner } = entry;
+    const stored = store.read(entry);
+    invariant(stored?.content, 'an open request has no content');
+    const { backup, timeout, facts } = stored;
+    const content = contentOf(stored.content);
+    const caller: Caller = {
+      emit: () => {},
+      signal: context.signal,
+      isResumed: true,
+      backupTarget: backup && (() => newTarget(backup)),
+      maker: owner !== undefined && content.operation === 'keygen' ? makerOf(owner) : undefined,
+    };
+    // A share that has left may still give the signature. To give up would only make the request undecided.
+    if (timeout === undefined || context.audit.unfinished().get(id)?.hasBegun)
+      return { content, caller, deadline: undefined };
+    const error = (): MpcError => notDone(formatDuration(timeout), daemon.initiator.find(id), context);
+    return { content, caller, deadline: this.#expire(id, facts.since + timeout, error) };
+  }
+
+  /** A resharing names the certificates of its new holders, so it can be read only while their links are up. */
+  async #linked(id: string, content: Request, next: () => void): Promise<void> {
+    if (content.operation !== 'reshare') return;
+    const { context } = this.#options;
+    const missing = (): string[] =>
+      content.newcomers
+        .map(({ party }) => party)
+        .filter((party) => context.fingerprintOf(party) === undefined);
+    if (missing().length === 0) return;
+    next();
+    const error = (): MpcError =>
+      timedOut(`the request ${id} has waited too long`, missing(), context, 'ask again');
+    using _expiry = this.#expire(id, expiryOf({ made: timeOf(content.nonce) }, context), error);
+    await this.#links.until(() => missing().length === 0, this.#stop.signal);
+  }
+
+  #expire(id: string, time: number, error: () => MpcError): Disposable {
+    const { context, end } = this.#options;
+    const expire = (): void => {
+      if (!this.#isOver) this.#guarded(() => end(id, { state: 'expired', error: error() }));
+    };
+    // A request whose time is over must not begin before its timer has run.
+    if (time <= context.clock.now().getTime()) expire();
+    return at(context.clock, time, expire);
+  }
+
+  /** A journal or log that cannot be written ends the daemon by itself. */
+  #guarded(write: () => void): void {
+    try {
+      write();
+    } catch (error) {
+      if (!this.#options.context.signal.aborted && asMpcError(error).code !== 'FILE') throw error;
+    }
+  }
+}
+
+const notResumed = ({ code, message, hint, culprits }: MpcError): MpcError =>
+  new MpcError(code, `the request cannot go on after a restart: ${message}`, { hint, culprits });

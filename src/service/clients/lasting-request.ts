@@ -1,0 +1,44 @@
+/** A lasting request of a client, as the doors follow it. */
+import type { Clock } from '../../core/clock.js';
+import { MpcError } from '../../core/errors.js';
+import type { RequestState } from '../../daemon/requests/states.js';
+import type { OperationName } from '../../party/operations/table.js';
+import { resultOfLasting } from '../lasting.js';
+import type { ServiceParts } from '../parts.js';
+import type { OperationResult } from '../schemas.js';
+import type { ClientRequest } from './requests.js';
+
+export class LastingClientRequest<N extends OperationName = OperationName> implements ClientRequest<N> {
+  constructor(
+    private readonly parts: ServiceParts,
+    /** The name of the client. */
+    private readonly client: string,
+    readonly id: string,
+  ) {}
+
+  get state(): RequestState | undefined {
+    const { lasting } = this.parts.daemon;
+    const entry = lasting.entry(this.id);
+    return entry && lasting.stateOf(entry);
+  }
+
+  get outcome(): Promise<OperationResult<N>> {
+    return this.#result().then((result) => {
+      if (result === undefined) throw new MpcError('UNREACHABLE', 'the daemon is stopping');
+      return result;
+    });
+  }
+
+  within(_clock: Clock, millis: number): Promise<OperationResult<N> | undefined> {
+    return this.#result(millis);
+  }
+
+  keep(): boolean {
+    return true;
+  }
+
+  #result(millis?: number): Promise<OperationResult<N> | undefined> {
+    const result = resultOfLasting(this.parts, this.id, { client: this.client }, millis);
+    return result as Promise<OperationResult<N> | undefined>;
+  }
+}

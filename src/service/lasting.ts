@@ -1,0 +1,190 @@
+/** What users are told of lasting requests, and the commands `request-state`, `cancel` and `lasting-requests`. */
+import { describeError, MpcError, type PartyName } from '../core/errors.js';
+import { jsonOf } from '../core/json.js';
+import {
+  contentOf,
+  errorOf,
+  type LastingRequest,
+  type Repetition,
+} from '../daemon/requests/lasting/store.js';
+import type { RequestState } from '../daemon/requests/states.js';
+import { chooseKey } from '../party/choose-key.js';
+import { printId } from '../protocol/key-share.js';
+import { INTERNAL, withoutOtherKeys } from './clients/client-errors.js';
+import { REMEMBERED_MILLIS } from './clients/requests.js';
+import { type LastingDescription, MAX_LISTED } from './lasting-schemas.js';
+import type { ServiceParts, User } from './parts.js';
+import type { CommandOrder, CommandResult, OperationResult } from './schemas.js';
+
+type Parts = Pick<ServiceParts, 'context' | 'daemon'>;
+
+export interface Telling {
+  /** A client is not told of the places of backups, of rules for other keys, or of faults of this program. */
+  readonly isForClient: boolean;
+  /** Whether the messages of a signing are wanted. */
+  readonly messages?: boolean | undefined;
+}
+
+const timeOf = (millis: number | undefined): string | undefined =>
+  millis === undefined ? undefined : new Date(millis).toISOString();
+
+const describeHead = ({ id, state, key, until, facts, end }: LastingRequest): LastingDescription => ({
+  id,
+  state,
+  operation: facts.operation,
+  summary: facts.summary,
+  client: facts.client,
+  key,
+  note: facts.note,
+  idempotencyKey: facts.idempotencyKey,
+  since: new Date(facts.since).toISOString(),
+  ended: timeOf(end?.at),
+  until: timeOf(until),
+});
+
+/** The answer of `request-state`. */
+export function describeLasting(
+  party: PartyName,
+  request: LastingRequest,
+  { isForClient, messages }: Telling,
+): CommandResult<'request-state'> {
+  const error = toldError(request, isForClient);
+  const content = messages && request.content ? contentOf(request.content) : undefined;
+  return {
+    event: 'request-state',
+    party,
+    ...describeHead(request),
+    parties: request.end?.parties,
+    result: toldResult(party, request, isForClient),
+    error: error && { ...describeError(error), culprits: [...error.culprits] },
+    items:
+      content?.operation === 'sign'
+        ? content.items.map(({ kind, message, path }) => ({
+            kind,
+            message: Buffer.from(message).toString('base64'),
+            path: path.length === 0 ? undefined : path.join('/'),
+          }))
+        : undefined,
+  };
+}
+
+function toldResult(
+  party: PartyName,
+  { facts, end }: LastingRequest,
+  isForClient: boolean,
+): OperationResult | undefined {
+  if (end?.result === undefined) return undefined;
+  const fields = jsonOf(end.result, 'a stored result', 'FILE') as object;
+  const result = { event: 'result', party, command: facts.operation, ...fields } as OperationResult;
+  return isForClient ? { ...result, voided: undefined } : result;
+}
+
+function toldError({ end }: LastingRequest, isForClient: boolean): MpcError | undefined {
+  const error = end && errorOf(end);
+  if (error === undefined || !isForClient) return error;
+  return error.code === 'BUG' ? new MpcError('BUG', INTERNAL) : withoutOtherKeys(error);
+}
+
+/**
+ * The result of the lasting request `id`, or `undefined` if it is still open after so many milliseconds, when the user has gone, or
+ * when the daemon ends. Throws the error that has ended the request. What it tells is on the disk.
+ */
+export async function resultOfLasting(
+  { context, daemon }: Parts,
+  id: string,
+  { client, signal }: Partial<Pick<User, 'client' | 'signal'>>,
+  millis?: number,
+): Promise<OperationResult | undefined> {
+  const request = await daemon.lasting.wait(id, { signal, millis });
+  await context.synced();
+  if (request === undefined) throw notKept();
+  const error = toldError(request, client !== undefined);
+  if (error !== undefined) throw error;
+  return toldResult(context.self, request, client !== undefined);
+}
+
+/**
+ * The lasting request that answers a repeated order without an idempotency key: one that is open, or has lately ended with
+ * signatures or a rejection. Rules judge a repeated order anew.
+ */
+export function recentLasting(
+  { context, daemon }: Parts,
+  owner: string | undefined,
+  repetition: Repetition | undefined,
+): { readonly id: string } | undefined {
+  const request = repetition && daemon.lasting.repeated(owner, repetition);
+  if (request?.end === undefined) return request;
+  const { at, isByRules, error } = request.end;
+  const isSigned = toldResult(context.self, request, false)?.signatures !== undefined;
+  const isAnswer = isSigned || (error?.code === 'REJECTED' && !isByRules);
+  return isAnswer && context.clock.now().getTime() < at + REMEMBERED_MILLIS ? request : undefined;
+}
+
+export const notKept = (): MpcError =>
+  new MpcError('USAGE', 'there is no lasting request of that id', {
+    hint: 'ask the daemon that has made the request; a request lasts if it is detached or has an idempotency key, and its end is kept for keepResults',
+  });
+
+export async function requestState(
+  { context, daemon }: Parts,
+  { id, wait = 0, messages }: CommandOrder<'request-state'>,
+  { client, signal }: User,
+): Promise<CommandResult<'request-state'>> {
+  const request = await daemon.lasting.wait(id, { signal, millis: wait });
+  if (request === undefined) throw notKept();
+  return describeLasting(context.self, request, { isForClient: client !== undefined, messages });
+}
+
+export async function cancel(
+  { context, daemon }: Parts,
+  { id, reason }: CommandOrder<'cancel'>,
+  { client }: User,
+): Promise<CommandResult<'cancel'>> {
+  const why =
+    client === undefined ? reason : `the client ${client} has withdrawn it${reason ? `: ${reason}` : ''}`;
+  await daemon.lasting.cancel(id, why);
+  return { event: 'cancelled', party: context.self, id, state: 'cancelled' };
+}
+
+export interface Listing {
+  /** Only the requests of the client with this access key id. Default: all. */
+  readonly owner?: string | undefined;
+  readonly state?: RequestState | undefined;
+  /** The whole id of a key. */
+  readonly key?: string | undefined;
+  readonly after?: string | undefined;
+}
+
+/** One page of the list. Throws `USAGE` when `after` is not in the owner's list. */
+export function listLasting(
+  { context, daemon: { lasting } }: Parts,
+  { owner, state, key, after }: Listing,
+): CommandResult<'lasting-requests'> {
+  const last = after === undefined ? undefined : lasting.entry(after);
+  if (after !== undefined && (last === undefined || (owner !== undefined && last.owner !== owner)))
+    throw new MpcError('USAGE', '`after` is not the id of a request in this list', {
+      hint: 'give the id of the last request of the answer before; if its end has expired, begin again without `after`',
+    });
+  const requests: LastingDescription[] = [];
+  const page = { event: 'lasting-requests', party: context.self, requests } as const;
+  for (const entry of lasting.after(last)) {
+    if ((owner !== undefined && entry.owner !== owner) || (key !== undefined && entry.key !== key)) continue;
+    if (state !== undefined && lasting.stateOf(entry) !== state) continue;
+    if (requests.length === MAX_LISTED) return { ...page, more: true };
+    const request = lasting.find(entry.id);
+    if (request !== undefined) requests.push(describeHead(request));
+  }
+  return page;
+}
+
+/** The operator's list. A whole id needs no stored key: the requests of a key outlast its erasure. */
+export function listAllLasting(
+  parts: Parts,
+  { key, ...order }: CommandOrder<'lasting-requests'>,
+): CommandResult<'lasting-requests'> {
+  const isId = key === undefined || /^[0-9a-f]{32}$/.test(key);
+  return listLasting(parts, {
+    ...order,
+    key: isId ? key : printId(chooseKey(parts.context.store, key).keyId),
+  });
+}

@@ -1,0 +1,311 @@
+// Lasting requests outlive their callers and their daemon, and each crash between journal and audit log heals at the next start.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { fromHex } from '#src/core/bytes.js';
+import { MpcError } from '#src/core/errors.js';
+import { Catalogue, type Entry, entryOf, labelOf } from '#src/daemon/requests/lasting/catalogue.js';
+import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
+import { Clients } from '#src/service/clients/clients.js';
+import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { assertAgreement, DaemonsWithKey, hasRequests, nobody } from '../../support/daemons/daemons.js';
+import { APPROVED, LastingPair, orderOf } from '../../support/daemons/lasting.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+
+const DAY = 86_400_000;
+
+const lastEvent = (pair: LastingPair, id: string): string | undefined => pair.records(id).at(-1)?.event;
+
+test('a lasting request goes on after a restart under its id, and its result is kept for keepResults', async () => {
+  const pair = await LastingPair.of(shared);
+  const caller = new AbortController();
+  const { id } = await pair.ask(orderOf('pay', { detach: true, note: 'invoice 17' }), 'sign', caller.signal);
+  caller.abort(new MpcError('INTERRUPTED', 'the client has gone'));
+  await pair.restart();
+  assert.equal((await pair.stateOf(id)).state, 'waiting');
+  pair.decide(APPROVED);
+  const done = await pair.endOf(id);
+  assert.deepEqual([done.state, done.note, done.parties], ['done', 'invoice 17', ['alice', 'bob']]);
+  assert.equal(pair.made, 1);
+  pair.ahead = 7 * DAY - 60_000;
+  await pair.restart();
+  assert.deepEqual(await pair.stateOf(id), done);
+  const { items } = await pair.stateOf(id, { messages: true });
+  assert.deepEqual(items, [{ kind: 'bytes', message: 'cGF5', path: undefined }]);
+  pair.ahead = 7 * DAY;
+  await assert.rejects(pair.stateOf(id), { code: 'USAGE', message: /no lasting request/ });
+  await assertAgreement(pair.daemons);
+});
+
+test('approvals of people count after a restart', async () => {
+  const policy = policyWith(TWO_PEOPLE);
+  const pair = await LastingPair.of(shared, { policy });
+  pair.daemons.kill('bob');
+  await pair.startBob(policy);
+  const id = await pair.detach(orderOf('pay'));
+  pair.alice.daemon.exchange.decide(id, decisionAt(pair.alice, 'ann', id));
+  await pair.restart();
+  await waitingAt(pair.bob);
+  pair.bob.daemon.exchange.decide(id, decisionAt(pair.bob, 'bea', id));
+  assert.equal((await pair.endOf(id)).state, 'done');
+});
+
+test('neither the id nor the result is given out before the journal on the disk has it', async (context) => {
+  const pair = await LastingPair.of(shared);
+  const { journal } = pair.alice;
+  const sync = journal.syncInBackground.bind(journal);
+  let release: (() => void) | undefined;
+  context.mock.method(journal, 'syncInBackground', () =>
+    sync()?.then(() => new Promise<void>((resolve) => (release = resolve))),
+  );
+  /** Resolves as `answer` does, which must wait for the next sync of the journal. */
+  const afterSync = async <T>(answer: Promise<T>): Promise<T> => {
+    let isGiven = false;
+    void answer.then(() => (isGiven = true));
+    const letGo = await until(() => release, 'a sync of the journal');
+    assert.equal(isGiven, false);
+    release = undefined;
+    letGo();
+    return await answer;
+  };
+  const { id, outcome } = await afterSync(pair.ask(orderOf('pay', { idempotencyKey: 'a' })));
+  let isGiven = false;
+  void outcome.then(() => (isGiven = true));
+  pair.decide(APPROVED);
+  await until(() => {
+    if (!pair.alice.daemon.lasting.isOpen(id)) return true;
+    release?.();
+    return false;
+  }, 'the end');
+  await until(() => release, 'the sync of the end');
+  assert.equal(isGiven, false);
+  await until(() => release!() ?? isGiven, 'the result');
+});
+
+test("the caller's timeout ends a lasting request, also after a restart", async () => {
+  const pair = await LastingPair.of(shared);
+  const soon = await pair.detach(orderOf('1', { timeout: 1 }));
+  const [over, later] = [
+    await pair.detach(orderOf('2', { timeout: 20_000 })),
+    await pair.detach(orderOf('3', { timeout: 50_000 })),
+  ];
+  assert.equal((await pair.endOf(soon)).state, 'expired');
+  pair.ahead = 20_000;
+  await pair.restart();
+  assert.match((await pair.stateOf(over)).error?.message ?? '', /not done within 20s/);
+  assert.equal((await pair.stateOf(later)).state, 'waiting');
+  pair.ahead = 50_000 - 200 - (Date.now() - Date.parse((await pair.stateOf(later)).since));
+  await pair.restart();
+  const { state, error } = await pair.endOf(later);
+  assert.deepEqual([state, error?.code], ['expired', 'TIMEOUT']);
+  assert.match(error?.message ?? '', /not done within 50s/);
+  await hasRequests(pair.bob, 0);
+  await assertAgreement(pair.daemons);
+});
+
+test('a refresh is backed up where its caller has said, and a client gets its key, after a restart', async () => {
+  const pair = await LastingPair.of(shared);
+  const folder = pair.daemons.homes.folderOf('alice');
+  const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const to = String(publicKey.export({ type: 'spki', format: 'pem' }));
+  const backup = { to: join(folder, 'recovery.pem') };
+  writeFileSync(backup.to, to, { mode: 0o600 });
+  await pair.restart(undefined, { backup });
+  const file = join(folder, 'wanted.backup');
+  const refresh = await pair.detach({ backup: { to, file } }, 'refresh');
+  const maker = pair.addClient('maker', ['keygen']);
+  const keygen = await pair.sessionOf(maker).ask('keygen', { name: 'made', detach: true });
+  await pair.restart(undefined, { backup });
+  pair.decide(APPROVED);
+  assert.equal((await pair.endOf(refresh)).result?.epoch, 1);
+  assert.ok(existsSync(file));
+  assert.equal((await pair.endOf(keygen.id)).state, 'done');
+  assert.ok(pair.sessionOf(maker).key('made'));
+});
+
+test('a request that cannot be read again fails, and says why', async () => {
+  const pair = await LastingPair.of(shared);
+  const id = await pair.detach(orderOf('pay'));
+  const { keystore } = pair.alice;
+  const keyId = fromHex(pair.key)!;
+  keystore.changeTerms(keyId, { ...keystore.key(keyId)!.terms, kinds: ['text'] });
+  await pair.restart();
+  const { state, error } = await pair.endOf(id);
+  assert.equal(state, 'failed');
+  assert.match(error?.message ?? '', /cannot go on after a restart: the key signs text/);
+  assert.equal(lastEvent(pair, id), 'failed');
+  await hasRequests(pair.bob, 0);
+});
+
+test('a request that the journal has and the log lacks goes on', async () => {
+  const pair = await LastingPair.of(shared);
+  const id = await pair.detach(orderOf('pay'));
+  await pair.restart(() => pair.cutLog('requested'));
+  pair.decide(APPROVED);
+  assert.equal((await pair.endOf(id)).state, 'done');
+  await assertAgreement(pair.daemons);
+});
+
+test('an end that the journal has and the log lacks is recorded', async () => {
+  const pair = await LastingPair.of(shared);
+  const [withdrawn, signed] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
+  await pair.run('cancel', { id: withdrawn }, nobody());
+  await pair.restart(() => pair.cutLog('failed'));
+  assert.deepEqual(
+    pair.records(withdrawn).flatMap((each) => (each.event === 'failed' ? [each.state] : [])),
+    ['cancelled'],
+  );
+  pair.decide(APPROVED);
+  const done = await pair.endOf(signed);
+  const signatures = (): unknown[] =>
+    pair.records(signed).flatMap((each) => (each.event === 'done' ? [each.signatures] : []));
+  const recorded = signatures();
+  await pair.restart(() => pair.cutLog('done'));
+  assert.deepEqual([signatures(), recorded.length], [recorded, 1]);
+  await assertAgreement(pair.daemons);
+  // A log that lacks the signing, too, cannot take the signature.
+  await pair.restart(() => pair.cutLog('signing'));
+  assert.equal(lastEvent(pair, signed), 'undecided');
+  assert.deepEqual(await pair.stateOf(signed), done);
+});
+
+test('a request that has ended in the log is not made again from an old journal', async () => {
+  const pair = await LastingPair.of(shared);
+  const [withdrawn, signed] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
+  const setBack = pair.copyJournal();
+  await pair.run('cancel', { id: withdrawn }, nobody());
+  pair.decide(APPROVED);
+  await pair.endOf(signed);
+  await pair.restart(setBack);
+  assert.deepEqual(
+    [(await pair.stateOf(withdrawn)).state, (await pair.stateOf(signed)).state],
+    ['cancelled', 'undecided'],
+  );
+  assert.deepEqual([pair.made, pair.alice.faults], [2, []]);
+});
+
+test('a request that lasts in the log and is missing in the journal ends at all parties', async () => {
+  const pair = await LastingPair.of(shared);
+  const setBack = pair.copyJournal();
+  const id = await pair.detach(orderOf('pay'));
+  await hasRequests(pair.bob, 1);
+  await pair.restart(setBack);
+  assert.equal(lastEvent(pair, id), 'failed');
+  await hasRequests(pair.bob, 0);
+  await until(() => pair.bob.audit.unfinished().size === 0, 'the end in the log of bob');
+});
+
+test('listeners hear of each end, and again at a start if a crash may have kept it from them', async () => {
+  const pair = await LastingPair.of(shared);
+  const [first, second] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
+  const { daemon, context } = pair.alice;
+  const heard: string[] = [];
+  daemon.lasting.onEnd(({ id, state }) => {
+    heard.push(`${id} ${state}`);
+    if (id === second) throw new MpcError('FILE', 'a crash');
+  });
+  await pair.run('cancel', { id: first }, nobody());
+  daemon.initiator.cancel(second);
+  await until(() => heard.length === 2, 'both ends');
+  const start = async (): Promise<void> => {
+    const next = new LastingRequests(context, daemon);
+    next.onEnd(({ id, state }) => heard.push(`${id} ${state} again`));
+    await next.resume();
+  };
+  await start();
+  await start();
+  assert.deepEqual(heard, [`${first} cancelled`, `${second} cancelled`, `${second} cancelled again`]);
+});
+
+test('the requests of a removed client end, also those of an earlier daemon, and after a crash', async () => {
+  const pair = await LastingPair.of(shared);
+  const ids: string[] = [];
+  for (const name of ['now', 'crashed', 'stays'])
+    ids.push((await pair.sessionOf(pair.addClient(name)).ask('sign', orderOf(name, { detach: true }))).id);
+  await pair.restart();
+  pair.alice.clients.remove('now');
+  assert.equal((await pair.endOf(ids[0]!)).error?.code, 'FORBIDDEN');
+  // The daemon does not hear of this removal.
+  new Clients(pair.alice.keystore).remove('crashed');
+  await pair.restart();
+  const states = await Promise.all(ids.map(async (id) => (await pair.stateOf(id)).state));
+  assert.deepEqual(states, ['cancelled', 'cancelled', 'waiting']);
+  assert.equal(lastEvent(pair, ids[1]!), 'failed');
+  await hasRequests(pair.bob, 1);
+});
+
+test('while a daemon resumes, a repetition joins, a cancellation holds, and new requests are served', async (context) => {
+  const pair = await LastingPair.of(shared);
+  const orders = ['1', '2', '3'].map((each) => orderOf(each, { idempotencyKey: each }));
+  const ids: string[] = [];
+  for (const order of orders) ids.push((await pair.ask(order)).id);
+  await pair.restart(undefined, { resumes: false });
+  const { daemon } = pair.alice;
+  let release = (): void => {};
+  const held = new Promise<void>((resolve) => (release = resolve));
+  const read = daemon.read.bind(daemon);
+  context.mock
+    .method(daemon, 'read')
+    .mock.mockImplementationOnce((content) => held.then(() => read(content)));
+  const resumed = daemon.lasting.resume();
+  const repeated = await pair.ask(orders[2]!);
+  assert.equal(repeated.id, ids[2]);
+  for (const id of ids.slice(0, 2)) await pair.run('cancel', { id }, nobody());
+  pair.decide(APPROVED);
+  assert.ok((await (await pair.ask(orderOf('new'))).outcome).signatures);
+  release();
+  await resumed;
+  assert.ok((await repeated.outcome).signatures);
+  assert.deepEqual(
+    ids.map((id) => lastEvent(pair, id)),
+    ['failed', 'failed', 'done'],
+  );
+  assert.equal(pair.made, 4);
+});
+
+test('each owner may store as much as stays free, and room comes back when ends expire', () => {
+  let now = 1_000;
+  for (const [open, most] of [
+    [{ count: 8, bytes: 1_000 }, 4],
+    [{ count: 1_000, bytes: 80 }, 4],
+  ] as const) {
+    const catalogue = new Catalogue([], () => now, { open, kept: { count: 12, bytes: 1_000 } });
+    const fill = (owner: string | undefined, count: number, full: RegExp): Entry[] => {
+      const entries = Array.from({ length: count }, () => {
+        catalogue.checkRoom(owner, 10);
+        const number = catalogue.nextNumber;
+        const entry: Entry = {
+          id: `${number}`,
+          owner,
+          number,
+          key: undefined,
+          name: `n${number}`,
+          state: 'waiting',
+          bytes: 10,
+          until: undefined,
+        };
+        assert.deepEqual(entryOf(labelOf(entry)), entry);
+        catalogue.set(entry);
+        return entry;
+      });
+      assert.throws(() => catalogue.checkRoom(owner, 10), { code: 'UNREACHABLE', message: full });
+      return entries;
+    };
+    const first = fill('shop', most, /the client has too many lasting requests/);
+    fill(undefined, most / 2, /the operator has too many lasting requests/);
+    for (const entry of first) catalogue.set({ ...entry, state: 'done', until: now + DAY });
+    fill('shop', 1, /too many results/);
+    now += DAY;
+    assert.deepEqual(
+      [catalogue.get(first[0]!.id), catalogue.named(first[0]!.name!), [...catalogue.after()].length],
+      [undefined, undefined, 3],
+    );
+    fill('shop', 2, /too many lasting requests/);
+  }
+});

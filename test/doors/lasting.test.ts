@@ -1,0 +1,218 @@
+// Lasting requests over HTTPS: their ids, states, lists and cancellations, and what each client sees of them.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { request } from 'node:https';
+import { after, test } from 'node:test';
+import { Sha256 } from '@smithy/core/checksum';
+import { SignatureV4 } from '@smithy/signature-v4';
+import { MpcError } from '#src/core/errors.js';
+import { serveApplications } from '#src/doors/http/server.js';
+import { type Client, secretText } from '#src/service/clients/clients.js';
+import { freePort, HOST } from '../network/node.js';
+import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
+import { APPROVED, LastingPair, orderOf } from '../support/daemons/lasting.js';
+import { TestAuthority } from '../support/network/certs.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+const authority = await TestAuthority.create();
+const identity = await authority.issue(['localhost']);
+
+interface Answer {
+  readonly status: number;
+  readonly request?: string;
+  readonly state?: string;
+  readonly code?: string;
+  readonly requests?: readonly { readonly id: string }[];
+  readonly [field: string]: unknown;
+}
+
+/** `line` is method and path. */
+type Call = (line: string, body?: object, headers?: Readonly<Record<string, string>>) => Promise<Answer>;
+
+/** Serves the clients of the alice that runs now. */
+async function serve({ context }: LastingPair): Promise<(client: Client) => Call> {
+  const port = await freePort();
+  const server = await serveApplications({
+    address: { host: HOST, port, address: `${HOST}:${port}`, tls: true },
+    ...{ identity, context, version: '0.0.0' },
+    log: () => {},
+    failed: (error) => assert.fail(error),
+  });
+  after(() => server.close());
+  return (client) => (line, body, more) =>
+    new Promise((resolve, reject) => {
+      const [method, path] = line.split(' ');
+      const headers = { authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`, ...more };
+      const options = {
+        method,
+        path,
+        headers,
+        port,
+        host: HOST,
+        servername: 'localhost',
+        ca: authority.cert,
+      };
+      request(options, async (response) =>
+        resolve({ ...JSON.parse((await response.toArray()).join('')), status: response.statusCode! }),
+      )
+        .on('error', reject)
+        .end(body && JSON.stringify(body));
+    });
+}
+
+const brief = ({ status, state, code }: Answer): string => [status, state, code].filter(Boolean).join(' ');
+
+test('a request that was answered with 202 is there after a restart, for its client alone', async () => {
+  const pair = await LastingPair.of(shared);
+  const [shop, bank] = [pair.addClient('shop'), pair.addClient('bank')];
+  pair.isImpatient = true;
+  const { request: id, ...first } = await (await serve(pair))(shop)('POST /v1/sign', orderOf('pay'));
+  assert.deepEqual(first, { status: 202, state: 'waiting' });
+  pair.isImpatient = false;
+  await pair.restart();
+  const as = await serve(pair);
+  assert.equal(brief(await as(shop)(`GET /v1/requests/${id}`)), '202 waiting');
+  for (const method of ['GET', 'DELETE'])
+    assert.equal((await as(bank)(`${method} /v1/requests/${id}`)).status, 404);
+  for (const command of ['request-state', 'cancel'])
+    assert.deepEqual(
+      await as(bank)(`POST /v1/${command}`, { id }),
+      await as(bank)(`POST /v1/${command}`, { id: 'f'.repeat(64) }),
+    );
+  assert.equal((await as(bank)(`GET /v1/requests?after=${id}`)).status, 400);
+  pair.decide(APPROVED);
+  const { status, ...result } = await as(shop)(`GET /v1/requests/${id}?wait=30`);
+  assert.deepEqual([status, result.event], [200, 'result']);
+  const told = await as(shop)('POST /v1/request-state', { id, messages: true });
+  assert.deepEqual([told.state, told.result, told.items], ['done', result, undefined]);
+  assert.equal(brief(await as(shop)(`DELETE /v1/requests/${id}`)), '409 done USAGE');
+});
+
+test('the header Idempotency-Key names a request, and other content is a conflict', async () => {
+  const pair = await LastingPair.of(shared);
+  pair.decide(APPROVED);
+  const call = (await serve(pair))(pair.addClient('shop'));
+  const sign = (order: object, key: string) => call('POST /v1/sign', order, { 'Idempotency-Key': key });
+  const [first, second] = await Promise.all([sign(orderOf('pay'), 'a'), sign(orderOf('pay'), '"a"')]);
+  assert.deepEqual([first.status, second], [200, first]);
+  assert.deepEqual(await call('POST /v1/sign', orderOf('pay', { idempotencyKey: 'a' })), first);
+  assert.equal(brief(await sign(orderOf('pay', { detach: true }), 'a')), '202 done');
+  assert.equal(brief(await sign(orderOf('more'), 'a')), '409 DISAGREEMENT');
+  for (const key of ['', 'b'])
+    assert.equal(brief(await sign(orderOf('pay', { idempotencyKey: 'a' }), key)), '400 USAGE');
+  assert.equal(pair.made, 1);
+  assert.notDeepEqual((await sign(orderOf('pay'), 'b')).signatures, first.signatures);
+});
+
+test('a signature of a request must cover its Idempotency-Key', async () => {
+  const pair = await LastingPair.of(shared);
+  const shop = pair.addClient('shop');
+  const call = (await serve(pair))(shop);
+  const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop) };
+  const signer = new SignatureV4({ credentials, region: 'x', service: 'kms', sha256: Sha256 });
+  const order = orderOf('pay', { detach: true });
+  const signed = async (more: Record<string, string>) => {
+    const message = {
+      method: 'POST',
+      protocol: 'https:',
+      hostname: 'localhost',
+      path: '/v1/sign',
+      body: JSON.stringify(order),
+    };
+    return (await signer.sign({ ...message, headers: { host: 'localhost', ...more } })).headers;
+  };
+  const key = { 'idempotency-key': 'a' };
+  assert.equal((await call('POST /v1/sign', order, { ...(await signed({})), ...key })).status, 401);
+  assert.equal((await call('POST /v1/sign', order, await signed(key))).status, 202);
+});
+
+test('a client cancels its request, and learns the state from each error', async () => {
+  const pair = await LastingPair.of(shared);
+  const call = (await serve(pair))(pair.addClient('shop'));
+  const other = (await serve(pair))(pair.addClient('bank'));
+  const { request: id } = await call('POST /v1/sign', orderOf('1', { detach: true }));
+  const waiting = call(`GET /v1/requests/${id}?wait=30`);
+  for (const _ of ['once', 'again'])
+    assert.equal(brief(await call(`DELETE /v1/requests/${id}`)), '200 cancelled');
+  assert.equal(brief(await waiting), '409 cancelled INTERRUPTED');
+  await hasRequests(pair.bob, 0);
+
+  const plain = call('POST /v1/sign', orderOf('2'));
+  await hasRequests(pair.bob, 1);
+  const open = pair.alice.daemon.initiator.list()[0]?.request.id;
+  assert.equal((await other('POST /v1/cancel', { id: open })).status, 400);
+  assert.equal(brief(await call('POST /v1/cancel', { id: open, reason: 'twice' })), '200 cancelled');
+  assert.match(String((await plain).message), /the client shop has withdrawn it: twice/);
+
+  assert.equal(
+    brief(await call('POST /v1/sign', orderOf('3', { idempotencyKey: 'a', timeout: 1 }))),
+    '503 expired TIMEOUT',
+  );
+  pair.decide({ decision: 'rejected', by: 'policy', reason: 'other: the key spare is not treasury' });
+  for (const more of [{}, { idempotencyKey: 'b' }]) {
+    const refused = await call('POST /v1/sign', orderOf('4', more));
+    assert.equal(brief(refused), '403 rejected REJECTED');
+    assert.doesNotMatch(String(refused.message), /treasury/);
+    assert.deepEqual(await call(`GET /v1/requests/${refused.request}`), refused);
+  }
+});
+
+test('a stop of the daemon tells nobody that a lasting request has failed', async () => {
+  const pair = await LastingPair.of(shared);
+  const call = (await serve(pair))(pair.addClient('shop'));
+  const waiting = [{}, { idempotencyKey: 'a' }].map((more) => call('POST /v1/sign', orderOf('kept', more)));
+  const plain = call('POST /v1/sign', orderOf('plain'));
+  const operator = await pair.ask(orderOf('1', { idempotencyKey: 'a' }));
+  await hasRequests(pair.bob, 4);
+  const { daemon, end } = pair.alice;
+  const isKept = (message: Uint8Array): boolean => Buffer.from(message).toString() === 'kept';
+  const kept = daemon.initiator
+    .list()
+    .find(({ lasts, request }) => !lasts && isKept(request.messages[0]!.message));
+  assert.equal((await call(`GET /v1/requests/${kept?.request.id}`)).status, 202);
+  daemon.stop();
+  assert.equal(brief(await plain), '503 failed INTERRUPTED');
+  end.abort(new MpcError('INTERRUPTED', 'the daemon has stopped'));
+  assert.deepEqual((await Promise.all(waiting)).map(brief), ['202 waiting', '202 waiting']);
+  await assert.rejects(operator.outcome, {
+    code: 'UNREACHABLE',
+    message: /goes on/,
+    hint: new RegExp(operator.id),
+  });
+});
+
+test('a client lists its own lasting requests, by state and key, a page at a time', async () => {
+  const pair = await LastingPair.of(shared);
+  const [shop, bank] = [pair.addClient('shop', ['sign', 'keygen']), pair.addClient('bank')];
+  const detach = async (client: Client, n: number): Promise<string> =>
+    (await pair.sessionOf(client).ask('sign', orderOf(`${n}`, { detach: true }))).id;
+  const foreign = await detach(bank, 0);
+  await Promise.all(Array.from({ length: 101 }, (_, n) => detach(shop, n)));
+  const keygen = await pair.sessionOf(shop).ask('keygen', { idempotencyKey: 'a', note: 'spare' });
+  const as = await serve(pair);
+  const list = (query: string) => as(shop)(`GET /v1/requests?${query}`);
+  const idsOf = ({ requests = [] }: Answer): string[] => requests.map(({ id }) => id);
+  const first = await list('state=&key=&after=');
+  const second = await list(`after=${idsOf(first).at(-1)}`);
+  assert.deepEqual([first.more, second.more, idsOf(second).length], [true, undefined, 2]);
+  const all = new Set([...idsOf(first), ...idsOf(second)]);
+  assert.deepEqual([all.size, all.has(foreign)], [102, false]);
+  const { since: _, summary: _summary, ...last } = second.requests!.at(-1) as Record<string, unknown>;
+  assert.deepEqual(last, {
+    id: keygen.id,
+    state: 'waiting',
+    operation: 'keygen',
+    client: 'shop',
+    note: 'spare',
+    idempotencyKey: 'a',
+  });
+  const [one] = idsOf(first);
+  for (const id of [one, keygen.id]) await as(shop)(`DELETE /v1/requests/${id}`);
+  assert.deepEqual(idsOf(await list('state=cancelled')), [one, keygen.id]);
+  assert.deepEqual(idsOf(await list(`state=cancelled&key=${pair.key}`)), [one]);
+  for (const query of ['state=lost', 'key=other', 'after=1'])
+    assert.equal((await list(query)).status, 400, query);
+  const { requests } = await pair.run('lasting-requests', { key: pair.key.slice(0, 8) }, nobody());
+  assert.equal(requests[0]?.id, foreign);
+});

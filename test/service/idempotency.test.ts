@@ -1,0 +1,211 @@
+// A repeated order is the same request: by its idempotency key for keepResults, and without one for ten minutes.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { fromHex } from '#src/core/bytes.js';
+import { MpcError } from '#src/core/errors.js';
+import { Catalogue } from '#src/daemon/requests/lasting/catalogue.js';
+import { policyWith } from '../support/approvals/people.js';
+import { DaemonsWithKey, failure, hasRequests, nobody } from '../support/daemons/daemons.js';
+import { APPROVED, LastingPair, orderOf } from '../support/daemons/lasting.js';
+import { until } from '../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+
+const TEN_MINUTES = 600_000;
+
+function rename({ alice: { keystore }, key }: LastingPair, name: string): void {
+  const keyId = fromHex(key)!;
+  keystore.changeTerms(keyId, { ...keystore.key(keyId)!.terms, name });
+}
+
+test('the same key with the same content is one request, however it is written and whenever it comes', async () => {
+  const pair = await LastingPair.of(shared);
+  rename(pair, 'treasury');
+  const order = orderOf('pay', { key: 'treasury', idempotencyKey: 'invoice 17' });
+  const forms = [
+    order,
+    order,
+    { ...order, key: pair.key, timeout: 60_000 },
+    { idempotencyKey: 'invoice 17', detach: true, items: [{ kind: 'bytes', message: 'cGF5' }] },
+  ];
+  const asked = await Promise.all(forms.map((form) => pair.ask(form)));
+  assert.equal(new Set(asked.map(({ id }) => id)).size, 1);
+  await assert.rejects((await pair.ask({ ...order, timeout: 1 })).outcome, {
+    code: 'TIMEOUT',
+    message: /goes on/,
+  });
+  pair.decide(APPROVED);
+  const result = await asked[0]!.outcome;
+  assert.deepEqual(await asked[3]!.outcome, result);
+  rename(pair, 'old-treasury');
+  pair.daemons.kill('bob');
+  await pair.restart();
+  assert.deepEqual(await (await pair.ask(order)).outcome, result);
+  assert.equal(pair.made, 1);
+});
+
+test('a key with other content is refused, and each client has keys of its own', async () => {
+  const pair = await LastingPair.of(shared);
+  const order = orderOf('pay', { idempotencyKey: 'a' });
+  const { id } = await pair.ask(order);
+  for (const other of [orderOf('more'), { note: 'x' }, { quorum: ['alice', 'bob'] }])
+    await assert.rejects(pair.ask({ ...order, ...other }), { code: 'DISAGREEMENT', message: new RegExp(id) });
+  await assert.rejects(pair.ask({ idempotencyKey: 'a' }, 'refresh'), { code: 'DISAGREEMENT' });
+  const ids = [id, (await pair.ask({ ...order, idempotencyKey: 'b' })).id];
+  for (const name of ['shop', 'bank'])
+    ids.push((await pair.sessionOf(pair.addClient(name)).ask('sign', order)).id);
+  pair.alice.clients.remove('shop');
+  const again = pair.sessionOf(pair.addClient('shop'));
+  assert.equal(again.request(ids[2]!), undefined);
+  ids.push((await again.ask('sign', order)).id);
+  assert.equal(new Set(ids).size, 5);
+});
+
+test('a key keeps its request whatever the end, and an order that reaches nobody uses up no key', async (context) => {
+  const pair = await LastingPair.of(shared);
+  const order = orderOf('pay', { idempotencyKey: 'a' });
+  await assert.rejects(pair.ask({ ...order, key: 'nothing' }), { code: 'USAGE' });
+  await assert.rejects(pair.ask({ ...order, items: [{ kind: 'text', message: 'eA==' }] }), { code: 'USAGE' });
+  const stopping = new MpcError('INTERRUPTED', 'the daemon is stopping');
+  context.mock.method(pair.alice.daemon, 'open').mock.mockImplementationOnce(() => {
+    throw stopping;
+  });
+  await assert.rejects(pair.ask(order), stopping);
+  pair.daemons.kill('bob');
+  await assert.rejects(pair.ask(order), { code: 'UNREACHABLE' });
+  await pair.startBob();
+  const { id, outcome } = await pair.ask(order);
+  await pair.run('cancel', { id, reason: 'wrong payee' }, nobody());
+  const error = await failure(outcome);
+  assert.match(error.message, /cancelled.*wrong payee/);
+  pair.decide(APPROVED);
+  await assert.rejects((await pair.ask(order)).outcome, error);
+  assert.equal(pair.made, 1);
+  pair.ahead = 7 * 86_400_000;
+  assert.notEqual((await pair.ask({ ...order, note: 'a week later' })).id, id);
+});
+
+test('faulty fields are named, and an import never lasts', async () => {
+  const pair = await LastingPair.of(shared);
+  const deep = JSON.parse(`${'['.repeat(100)}${']'.repeat(100)}`);
+  for (const [more, message] of [
+    [{ idempotencyKey: '' }, /idempotencyKey cannot be used/],
+    [{ idempotencyKey: 'a'.repeat(256) }, /idempotencyKey cannot be used/],
+    [{ idempotencyKey: 17 }, /idempotencyKey/],
+    [{ detach: 'yes' }, /detach/],
+    [{ note: 'a'.repeat(501) }, /note has more than 500 characters/],
+    [{ idempotencyKey: 'a', deep }, /nested too deeply/],
+  ] as const)
+    await assert.rejects(pair.ask(orderOf('pay', more)), { code: 'USAGE', message });
+  const order = { privateKey: '11'.repeat(32), curve: 'P-256' };
+  for (const more of [{ detach: true }, { idempotencyKey: 'a' }])
+    await assert.rejects(pair.ask({ ...order, ...more }, 'import'), {
+      code: 'USAGE',
+      message: /an import cannot/,
+    });
+  assert.equal(pair.made, 0);
+  const { id, open, outcome } = await pair.ask(order, 'import');
+  outcome.catch(() => {});
+  assert.deepEqual([open?.keep(), pair.alice.daemon.lasting.entry(id)], [true, undefined]);
+});
+
+test('a note reaches the approvers as it is', async () => {
+  const pair = await LastingPair.of(shared);
+  const note = `=cmd|<b>\u001b[2J\n${'ü'.repeat(487)}`;
+  await pair.detach(orderOf('pay', { note }));
+  await hasRequests(pair.bob, 1);
+  assert.equal(pair.bob.daemon.participant.list()[0]?.request.facts.note, note);
+});
+
+test('without a key, a request lasts once its id is given, and answers its order for ten minutes across restarts', async () => {
+  const pair = await LastingPair.of(shared);
+  const shop = pair.addClient('shop');
+  const ask = (message: string) => pair.sessionOf(shop).ask('sign', orderOf(message));
+  const [told, untold] = [await ask('told'), await ask('untold')];
+  assert.equal(await pair.sessionOf(shop).answerOrKeep(told, 0), undefined);
+  await pair.restart();
+  assert.equal(pair.sessionOf(shop).request(untold.id), undefined);
+  const repeated = await ask('told');
+  assert.equal(repeated.id, told.id);
+  pair.decide(APPROVED);
+  await repeated.outcome;
+  await pair.restart();
+  assert.equal((await ask('told')).id, told.id);
+  pair.ahead = TEN_MINUTES;
+  assert.notEqual((await ask('told')).id, told.id);
+  assert.ok(await pair.sessionOf(shop).request(told.id)?.outcome);
+});
+
+test('a client without room gets an error in the place of an id, and its request ends', async (context) => {
+  const pair = await LastingPair.of(shared);
+  const session = pair.sessionOf(pair.addClient('shop'));
+  const full = new MpcError('UNREACHABLE', 'no room');
+  context.mock.method(Catalogue.prototype, 'checkRoom', () => {
+    throw full;
+  });
+  await assert.rejects(session.ask('sign', orderOf('1', { detach: true })), full);
+  assert.equal(pair.made, 0);
+  await assert.rejects(session.answerOrKeep(await session.ask('sign', orderOf('2')), 0), {
+    message: 'no room',
+  });
+  await hasRequests(pair.bob, 0);
+});
+
+for (const [whose, detach] of [
+  ['alice', false],
+  ['bob', false],
+  ['bob', true],
+] as const)
+  test(`a refusal by the rules of ${whose} is not repeated once they have changed${detach ? ', if detached' : ''}`, async () => {
+    const rule = { name: 'small', operation: 'sign', approvals: 0 };
+    const pair = await LastingPair.of(
+      shared,
+      whose === 'alice' ? { policy: policyWith({ ...rule, kind: 'text' }) } : {},
+    );
+    pair.decide(APPROVED);
+    if (whose === 'bob') {
+      pair.daemons.kill('bob');
+      await pair.startBob(policyWith({ ...rule, kind: 'text' }));
+    }
+    const { exchange } = pair.alice.daemon;
+    const hashAtBob = () => pair.bob.context.policyApprovals.file.policy?.hash;
+    const greeted = () =>
+      until(
+        () => exchange.greetingOf('bob') && exchange.greetingOf('bob')?.policy === hashAtBob(),
+        'a greeting',
+      );
+    await greeted();
+    const session = pair.sessionOf(pair.addClient('shop'));
+    const ask = () => session.ask('sign', orderOf('pay', { detach }));
+    const refused = async (): Promise<string> => {
+      const { id, outcome } = await ask();
+      await assert.rejects(outcome, { code: 'REJECTED' });
+      return id;
+    };
+    // Parties with different files greet each other twice.
+    const isRepeated = async (first: Promise<string>) => (await first) === (await refused());
+    await until(async () => (await isRepeated(refused())) || detach, 'a repeated refusal', 5);
+    pair.daemons.at(whose).context.policyApprovals.install(policyWith({ ...rule, kind: 'bytes' }));
+    await greeted();
+    assert.ok((await (await ask()).outcome).signatures);
+  });
+
+test("an operator's rejection is repeated, whatever becomes of the rules and the daemon", async () => {
+  const pair = await LastingPair.of(shared);
+  pair.decide({ decision: 'rejected', by: 'user', reason: 'no' });
+  const shop = pair.addClient('shop');
+  const rejected = async (order: object): Promise<string> => {
+    const request = await pair.sessionOf(shop).ask('sign', { ...order });
+    await assert.rejects(request.outcome, { code: 'REJECTED' });
+    return request.id;
+  };
+  const [plain, detached] = [orderOf('1'), orderOf('2', { detach: true })];
+  const ids = [await rejected(plain), await rejected(detached)];
+  pair.decide(APPROVED);
+  pair.alice.context.policyApprovals.changed();
+  assert.equal(await rejected(plain), ids[0]);
+  await pair.restart();
+  assert.equal(await rejected(detached), ids[1]);
+});

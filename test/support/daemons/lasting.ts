@@ -1,0 +1,182 @@
+/** Two daemons in memory for tests of lasting requests: alice asks, bob decides when the test says so, and alice's files can be set back. */
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Clock, systemClock } from '#src/core/clock.js';
+import { Condition } from '#src/core/condition.js';
+import type { Decision } from '#src/daemon/approvals/approval-request.js';
+import type { OperationName } from '#src/party/operations/table.js';
+import { printId } from '#src/protocol/key-share.js';
+import type { Client, Order, Permission } from '#src/service/clients/clients.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import { ClientSession, type ClientsContext } from '#src/service/clients/session.js';
+import type { Asked } from '#src/service/parts.js';
+import type { CommandResult } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
+import { AUDIT_FILE } from '#src/storage/audit/log.js';
+import type { AuditRecord } from '#src/storage/audit/record.js';
+import {
+  type DaemonSettings,
+  type Daemons,
+  type DaemonsWithKey,
+  nobody,
+  type TestDaemon,
+} from './daemons.js';
+
+export const APPROVED: Decision = { decision: 'approved', by: 'user' };
+
+export const orderOf = (message: string, more: object = {}): Order => ({
+  items: [{ message: Buffer.from(message).toString('base64') }],
+  ...more,
+});
+
+/** How long a client waits before it is told to come back. */
+const ANSWER_MILLIS = 10_000;
+
+export class LastingPair {
+  /** How far alice's time of day is ahead. */
+  ahead = 0;
+  /** Whether alice tells her clients at once to come back. */
+  isImpatient = false;
+  #decision: Decision | undefined;
+  readonly #decided = new Condition();
+  #clients!: ClientsContext;
+  readonly #clock: Clock = {
+    ...systemClock,
+    now: () => new Date(Date.now() + this.ahead),
+    after: (millis, act) => systemClock.after(millis === ANSWER_MILLIS && this.isImpatient ? 0 : millis, act),
+  };
+
+  private constructor(
+    readonly daemons: Daemons,
+    /** The id of the one key. */
+    readonly key: string,
+    private readonly settings: DaemonSettings,
+  ) {}
+
+  /** `settings` are those of alice. Bob decides nothing yet. */
+  static async of(shared: DaemonsWithKey, settings: DaemonSettings = {}): Promise<LastingPair> {
+    const { daemons, sharing } = await shared.make();
+    const pair = new LastingPair(daemons, printId(sharing.keyId), settings);
+    await pair.startBob();
+    await pair.start();
+    return pair;
+  }
+
+  get alice(): TestDaemon {
+    return this.daemons.at('alice');
+  }
+
+  get bob(): TestDaemon {
+    return this.daemons.at('bob');
+  }
+
+  /** What the doors for clients have of the alice that runs. */
+  get context(): ClientsContext {
+    return this.#clients;
+  }
+
+  /** Bob decides so on all requests, also on later ones. Without a decision he lets them wait. */
+  decide(decision: Decision | undefined): void {
+    this.#decision = decision;
+    this.#decided.changed();
+  }
+
+  async startBob(policy?: string): Promise<void> {
+    await this.daemons.start('bob', {
+      ...(policy === undefined ? {} : { policy }),
+      approval: async (_request, signal) => {
+        await this.#decided.until(() => this.#decision !== undefined, signal);
+        return this.#decision!;
+      },
+    });
+  }
+
+  async start(more: DaemonSettings = {}): Promise<void> {
+    const clock = this.#clock;
+    const alice = await this.daemons.start('alice', { resumes: true, ...this.settings, ...more, clock });
+    const service = new Service({
+      ...alice,
+      approvals: alice.waiting,
+      status: () => assert.fail('not asked for'),
+    });
+    this.#clients = { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) };
+  }
+
+  /** Kills alice when her files are written, has `meanwhile` change them, and starts her again. */
+  async restart(meanwhile: () => void = () => {}, more?: DaemonSettings): Promise<void> {
+    await this.alice.context.synced();
+    this.daemons.kill('alice');
+    meanwhile();
+    await this.start(more);
+  }
+
+  /** An order of alice's operator. */
+  ask<N extends OperationName = 'sign'>(
+    order: object,
+    name = 'sign' as N,
+    signal?: AbortSignal,
+  ): Promise<Asked<N>> {
+    return this.#clients.service.ask(name, order, { ...nobody(signal), authorise: (whole) => whole });
+  }
+
+  /** The id of a detached order of alice's operator. */
+  async detach(order: object, name: OperationName = 'sign'): Promise<string> {
+    return (await this.ask({ ...order, detach: true }, name)).id;
+  }
+
+  run: Service['run'] = (...asked) => this.#clients.service.run(...asked);
+
+  stateOf(id: string, more: object = {}): Promise<CommandResult<'request-state'>> {
+    return this.run('request-state', { id, ...more }, nobody());
+  }
+
+  /** Waits for the end of a request. */
+  endOf(id: string): Promise<CommandResult<'request-state'>> {
+    return this.stateOf(id, { wait: 60_000 });
+  }
+
+  addClient(name: string, may: readonly Permission[] = ['sign']): Client {
+    return this.alice.clients.add({ name, keys: [this.key], may: [...may] });
+  }
+
+  sessionOf({ accessKeyId }: Client): ClientSession {
+    return new ClientSession(this.#clients, this.alice.clients.withId(accessKeyId)!);
+  }
+
+  /** The records in alice's log: those about the request `id`, or all. */
+  records(id?: string): AuditRecord[] {
+    const records = this.daemons.linesOf('alice').map((line): AuditRecord => JSON.parse(line));
+    return records.filter((record) => id === undefined || ('id' in record && record.id === id));
+  }
+
+  /** How many requests alice has made. */
+  get made(): number {
+    return this.records().filter(({ event }) => event === 'requested').length;
+  }
+
+  /** Drops the first record of that kind from alice's log, and all later ones. Alice must not run. */
+  cutLog(event: AuditRecord['event']): void {
+    const lines = this.daemons.linesOf('alice');
+    const at = lines.findIndex((line) => line.includes(`"event":"${event}"`));
+    assert.ok(at > 0, `no record ${event}`);
+    writeFileSync(join(this.#folder, AUDIT_FILE), `${lines.slice(0, at).join('\n')}\n`);
+  }
+
+  /** Returns a function that sets alice's journal back to what it is now. */
+  copyJournal(): () => void {
+    const paths = (): string[] =>
+      readdirSync(this.#folder)
+        .filter((name) => name.startsWith('journal-'))
+        .map((name) => join(this.#folder, name));
+    const files = paths().map((path) => [path, readFileSync(path)] as const);
+    return () => {
+      for (const path of paths()) rmSync(path);
+      for (const [path, bytes] of files) writeFileSync(path, bytes, { mode: 0o600 });
+    };
+  }
+
+  get #folder(): string {
+    return this.daemons.homes.folderOf('alice');
+  }
+}
