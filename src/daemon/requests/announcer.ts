@@ -11,8 +11,14 @@ import type { InitiatorContext, OwnRequest } from './own-request.js';
 const SLICE = 100;
 const SLICE_MILLIS = 20;
 
-/** A client, or `undefined` for the operator. */
-type Asker = string | undefined;
+/** Requests that wait for people leave so much room free, for requests that need nobody. */
+const RESERVE: Load = { count: 1_000, bytes: 2 * 1024 * 1024 };
+
+/** A client or the operator. Their requests that wait for people count apart, and so hold up none of their other requests. */
+type Asker = string;
+
+const askerOf = ({ request, canvass }: OwnRequest): Asker =>
+  `${request.facts.client ?? ''} ${canvass.isToAll}`;
 
 /** The requests of this party that may be open at one peer. */
 class Room {
@@ -25,14 +31,18 @@ class Room {
   isFull = false;
   nextSlice: Disposable | undefined;
 
-  /** Takes room for the request, unless it has some. `share`: its client has used its share of the room. */
-  take({ request: { id, bytes, facts } }: OwnRequest): 'taken' | 'full' | 'share' {
+  /** Takes room for the request, unless it has some. `share`: its asker has used its share of the room. */
+  take(request: OwnRequest): 'taken' | 'full' | 'share' {
+    const { id, bytes, facts } = request.request;
     if (this.#open.has(id)) return 'taken';
-    const own = this.#askers.get(facts.client) ?? { count: 0, bytes: 0 };
+    const asker = askerOf(request);
+    const own = this.#askers.get(asker) ?? { count: 0, bytes: 0 };
+    const reserved = { count: this.#all.count + RESERVE.count, bytes: this.#all.bytes + RESERVE.bytes };
+    if (request.canvass.isToAll && !hasRoom(reserved, bytes)) return 'share';
     if (!hasRoom(this.#all, bytes)) return 'full';
     if (facts.client !== undefined && !leavesRoom(own, this.#all, bytes)) return 'share';
-    this.#open.set(id, { asker: facts.client, bytes });
-    this.#askers.set(facts.client, own);
+    this.#open.set(id, { asker, bytes });
+    this.#askers.set(asker, own);
     this.#count(own, 1, bytes);
     return 'taken';
   }
@@ -47,14 +57,14 @@ class Room {
   }
 
   keep(own: OwnRequest): void {
-    const { client } = own.request.facts;
-    this.kept.set(client, (this.kept.get(client) ?? new Set()).add(own));
+    const asker = askerOf(own);
+    this.kept.set(asker, (this.kept.get(asker) ?? new Set()).add(own));
   }
 
   drop(own: OwnRequest): void {
-    const { client } = own.request.facts;
-    const kept = this.kept.get(client);
-    if (kept?.delete(own) && kept.size === 0) this.kept.delete(client);
+    const asker = askerOf(own);
+    const kept = this.kept.get(asker);
+    if (kept?.delete(own) && kept.size === 0) this.kept.delete(asker);
   }
 
   #count(own: Load, count: number, bytes: number): void {

@@ -1,0 +1,30 @@
+// Which requests find room at a peer.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Announcer } from '#src/daemon/requests/announcer.js';
+import type { OwnRequest } from '#src/daemon/requests/own-request.js';
+import { TestClock } from '../../support/daemons/clock.js';
+
+for (const client of [undefined, 'shop'])
+  test(`requests of ${client ?? 'the operator'} that wait for people leave room for those that need nobody`, () => {
+    const announcer = new Announcer({
+      clock: new TestClock(),
+      signal: new AbortController().signal,
+      policyApprovals: { given: () => [], file: {} },
+      isUp: () => true,
+      post: () => {},
+    } as never);
+    let made = 0;
+    const announce = (isToAll: boolean): OwnRequest => {
+      const request = { id: String(++made), bytes: 2000, facts: { client } };
+      const own = { request, canvass: { isToAll, asked: new Map([['bob', request]]) }, told: new Set() };
+      announcer.announce(own as never, 'bob');
+      return own as never;
+    };
+    const waiting = Array.from({ length: 10_000 }, () => announce(true));
+    const kept = waiting.find(({ told }) => told.size === 0);
+    assert.ok(kept !== undefined && waiting.indexOf(kept) > 4000);
+    assert.ok(announce(false).told.has('bob'));
+    for (const { request } of waiting.slice(0, 3)) announcer.ended('bob', request.id);
+    assert.ok(kept.told.has('bob'));
+  });
