@@ -125,6 +125,9 @@ export class Metrics {
       [],
       ({ backups }, set) => set(backups.complete, {}),
     );
+    gauge('keys_frozen', 'Stored keys that are frozen at this party', [], ({ frozen }, set) =>
+      set(frozen, {}),
+    );
     gauge('key_epoch', 'Epoch of a stored key', ['key'], ({ allKeys }, set) => {
       for (const { keyId, epoch } of allKeys) set(epoch, { key: keyId });
     });
@@ -169,6 +172,8 @@ export interface Measured extends Status {
   readonly allKeys: readonly KeyState[];
   /** How many keys cannot be read. */
   readonly damaged: number;
+  /** How many keys are frozen at this party. */
+  readonly frozen: number;
 }
 
 /** Reads values, each with its labels. */

@@ -1,4 +1,5 @@
 /** `serve`: one party as a daemon with all its doors, from the opening of its audit log to its end. */
+
 import { setImmediate } from 'node:timers/promises';
 import { loadIdentity } from '../certificates/identity.js';
 import { type ClusterConfig, checkClusterUnalterable } from '../config/cluster.js';
@@ -11,6 +12,7 @@ import { printable } from '../core/untrusted.js';
 import { cutOff } from '../daemon/assemble.js';
 import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
 import { checkKeys } from '../daemon/keys/check-keys.js';
+import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { Clients } from '../service/clients/clients.js';
 import { describeStatus, stateOfKey } from '../service/describe.js';
@@ -241,7 +243,9 @@ class Server implements ServiceControl {
 
   #measure(): Measured {
     const { store } = this.#options;
-    return { ...this.#status(), allKeys: store.list().map(stateOfKey), damaged: store.faults.length };
+    const allKeys = store.list().map(stateOfKey);
+    const frozen = allKeys.filter(({ keyId }) => freezesOf(store).isFrozen(keyId)).length;
+    return { ...this.#status(), allKeys, damaged: store.faults.length, frozen };
   }
 }
 
