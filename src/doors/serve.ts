@@ -26,6 +26,7 @@ import type { Keystore } from '../storage/keystore/keystore.js';
 import { Sessions } from './console/sessions.js';
 import { checkSameDoors, type Door, type DoorContext, openDoors } from './doors.js';
 import { type Measured, Metrics } from './metrics.js';
+import { postEnds } from './webhooks/post-ends.js';
 
 /** What a daemon may take to end beyond the time that its settings give to running operations, milliseconds. */
 const CLOSING_MILLIS = 5_000;
@@ -137,6 +138,7 @@ class Server implements ServiceControl {
     const { self, settings, version, logger, signal, becomeService } = this.#options;
     const { daemon, context } = this.#host;
     const doorContext = this.#doorContext();
+    postEnds(doorContext.service, logger);
     await daemon.lasting.resume(doorContext.service.clients);
     for await (const door of openDoors(settings, doorContext)) this.#doors.push(door);
     this.#party.prepareSetups(1);

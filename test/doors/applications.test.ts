@@ -3,9 +3,9 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { Agent, request } from 'node:https';
+import { Agent, createServer, request } from 'node:https';
 import { join } from 'node:path';
-import { before, test } from 'node:test';
+import { after, before, test } from 'node:test';
 import {
   DescribeKeyCommand,
   GetPublicKeyCommand,
@@ -22,6 +22,7 @@ import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { Transaction } from 'ethers';
+import { Webhook } from 'standardwebhooks';
 import {
   hexToBytes,
   keccak256,
@@ -32,7 +33,9 @@ import {
 import type { CommandResult } from '#src/service/schemas.js';
 import { freePort } from '../network/node.js';
 import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
+import { TestAuthority } from '../support/network/certs.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
@@ -294,4 +297,54 @@ test('a web service signs over HTTPS, and comes back for what people have to app
     keys.map(({ name }) => name),
     ['service'],
   );
+});
+
+test('a webhook hears of each end of a lasting request, also when the daemon is killed in between', async () => {
+  const authority = await TestAuthority.create();
+  writeFileSync(join(daemons.cwd, 'shop-ca.pem'), authority.cert);
+  const posts: { readonly body: Buffer; readonly headers: Record<string, string> }[] = [];
+  let status = 503;
+  const receiver = createServer(await authority.issue([], { ips: ['127.0.0.1'] }), async (post, response) => {
+    const body = Buffer.concat(await post.toArray());
+    posts.push({ body, headers: { ...(post.headers as Record<string, string>), answer: `${status}` } });
+    response.writeHead(status).end();
+  });
+  const receiverPort = await freePort();
+  receiver.listen(receiverPort, '127.0.0.1');
+  after(() => receiver.close());
+  const url = `https://127.0.0.1:${receiverPort}/signed`;
+  const flags = ['--keys=service', `--webhook=${url}`, '--webhook-ca=shop-ca.pem'];
+  const { stdout } = await daemons.run('alice', 'clients', 'add', 'hooked', ...flags);
+  const [accessKeyId = '', secretAccessKey = '', secret = ''] = stdout.match(/\S+$/gm) ?? [];
+  const listed = (await daemons.run('alice', 'clients', 'list')).stdout;
+  assert.ok(secret.startsWith('whsec_') && listed.includes(`; webhook ${url}`) && !listed.includes('whsec_'));
+
+  const headers = bearer({ accessKeyId, secretAccessKey });
+  const ask = async (path: string, order: object) =>
+    (await call('POST', path, { headers, body: JSON.stringify(order) })).body;
+  const sign = (text: string, quorum: string[], more?: object) =>
+    ask('/v1/sign', { items: [{ message: Buffer.from(text).toString('base64') }], quorum, ...more });
+  assert.ok((await sign('does not last', ['alice', 'bob'])).signatures);
+  const signed = await sign('lasts', ['alice', 'bob'], { detach: true, note: 'for Zoë' });
+  await until(() => posts.length > 0, 'a first attempt');
+  writeFileSync(join(daemons.stateOf('charlie'), 'thinks'), '');
+  const waiting = await sign('waits', ['alice', 'charlie'], { detach: true });
+  await daemons.kill('alice');
+  status = 204;
+  await daemons.start('alice');
+  assert.equal((await call('DELETE', `/v1/requests/${waiting.request}`, { headers })).status, 200);
+  rmSync(join(daemons.stateOf('charlie'), 'thinks'));
+
+  const taken = () => posts.filter((post) => post.headers.answer === '204');
+  await until(() => taken().length === 2, 'both ends');
+  for (const [id, state] of [
+    [signed.request, 'done'],
+    [waiting.request, 'cancelled'],
+  ]) {
+    const post = taken().find((each) => each.headers['webhook-id'] === id)!;
+    const fetched = await ask('/v1/request-state', { id });
+    assert.equal(fetched.state, state);
+    assert.deepEqual(new Webhook(secret).verify(post.body, post.headers), fetched);
+  }
+  assert.equal(new Set(posts.map((post) => post.headers['webhook-id'])).size, 2);
 });

@@ -1,0 +1,29 @@
+/** Connects the webhooks of clients with the lasting requests of a daemon. */
+import { asciiJson } from '../../core/untrusted.js';
+import type { TransportLogger } from '../../network/log.js';
+import { describeLasting } from '../../service/lasting.js';
+import type { ServiceParts } from '../../service/parts.js';
+import { Webhooks } from './webhooks.js';
+
+/** Posts the ends of clients' lasting requests until the daemon ends. Call it before the requests are resumed. */
+export function postEnds(
+  { context, daemon: { lasting }, clients }: ServiceParts,
+  logger: TransportLogger,
+): void {
+  const webhooks = new Webhooks({
+    context,
+    clients,
+    find(id) {
+      const request = lasting.find(id);
+      if (request?.end === undefined) return undefined;
+      return {
+        body: asciiJson(describeLasting(context.self, request, { isForClient: true })),
+        at: request.end.at,
+      };
+    },
+    warn: (client, reason) => logger.warn({ client, reason }, 'webhook'),
+  });
+  lasting.onEnd(({ owner, id, until }) => {
+    if (owner !== undefined) webhooks.tell(owner, id, until);
+  });
+}
