@@ -1,6 +1,6 @@
 /**
  * The daemons of one key on this machine, and a program that asks the first daemon through its control socket, with one request for
- * each signature. All daemons approve by themselves. Linux only: their CPU, memory and open files are read from /proc.
+ * each signature. All daemons approve by themselves, or by an approval policy. Linux only: their CPU, memory and open files are read from /proc.
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -29,6 +29,8 @@ export interface Setting {
   readonly curve: CurveName;
   /** The size of the pool. Default: that of the daemons. */
   readonly presignatures?: number;
+  /** The text of an approval policy. Default: the daemons approve everything. */
+  readonly policy?: string;
 }
 
 /** What some signatures took. */
@@ -54,7 +56,7 @@ function ask(path: string, order: object): Promise<Answer> {
     let text = '';
     socket.on('data', (part: string) => {
       text += part;
-      if (!text.endsWith('\n')) return;
+      if (!part.endsWith('\n')) return;
       const events = text.trimEnd().split('\n').slice(-2);
       const [last = {}, end = {}] = events.map((event): Answer => JSON.parse(event));
       const refusal = [last, end].find(({ event }) => event === 'error');
@@ -71,6 +73,8 @@ function ask(path: string, order: object): Promise<Answer> {
 export class Daemons implements AsyncDisposable {
   readonly #cwd: string;
   readonly #daemons: readonly Running[];
+  /** The id of the key that signs. */
+  #key: unknown;
 
   private constructor(cwd: string, daemons: readonly Running[]) {
     this.#cwd = cwd;
@@ -79,12 +83,15 @@ export class Daemons implements AsyncDisposable {
 
   /** Starts the daemons of the version in the folder `root`. They have no key yet. */
   static async start(setting: Setting, root = ROOT): Promise<Daemons> {
-    const { signers, parties, multiplication, presignatures } = setting;
+    const { signers, parties, multiplication, presignatures, policy } = setting;
     const of = ['alice', 'bob', 'charlie', 'dave'].slice(0, parties);
     const cwd = await makeCluster({ multiplication, policy: { threshold: signers, of } }, parties);
     const write = (name: string, text: string) => writeFileSync(join(cwd, name), text, { mode: 0o600 });
     write('passphrase', 'a passphrase for a bench');
-    write('settings.json', JSON.stringify({ approval: 'auto', presignatures }));
+    write(
+      'settings.json',
+      JSON.stringify({ approval: policy === undefined ? 'auto' : 'policy', presignatures }),
+    );
     const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(cwd, 'passphrase') };
     const run = (party: string, ...args: string[]): Running =>
       start(process.execPath, [launcherOf(root), '--self', party, ...args], { cwd, env });
@@ -95,6 +102,8 @@ export class Daemons implements AsyncDisposable {
     const daemons = new Daemons(cwd, running);
     try {
       await Promise.all(running.map(({ prints }) => prints(/"event":"serving"/)));
+      for (const party of policy === undefined ? [] : of)
+        await daemons.ask({ do: 'install-approvals', text: policy }, party);
     } catch (error) {
       await daemons[Symbol.asyncDispose]();
       throw error;
@@ -110,14 +119,15 @@ export class Daemons implements AsyncDisposable {
     rmSync(this.#cwd, { recursive: true });
   }
 
-  #ask(order: object): Promise<Answer> {
-    return ask(join(this.#cwd, 'state', 'alice', 'control.sock'), order);
+  /** The last event of the answer of `party` to an order. */
+  ask(order: object, party = 'alice'): Promise<Answer> {
+    return ask(join(this.#cwd, 'state', party, 'control.sock'), order);
   }
 
   /** Makes the key with its set-up. Returns the time that this took, milliseconds. */
   async keygen(curve: CurveName): Promise<number> {
     const began = performance.now();
-    await this.#ask({ do: 'keygen', curve });
+    this.#key = (await this.ask({ do: 'keygen', curve })).keyId;
     return performance.now() - began;
   }
 
@@ -125,7 +135,7 @@ export class Daemons implements AsyncDisposable {
   async refilled(): Promise<void> {
     const end = performance.now() + REFILL_MILLIS;
     while (performance.now() < end) {
-      const pools = (await this.#ask({ do: 'status' })).presignatures as readonly Pool[];
+      const pools = (await this.ask({ do: 'status' })).presignatures as readonly Pool[];
       if (pools.every(({ ready, wanted }) => ready >= wanted)) return;
       await pause(100);
     }
@@ -170,8 +180,9 @@ export class Daemons implements AsyncDisposable {
       while (goesOn()) {
         const began = performance.now();
         try {
-          await this.#ask({
+          await this.ask({
             do: 'sign',
+            key: this.#key,
             items: [{ message: Buffer.from(randomBytes(MESSAGE_BYTES)).toString('base64') }],
           });
           times.push(performance.now() - began);

@@ -5,12 +5,14 @@ import { benchGrowth } from './growth.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
 import { benchDefaults, benchLeaks, benchService } from './service.js';
+import { benchWaiting } from './waiting.js';
 
 type Benches = Readonly<Record<string, () => Promise<void>>>;
 
 const TABLES: Benches = {
   defaults: benchDefaults,
   service: benchService,
+  waiting: benchWaiting,
   growth: benchGrowth,
   keys: benchKeys,
   commands: benchCommands,

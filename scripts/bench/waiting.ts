@@ -1,0 +1,71 @@
+/** What payments that wait for people cost the daemons, and the signatures that need nobody. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { policyWith } from '#test/support/approvals/people.js';
+import { Daemons, type Setting } from './daemons.js';
+import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
+
+const SETTING: Setting = {
+  signers: 2,
+  parties: 3,
+  multiplication: 'ot',
+  curve: 'P-256',
+  presignatures: 64,
+  policy: policyWith(
+    { name: 'keys', operation: 'keygen', approvals: 0 },
+    { name: 'free', operation: 'sign', kind: 'bytes', approvals: 0 },
+    { name: 'payments', operation: 'sign', kind: 'ethereum', approvals: 2 },
+  ),
+};
+
+const COUNTS = QUICK ? [0, 100] : [0, 2_500, 5_000, 10_000];
+const MILLIS = QUICK ? 1_000 : 10_000;
+
+/** An unsigned payment of 1 ETH. */
+const PAYMENT = Buffer.from(
+  `02f00107843b9aca008506fc23ac0082520894${'35'.repeat(20)}880de0b6b3a764000080c0`,
+  'hex',
+).toString('base64');
+
+export async function benchWaiting(): Promise<void> {
+  await using daemons = await Daemons.start(SETTING);
+  await daemons.keygen(SETTING.curve);
+  await daemons.ask({ do: 'keygen', name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
+  for (const atATime of [1, 64]) await daemons.signFor(MILLIS, atATime);
+  const order = { do: 'sign', key: 'treasury', items: [{ message: PAYMENT }], detach: true };
+  const rows: Row[] = [];
+  let made = 0;
+  for (const count of COUNTS) {
+    const client = async (): Promise<void> => {
+      while (made < count) await daemons.ask({ ...order, note: `invoice ${++made}` });
+    };
+    await Promise.all(Array.from({ length: 32 }, client));
+    while ((await daemons.ask({ do: 'status' }, 'bob')).waitingHere !== count) await pause(200);
+    const [row, rush] = [await daemons.signFor(MILLIS, 1), await daemons.signFor(MILLIS, 64)];
+    const lists: number[] = [];
+    for (let turn = 0; turn < 3; turn += 1) {
+      const began = performance.now();
+      await daemons.ask({ do: 'requests' });
+      lists.push(performance.now() - began);
+    }
+    rows.push([
+      count.toLocaleString('en-US'),
+      ...daemons.sizes.memory.slice(0, 2).map((memory) => `${memory} MB`),
+      ...[row, rush].map(({ perSecond }) => `${rounded(perSecond)} a second`),
+      duration(row.cpu),
+      duration(middle(lists)),
+    ]);
+  }
+  printTable(
+    'Requests that wait for people',
+    [
+      'waiting',
+      'memory of the asker',
+      'memory of a peer',
+      'other signatures, one after the other',
+      '64 at a time',
+      'CPU of a signature',
+      'list of all',
+    ],
+    rows,
+  );
+}
