@@ -12,7 +12,7 @@ type Draft = Omit<Entry, keyof End | 'time'> & { readonly newName: string | unde
 /** A line that has no place in a file yet. */
 export type NewLine = Omit<Line, 'n'>;
 
-/** The present name of a key, for records before format 4, which tell none. */
+/** The present name of a key, for records that tell none. */
 export type KeyNames = (key: string) => string | undefined;
 
 /** Finds a record that ends a request in the text of a log. */
@@ -52,6 +52,8 @@ export class Ends {
   /** Requests that have ended here without a result: an initiator may make them again. */
   readonly #failed = new Recent<Draft>(REMEMBERED_WHOLE / 2);
 
+  /** The names of new keys, which their requests do not tell. */
+  readonly #newKeys = new Recent<string | undefined>(REMEMBERED_WHOLE);
   /** Whether the settings let the log record facts. */
   #recordsFacts = false;
 
@@ -62,6 +64,7 @@ export class Ends {
   /** Takes the next record of a log. Returns the line of the request that the record ends. */
   take(record: AuditRecord): NewLine | undefined {
     if (record.event === 'opened' || record.event === 'settings') this.#recordsFacts = record.facts === true;
+    if (record.event === 'holders') this.#newKeys.set(record.key, record.name);
     if (!('id' in record)) return undefined;
     const { id } = record;
     if (record.event === 'rejection') return this.#rejected(record);
@@ -72,6 +75,10 @@ export class Ends {
     const draft = this.#open.get(id);
     if (draft === undefined) return undefined;
     complete(draft, record);
+    if ((record.event === 'done' || record.event === 'generated') && draft.key === undefined) {
+      draft.key = record.key;
+      draft.keyName ??= record.key && (this.#newKeys.get(record.key) ?? this.#nameOf(record.key));
+    }
     const end = endOf(record, draft);
     return end && this.#end(draft, end, record);
   }
@@ -105,6 +112,7 @@ export class Ends {
   #rejected(record: RecordOf<'rejection'>): NewLine | undefined {
     if (this.#mayBeRejected.get(record.id) === false) return undefined;
     const draft = this.#draftOf(record);
+    draft.keyName ??= draft.key && this.#nameOf(draft.key);
     addPerson(draft, record);
     const reason = `${record.person} has rejected the request`;
     return this.#end(draft, { state: 'rejected', code: 'REJECTED', reason }, record);
@@ -169,7 +177,6 @@ function complete(draft: Draft, record: AuditRecord): void {
     draft.quorum = record.quorum ?? draft.quorum;
     draft.receivers = record.receivers ?? draft.receivers;
   }
-  if (record.event === 'done' || record.event === 'generated') draft.key ??= record.key;
 }
 
 /** A person may decide at several consoles, and each file of the log repeats the decisions on open requests. */

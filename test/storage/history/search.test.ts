@@ -76,8 +76,21 @@ test('a name finds the requests under that name, and those of its last key under
     ],
     ...[asksToPay(3, { key: OTHER_KEY, keyName: 'retired' }), ...done(3)],
     ...[asksToPay(4, { operation: 'terms', keyName: 'spare', newName: 'treasury' }), ...done(4)],
+    { event: 'requested', id: requestId(5), from: 'bob', operation: 'keygen' },
+    {
+      event: 'holders',
+      key: 'cd'.repeat(16),
+      origin: 'keygen',
+      name: 'fresh',
+      kinds: ['bytes'],
+      epoch: 0,
+      holders: ['bob'],
+      policy: 'bob',
+    },
+    { event: 'done', id: requestId(5), key: 'cd'.repeat(16) },
   );
   assert.deepEqual((await found(folder, { key: 'treasury' })).numbers, [4, 2, 1]);
+  assert.deepEqual((await found(folder, { key: 'fresh' })).numbers, [5]);
   const { numbers, warnings } = await found(folder, { key: 'tresury' });
   assert.deepEqual(numbers, []);
   assert.match(warnings.join(), /^no request in the history names a key tresury/);
