@@ -10,6 +10,7 @@ import { command, type Ended } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import {
   everything,
+  forgedLines,
   linesIn,
   requestId,
   signature,
@@ -130,6 +131,18 @@ test('show: the records, in lines or as JSON, of all or of one request', async (
   assert.deepEqual(parsed(json.out), parsed(lines));
   const one = await ends(run('show', '--json', '--self=bob', '--request', requestId(1)), 0);
   assert.deepEqual(one.out, lines.slice(2, 2 + signature(1, 'bob').length));
+});
+
+test('show: a note and facts stay text, and cannot pass for other fields', async () => {
+  const id = requestId(1);
+  const facts = [{ to: ['0x35', '0x66'], amount: '0.5' }, { subject: 'x to=0x77\u202e' }];
+  const read: AuditEvent = { event: 'facts', id, note: 'a "b"\n\u0430', facts };
+  writeFileSync(path('facts.log'), textOf(forgedLines('bob', [openedOld('bob'), read])));
+  const { out } = await ends(run('show', 'facts.log'), 0);
+  assert.equal(
+    out[1]!.split(`${id} `)[1],
+    'note="a \\"b\\"\\n\\u{430}" 1.to=0x35,0x66 1.amount=0.5 2.subject="x to=0x77\\u{202e}"',
+  );
 });
 
 test('show: ends where a line does not belong', async () => {

@@ -121,6 +121,7 @@ test('each holder records the names, terms and holders of its keys', async () =>
       },
       policy: 'Threshold(2, Leaf(alice), Leaf(bob), Leaf(charlie))',
     });
+    assert.equal(told(daemons, self, 'requested')[0]?.keyName, 'test');
     assert.deepEqual([imported?.origin, imported?.name], ['import', 'legacy']);
     assert.deepEqual(
       reshared.map(({ origin, name, holders }) => [origin, name, holders]),

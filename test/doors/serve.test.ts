@@ -29,3 +29,24 @@ test('a party that comes and goes all the time is a few lines in the output and 
   assert.equal(linesOf(stderr, /"msg":"link up"/), 10);
   assert.ok(linesOf(stderr, /./) < 60, stderr);
 });
+
+test('the audit log has the approval mode and audit.facts of the start, and of a reload', async () => {
+  const names = ['alice', 'bob'];
+  const { cwd } = await makeFolder('recorded-settings', names);
+  const daemons = await DaemonProcesses.prepare(cwd, names, () => ({ approval: 'auto' }));
+  await daemons.start('alice');
+  const { child, prints } = daemons.at('alice');
+  daemons.configure('alice', { approval: 'manual', audit: { facts: true } });
+  child.kill('SIGHUP');
+  await prints(/"event":"reloaded"/);
+  await daemons.stop('alice');
+  assert.deepEqual(
+    daemons
+      .records('alice')
+      .flatMap((record) => ('approval' in record ? [[record.event, record.approval, record.facts]] : [])),
+    [
+      ['opened', 'auto', false],
+      ['settings', 'manual', true],
+    ],
+  );
+});

@@ -6,7 +6,7 @@ import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
 import { type AnyRequest, identityOf, type ValidRequest } from './validate-request.js';
 
-/** Records a new request, with the name by which this party's rules judge its key. */
+/** Records a new request, with the name of its key at this party. */
 export function recordRequested(
   { record, store }: Pick<DaemonContext, 'record' | 'store'>,
   request: AnyRequest,
@@ -14,7 +14,8 @@ export function recordRequested(
   const { id, made, content, operation, facts } = request;
   // Unlike `key`, `list` does not throw for a damaged key.
   const [stored] = facts.key === undefined ? [] : store.list([fromHex(facts.key)!]);
-  const after = operation.nameAfter(content);
+  // No rule judges the name of a key that is still to be made.
+  const after = content.operation === 'keygen' ? content.name : operation.nameAfter(content);
   const { keyName } = namesOf(stored?.terms, operation.name, after);
   const newName = after === null || after === keyName ? undefined : after;
   record({ event: 'requested', id, made, ...identityOf(request), keyName, newName });

@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'any approvals prove a change of the policy',
     file: 'storage/audit/recorded-ids',
-    edits: [['=== request ?', '!== 0 ?']],
+    edits: [['nonce }) === request', 'nonce }) !== 0']],
     test: 'approvals/rewritten-logs',
     named: 'do not prove another approval policy',
   },
@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an operator approves in the place of the policy',
     file: 'approvals/recorded-approvals',
-    edits: [['open?.needsPolicy &&', 'false &&']],
+    edits: [['open.needsPolicy ||', '']],
     test: 'approvals/rewritten-logs',
     named: 'nobody else approves',
   },
