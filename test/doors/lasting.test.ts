@@ -31,13 +31,16 @@ interface Answer {
 type Call = (line: string, body?: object, headers?: Readonly<Record<string, string>>) => Promise<Answer>;
 
 /** Serves the clients of the alice that runs now. */
-async function serve({ context }: LastingPair): Promise<(client: Client) => Call> {
+async function serve(
+  { context }: LastingPair,
+  failed: (error: Error) => void = assert.fail,
+): Promise<(client: Client) => Call> {
   const port = await freePort();
   const server = await serveApplications({
     address: { host: HOST, port, address: `${HOST}:${port}`, tls: true },
     ...{ identity, context, version: '0.0.0' },
     log: () => {},
-    failed: (error) => assert.fail(error),
+    failed,
   });
   after(() => server.close());
   return (client) => (line, body, more) =>
@@ -156,6 +159,20 @@ test('a client cancels its request, and learns the state from each error', async
     assert.doesNotMatch(String(refused.message), /treasury/);
     assert.deepEqual(await call(`GET /v1/requests/${refused.request}`), refused);
   }
+});
+
+test('a client is told that a fault of the program has ended its request, and not which', async () => {
+  const pair = await LastingPair.of(shared);
+  const faults: Error[] = [];
+  const call = (await serve(pair, (error) => faults.push(error)))(pair.addClient('shop'));
+  const { request: id = '' } = await call('POST /v1/sign', orderOf('1', { detach: true }));
+  pair.alice.daemon.initiator.giveUp(id, new MpcError('BUG', '/home/alice/secret'), 'failed');
+  const answers = [
+    await call(`GET /v1/requests/${id}?wait=30`),
+    await call('POST /v1/request-state', { id }),
+  ];
+  assert.deepEqual([...answers.map(brief), faults.length], ['500 failed BUG', '200 failed', 1]);
+  assert.doesNotMatch(JSON.stringify(answers), /home/);
 });
 
 test('a stop of the daemon tells nobody that a lasting request has failed', async () => {

@@ -14,7 +14,7 @@ import { CollectedBytes } from '../../core/collected-bytes.js';
 import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
-import { isEnd } from '../../daemon/requests/states.js';
+import { type EndState, isEnd } from '../../daemon/requests/states.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { isOperation } from '../../party/operations/table.js';
 import { INTERNAL } from '../../service/clients/client-errors.js';
@@ -123,7 +123,18 @@ export function serveApplications(options: ApiOptions): Promise<HttpServer> {
 interface Env {
   Bindings: HttpBindings;
   /** What the client of a request can have done, what it has sent, and its signature, if it has signed that. */
-  Variables: { session: ClientSession; body: Uint8Array; signed: Signed | undefined };
+  Variables: {
+    session: ClientSession;
+    body: Uint8Array;
+    signed: Signed | undefined;
+    ended: Ended | undefined;
+  };
+}
+
+/** The request that the error of an answer has ended. */
+interface Ended {
+  readonly request: string;
+  readonly state: EndState;
 }
 type Call = Context<Env>;
 
@@ -235,7 +246,9 @@ function appOf(
     const isRefusal = error instanceof HTTPException;
     if (!isRefusal && asMpcError(error).code === 'BUG' && !('type' in error)) failed(error);
     if (isRefusal && !isKms(call)) return call.json({ code: 'USAGE', message: error.message }, error.status);
-    const { status, body } = isKms(call) ? describeKmsError(error) : describeHttpError(error);
+    const { status, body } = isKms(call)
+      ? describeKmsError(error)
+      : describeHttpError(error, call.get('ended'));
     return call.body(asciiJson(body), status as 400, isKms(call) ? KMS_TYPE : JSON_TYPE);
   });
   return app;
@@ -322,11 +335,9 @@ async function answer(call: Call, request: ClientRequest, millis?: number): Prom
   } catch (error) {
     const { state } = request;
     // Any other error tells nothing of the request.
-    if (state === undefined || !isEnd(state) || state === 'done' || asMpcError(error).code === 'BUG')
-      throw error;
-    // Status 503 would tell the client to ask again for what it has withdrawn.
-    const isWithdrawn = state === 'cancelled' && asMpcError(error).code === 'INTERRUPTED';
-    return errorAbout(call, request, error, isWithdrawn ? 409 : undefined);
+    if (state !== undefined && isEnd(state) && state !== 'done')
+      call.set('ended', { request: request.id, state });
+    throw error;
   }
 }
 
@@ -340,20 +351,10 @@ async function cancel(call: Call, request: ClientRequest): Promise<Response> {
   } catch (error) {
     if (asMpcError(error).code !== 'USAGE') throw error;
     const { id, state } = request;
-    const ended = new MpcError('USAGE', `it is too late to cancel the request: its state is ${state}`, {
-      hint: `get its result: GET /v1/requests/${id}`,
-    });
-    return errorAbout(call, request, state === undefined || !isEnd(state) ? error : ended, 409);
+    const message = `it is too late to cancel the request: its state is ${state}`;
+    const hint = `get its result: GET /v1/requests/${id}?wait=30`;
+    return call.json({ code: 'USAGE', message, hint, culprits: [], request: id, state }, 409);
   }
-}
-
-function errorAbout(call: Call, { id, state }: ClientRequest, error: unknown, status?: number): Response {
-  const told = describeHttpError(error);
-  return call.body(
-    asciiJson({ ...told.body, request: id, state }),
-    (status ?? told.status) as 400,
-    JSON_TYPE,
-  );
 }
 
 const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
@@ -368,10 +369,15 @@ const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
   INTERRUPTED: 503,
 };
 
-function describeHttpError(cause: unknown): { readonly status: number; readonly body: object } {
+function describeHttpError(
+  cause: unknown,
+  ended?: Ended,
+): { readonly status: number; readonly body: object } {
   const error = asMpcError(cause);
   const { code, message, hint, culprits } = error;
-  if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL } };
-  const status = error instanceof AuthenticationError ? 401 : (STATUSES[code] ?? 500);
-  return { status, body: { code, message, hint, culprits } };
+  if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL, ...ended } };
+  // Status 503 would tell the client to ask again for what it has withdrawn.
+  const isWithdrawn = ended?.state === 'cancelled' && code === 'INTERRUPTED';
+  const status = error instanceof AuthenticationError ? 401 : isWithdrawn ? 409 : (STATUSES[code] ?? 500);
+  return { status, body: { code, message, hint, culprits, ...ended } };
 }
