@@ -229,6 +229,8 @@ export class Daemon implements Disposable {
       case 'policy-change':
         return await this.exchange.missed(from, body);
       case 'frozen':
+        // A peer's refusal of a frozen key must not answer an order that is repeated after the lifting.
+        this.exchange.rulesNumber += 1;
         return this.freezes.toldFrozen(from, body);
       case 'unfrozen':
         return this.freezes.toldLifted(from, body);

@@ -1,4 +1,9 @@
 // The operator's freeze stops one party's share, however far a request has come.
+import { systemClock } from '#src/core/clock.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import { ClientSession } from '#src/service/clients/session.js';
+import type { ServiceParts } from '#src/service/parts.js';
+import { Service } from '#src/service/service.js';
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -102,6 +107,24 @@ test('all parties show the freeze and who can still sign, and initiators pass th
   freeze(bob, false);
   await until(() => shownAt(alice) === undefined, 'the liftings at alice');
   assert.deepEqual(orderAt(alice).quorum, ['alice', 'bob']);
+});
+
+test("a client's order that is repeated after the lifting is signed, and no client freezes", async () => {
+  const { key, alice, bob } = await start();
+  const service = new Service({ ...alice } as unknown as ServiceParts);
+  const session = new ClientSession(
+    { service, requests: new ClientRequests(systemClock), announcements: new Announcements(systemClock) },
+    alice.clients.add({ name: 'shop', keys: [key], may: ['sign'] }),
+  );
+  const pay = async () =>
+    (await session.ask('sign', { items: [{ message: 'aGk=' }], quorum: ['alice', 'bob'] })).outcome;
+  freeze(bob);
+  await assert.rejects(pay(), { code: 'REJECTED', message: FROZEN_AT_BOB });
+  freeze(bob, false);
+  await until(() => shownAt(alice) === undefined, 'the lifting at alice');
+  assert.equal((await pay()).signatures?.length, 1);
+  await assert.rejects(session.run('freeze', { key }), { code: 'FORBIDDEN' });
+  await assert.rejects(session.ask('unfreeze', { key }), { code: 'FORBIDDEN' });
 });
 
 test('a peer that has lifted its freeze without its daemon is not shown as frozen', async () => {

@@ -16,6 +16,12 @@ const of = (test: string, rows: readonly (readonly [string, string, Edit, string
 export const mutants: readonly Mutant[] = [
   ...of('operator', [
     [
+      'a refusal outlasts the freeze',
+      'daemon/daemon',
+      ['this.exchange.rulesNumber += 1;', ''],
+      'repeated after the lifting',
+    ],
+    [
       'a frozen party takes requests',
       'party/operations/sign',
       ['checkUnfrozen(party.store, keyId);', ';'],
