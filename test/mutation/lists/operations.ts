@@ -285,14 +285,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'half of the parties change the approval policy',
-    file: 'party/operations/approvals',
+    file: 'party/operations/majority',
     edits: [['2 * parties.length > all.length', '2 * parties.length >= all.length']],
     test: 'party/operations',
     named: 'approval policy: refused',
   },
   {
     name: 'strangers count for the majority',
-    file: 'party/operations/approvals',
+    file: 'party/operations/majority',
     edits: [['if (strangers.length > 0)', 'if (false)']],
     test: 'party/operations',
     named: 'approval policy: refused',

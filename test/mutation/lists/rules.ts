@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rule allows other operations',
     file: 'approvals/rules',
-    edits: [['if (request.operation !== rule.operation)', 'if (false)']],
+    edits: [['if (ruleOperationOf(request.operation) !== rule.operation)', 'if (false)']],
     test: 'approvals/rules',
     named: 'a rule for the terms of keys allows no deletion',
   },

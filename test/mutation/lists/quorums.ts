@@ -1,0 +1,97 @@
+/** One id serves several quorums, and outlives the daemons. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'an approval of a program holds for any quorum',
+    file: 'daemon/requests/participant',
+    edits: [["decided.by === 'policy', reason", 'true, reason']],
+    test: 'daemon/requests/one-id',
+    named: 'no attempt begins with',
+  },
+  {
+    name: 'a named quorum is changed',
+    file: 'party/operations/sign',
+    edits: [
+      [
+        'asked.receiver === undefined ? undefined : {',
+        'asked.receiver === undefined ? { ...asked, quorum: [...quorum] } : {',
+      ],
+    ],
+    test: 'daemon/requests/one-id',
+    named: 'no attempt begins with',
+  },
+  {
+    name: 'a quorum lacks the initiator',
+    file: 'daemon/requests/validate-request',
+    edits: [['if (!parties.includes(from)) throw takesNoPart(from, parties); const facts', 'const facts']],
+    test: 'daemon/requests/one-id',
+    named: 'no attempt begins with',
+  },
+  {
+    name: 'a party joins a quorum without it',
+    file: 'daemon/requests/peer-attempts',
+    edits: [['!parties.includes(self) ||', '']],
+    test: 'daemon/requests/one-id',
+    named: 'no attempt begins with',
+  },
+  {
+    name: 'a proposal changes before the operator',
+    file: 'daemon/requests/participant',
+    edits: [
+      ["open.step !== 'waiting' ||", ''],
+      ["open.move('deciding');", ''],
+    ],
+    test: 'daemon/requests/one-id',
+    named: 'a proposal does not change while it waits',
+  },
+  {
+    name: 'an operator is asked for a quorum without its party',
+    file: 'daemon/requests/participant',
+    edits: [['valid.participants.parties.includes(self)', 'true']],
+    test: 'daemon/requests/one-id',
+    named: 'asks no operator',
+  },
+  {
+    name: 'spares are asked for everything',
+    file: 'daemon/requests/initiator',
+    edits: [['if (policyApprovals.isWaiting(id))', 'if (true)']],
+    test: 'daemon/requests/one-id',
+    named: 'no spare is asked',
+  },
+  {
+    name: 'a named signer is unneeded',
+    file: 'daemon/requests/peer-requests',
+    edits: [['return !signers.includes(self);', 'return true;']],
+    test: 'daemon/requests/one-id',
+    named: 'does not make a signer unneeded',
+  },
+  {
+    name: 'an approval of the operator holds for another quorum after a restart',
+    file: 'daemon/requests/participant',
+    edits: [["isSame && logged.by === 'user'", "logged.by === 'user'"]],
+    test: 'daemon/requests/peers-of-lasting',
+    named: 'does not hold for another quorum after a restart',
+  },
+  {
+    name: 'a resumed request begins before the holders have answered',
+    file: 'daemon/requests/chooser',
+    edits: [['|| own.unrecalled !== undefined', '']],
+    test: 'daemon/requests/peers-of-lasting',
+    named: 'waits for an absent holder',
+  },
+  {
+    name: 'a resumed request ignores an end that a holder knows',
+    file: 'daemon/requests/peer-answers',
+    edits: [['own.unrecalled?.has(from) ? endingAfterRecall(own, from, end) : undefined', 'undefined']],
+    test: 'daemon/requests/peers-of-lasting',
+    named: 'an initiator with an old folder',
+  },
+  {
+    name: 'a request lives by a time in the future',
+    file: 'daemon/requests/open-request',
+    edits: [['Math.min(made, clock.now().getTime())', 'made']],
+    test: 'daemon/requests/request-times',
+    named: 'a time in the future',
+  },
+];
