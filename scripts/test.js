@@ -28,6 +28,7 @@ const SLOW = [
   'faults/',
   'fuzz/',
   'library/ethereum',
+  'library/lasting',
   'scripts/install',
   'scripts/package',
 ];

@@ -2,12 +2,17 @@
 
 import { safeEncode } from 'zod';
 import { MpcError } from '../core/errors.js';
-import { runCommand } from '../doors/control/client.js';
+import { type ClientOptions, runCommand } from '../doors/control/client.js';
 import { requestOperation } from '../doors/control/operations.js';
 import type { EventSink } from '../party/events.js';
+import { noteField } from '../party/operations/fields.js';
 import { type OperationName, type OrderOf, operationOf } from '../party/operations/table.js';
+import { idempotencyKeyField } from '../service/lasting-schemas.js';
 import type { OperationResult } from '../service/schemas.js';
-import { findDaemon } from './daemon.js';
+import { askingFlagOf } from './asking.js';
+import { findDaemon, noDaemon } from './daemon.js';
+import { detach, requestLasting } from './lasting.js';
+import type { SharedOptions } from './options.js';
 import type { FindKey, PartyAccess, PartyKeys } from './party-keys.js';
 
 /** Runs `body` with the keys of the party: at its daemon if one is up, and else in its state folder. */
@@ -17,24 +22,40 @@ export async function withDaemonOrStore<T>(
 ): Promise<T> {
   const socket = await findDaemon(access.options, access.self);
   if (socket !== undefined) return await body(keysAt(socket, access));
+  const flag = askingFlagOf(access.options);
+  if (flag !== undefined) {
+    const { code, message, hint } = noDaemon(access.self);
+    throw new MpcError(code, `${message}, and ${flag} needs one`, { hint });
+  }
   // A command that has found a daemon does not load the keystore.
   const { withStoredKeys } = await import('./stored-keys.js');
   return await withStoredKeys(access, body);
 }
 
-function keysAt(socket: string, { options, context: { signal }, emit }: PartyAccess): PartyKeys {
-  const { timeout, connectTimeout } = options;
-  const client = { socket, emit, signal };
+function keysAt(socket: string, access: PartyAccess): PartyKeys {
+  const client = { socket, emit: access.emit, signal: access.context.signal };
+  const { timeout, connectTimeout, note, idempotencyKey, detach: isDetached } = access.options;
+  const asking = { timeout, connectTimeout, note: note || undefined, idempotencyKey };
   return {
     run: (name, order) => runCommand(client, name, order),
-    operate: (name, order) => requestOperation(client, name, order, { timeout, connectTimeout }),
-    async findKey(key, path) {
-      const { keyId, publicKey } = await runCommand({ socket, signal }, 'public-key', { key, path });
-      const { keys } = await runCommand({ socket, signal }, 'keys', { after: keyId.slice(0, -1) });
-      return { keyId, publicKey, kinds: keys.find((each) => each.keyId === keyId)?.kinds ?? [] };
+    async operate(name, order) {
+      if (!isDetached && idempotencyKey === undefined)
+        return await requestOperation(client, name, order, asking);
+      if (!isDetached) return await requestLasting({ client, name, order, asking }, access);
+      await detach({ client, name, order, asking }, access);
+      return undefined;
     },
+    findKey: findKeyAt(client),
   };
 }
+
+export const findKeyAt =
+  ({ socket, signal }: ClientOptions): FindKey =>
+  async (key, path) => {
+    const { keyId, publicKey } = await runCommand({ socket, signal }, 'public-key', { key, path });
+    const { keys } = await runCommand({ socket, signal }, 'keys', { after: keyId.slice(0, -1) });
+    return { keyId, publicKey, kinds: keys.find((each) => each.keyId === keyId)?.kinds ?? [] };
+  };
 
 export interface OperationOptions<Order> extends PartyAccess {
   readonly emit: EventSink;
@@ -42,16 +63,28 @@ export interface OperationOptions<Order> extends PartyAccess {
   readonly complete?: ((findKey: FindKey) => Promise<Order>) | undefined;
 }
 
-/** Checks an order, and has the party carry out the operation. */
+/** Checks an order, and has the party carry out the operation. With `--detach` it prints the id, and returns no result. */
 export async function runOperation<N extends OperationName>(
   name: N,
   order: OrderOf<N>,
   how: OperationOptions<OrderOf<N>>,
-): Promise<OperationResult<N>> {
+): Promise<OperationResult<N> | undefined> {
   checkOrder(name, order);
+  checkAsking(how.options);
   return await withDaemonOrStore(how, async (party) =>
     party.operate(name, (await how.complete?.(party.findKey)) ?? order),
   );
+}
+
+/** Throws `USAGE` for a note or an idempotency key that no daemon takes. */
+function checkAsking({ note, idempotencyKey }: SharedOptions): void {
+  for (const [flag, field, value] of [
+    ['--note', noteField, note],
+    ['--idempotency-key', idempotencyKeyField, idempotencyKey],
+  ] as const) {
+    const [issue] = (value === undefined ? undefined : field.safeParse(value).error?.issues) ?? [];
+    if (issue !== undefined) throw new MpcError('USAGE', `the value of ${flag} ${issue.message}`);
+  }
 }
 
 /** Throws `USAGE` when the operation does not accept the value of an option. */

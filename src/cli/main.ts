@@ -53,9 +53,11 @@ function endSoon(reason: MpcError): void {
   setTimeout(() => process.exit(fail(undefined)), service?.stopMillis ?? GRACE_MILLIS);
 }
 
-/** Prints the error that ends the program: after an interruption, always the interruption. Returns the exit status. */
+/** Prints the error that ends the program: after an interruption, the interruption, which a command may have given a hint. Returns the exit status. */
 function fail(cause: unknown): number {
-  const error = asMpcError(interruption.signal.aborted ? interruption.signal.reason : cause);
+  const { aborted, reason } = interruption.signal;
+  const hasHint = cause instanceof MpcError && cause.cause === reason && cause.code === reason?.code;
+  const error = asMpcError(aborted && !hasHint ? reason : cause);
   const { logLevel, self } = program.opts<SharedOptions>();
   printError(error, isForDevelopers(logLevel), self);
   return error.exitStatus;

@@ -7,6 +7,7 @@ import { MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import type { ServiceControl } from '../doors/serve.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
+import type { AskingOptions } from './asking.js';
 
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug', 'trace'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -32,7 +33,7 @@ export const KIND_NAMES = Object.keys({
 } satisfies Record<KindName, true>) as readonly KindName[];
 
 /** Values of the shared options; durations in milliseconds. */
-export interface SharedOptions {
+export interface SharedOptions extends AskingOptions {
   readonly self?: string;
   readonly config: string;
   readonly multiplication?: Multiplication['name'];

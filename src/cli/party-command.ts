@@ -27,9 +27,9 @@ export function requireSelf({ self }: SharedOptions, alternative = ''): PartyNam
 /** Runs `body` with a sink for the events of `self`. If it fails, the sink gets an `error` event. Text goes to `talk`. */
 export async function asParty(
   self: PartyName,
-  { json }: SharedOptions,
+  { json, detach }: SharedOptions,
   body: (emit: OutputSink) => Promise<void>,
-  talk: NodeJS.WriteStream = process.stdout,
+  talk: NodeJS.WriteStream = detach ? process.stderr : process.stdout,
 ): Promise<void> {
   const emit = json ? jsonSink : humanSink(self, talk);
   try {

@@ -22,8 +22,8 @@ export type KeyCommand = 'keys' | 'public-key' | 'backup' | 'erase' | 'freeze';
 /** The keys of a party, whether its daemon holds them or this process has opened its state folder. */
 export interface PartyKeys {
   run<N extends KeyCommand>(name: N, order: CommandOrder<N>): Promise<CommandResult<N>>;
-  /** Runs an operation with the peers. Without a daemon, the peers must run the same command. */
-  operate<N extends OperationName>(name: N, order: OrderOf<N>): Promise<OperationResult<N>>;
+  /** Runs an operation with the peers. Without a daemon, the peers must run the same command. A detached one has no result. */
+  operate<N extends OperationName>(name: N, order: OrderOf<N>): Promise<OperationResult<N> | undefined>;
   readonly findKey: FindKey;
 }
 

@@ -69,7 +69,7 @@ export function buildProgram(context: CommandContext): Command {
     initCommand(context),
     serveCommand(context),
     statusCommand(context),
-    requestsCommand(context),
+    requestsCommand(program, context),
     approveCommand(context),
     rejectCommand(context),
     approvalsCommand(context),

@@ -38,12 +38,35 @@ export interface Output {
   readonly recovery?: number;
 }
 
+/** Writes all signatures of a request in one format. */
+export type Writer = (signatures: readonly DescribedSignature[]) => Promise<Output[]>;
+
+export const signatureWriter =
+  (format: keyof typeof ENCODINGS): Writer =>
+  async (signatures) =>
+    signatures.map((each) => {
+      const text = ENCODINGS[format](each);
+      return { text, bytes: fromHex(text)!, recovery: each.recovery };
+    });
+
+/** `publicKey` is the signer's, SEC 1 uncompressed, hex. Throws `USAGE` if the messages have no signed form. */
+export function signedWriter(kind: KindName, messages: readonly Uint8Array[], publicKey: string): Writer {
+  const finish = finisherOf(kind, messages);
+  return async (signatures) => {
+    const texts = await finish(
+      signatures.map(({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery)),
+      compressed(fromHex(publicKey)!),
+    );
+    return texts.map((text) => ({ text, bytes: new TextEncoder().encode(text) }));
+  };
+}
+
 type Order = OrderOf<'sign'>;
 
 export class Signing {
   readonly #options: SigningOptions;
   readonly #messages: readonly Uint8Array[];
-  #finish: ((signatures: readonly Signature[]) => Promise<string[]>) | undefined;
+  #writer: Writer | undefined;
   readonly order: Order;
 
   private constructor(options: SigningOptions, messages: readonly Uint8Array[]) {
@@ -59,31 +82,23 @@ export class Signing {
 
   /** The order that is carried out. Throws `USAGE` if the messages cannot be written in the format. */
   readonly complete = async (findKey: FindKey): Promise<Order> => {
-    if (this.#options.format !== 'signed') return this.order;
+    const { format } = this.#options;
+    if (format !== 'signed') {
+      this.#writer = signatureWriter(format);
+      return this.order;
+    }
     const { keyId, kinds, publicKey } = await findKey(this.#options.key, this.#options.derive);
     const kind = kindOf(this.order.items[0]!, kinds);
     const order = this.#orderOf(keyId, kind);
-    const finish = finisherOf(
-      kind,
-      order.items.map(({ message }) => message),
-    );
-    this.#finish = (signatures) => finish(signatures, compressed(fromHex(publicKey)!));
+    const messages = order.items.map(({ message }) => message);
+    this.#writer = signedWriter(kind, messages, publicKey);
     return order;
   };
 
-  async outputsOf(signatures: readonly DescribedSignature[]): Promise<Output[]> {
-    const { format } = this.#options;
-    if (format !== 'signed')
-      return signatures.map((each) => {
-        const text = ENCODINGS[format](each);
-        return { text, bytes: fromHex(text)!, recovery: each.recovery };
-      });
-    invariant(this.#finish !== undefined, 'the order was not completed');
-    const texts = await this.#finish(
-      signatures.map(({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery)),
-    );
-    return texts.map((text) => ({ text, bytes: new TextEncoder().encode(text) }));
-  }
+  readonly write: Writer = (signatures) => {
+    invariant(this.#writer !== undefined, 'the order was not completed');
+    return this.#writer(signatures);
+  };
 
   /** A message of a known kind travels as plain bytes: its text may be too long for the daemon's socket. */
   #orderOf(key: string | undefined, kind: KindName | undefined): Order {

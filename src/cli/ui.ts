@@ -183,6 +183,7 @@ export class Narrator {
       case 'request':
         return [...daemonLines(event), ...noteLines(event).flatMap(this.#folded)];
       case 'serving':
+      case 'lasting':
       case 'decision':
       case 'approval':
       case 'approval-policy':
@@ -287,6 +288,8 @@ function daemonLines(event: DaemonEvent): string[] {
       return [
         `! ${event.peer} has ${event.hash === undefined ? 'no approval policy' : `another approval policy: ${short(event.hash)}`}`,
       ];
+    case 'lasting':
+      return [`Request ${event.id} lasts`];
     case 'request-ended':
       return [
         event.done

@@ -22,6 +22,32 @@ export function checkOptions(options: unknown, known: readonly string[]): void {
     );
 }
 
+/** The `signal` of the options, if they have one. Throws `USAGE` if it is something else. */
+export function signalOf(
+  options: { readonly signal?: AbortSignal | undefined } | undefined,
+): AbortSignal | undefined {
+  const signal = options?.signal ?? undefined;
+  const isSignal = signal === undefined || typeof signal.throwIfAborted === 'function';
+  checkArgument(isSignal, 'the signal is not an AbortSignal', 'give the `signal` of an AbortController');
+  return signal;
+}
+
+/** Throws `USAGE` unless `value` is a string or missing. */
+export const checkText = (value: unknown, name: string): void =>
+  checkArgument(
+    value === undefined || typeof value === 'string',
+    `${name} is not a string`,
+    'see docs/api.md',
+  );
+
+/** Throws `USAGE` for anything but the id of a request. */
+export const checkId = (id: unknown): void =>
+  checkArgument(
+    typeof id === 'string' && /^[0-9a-f]{64}$/.test(id),
+    'the id of the request is not 64 hex digits',
+    'give the `id` that a call with `detach` has returned',
+  );
+
 const isByte = (value: unknown): boolean => typeof value === 'number' && value === (value & 0xff);
 
 /** The bytes of a message to sign; a text is taken as UTF-8. Throws `USAGE` for anything else. */

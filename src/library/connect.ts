@@ -11,15 +11,23 @@
 import { fromHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { Signature } from '../crypto/curve/ecdsa.js';
-import { runCommand } from '../doors/control/client.js';
-import { requestOperation } from '../doors/control/operations.js';
-import { bytesOf, checkArgument, isObject } from './arguments.js';
-import type { Door, HttpsAddress, KeyFacts, SignOrder } from './door.js';
+import { bytesOf, checkArgument, checkId, checkOptions, checkText, isObject, signalOf } from './arguments.js';
+import type {
+  DetachedRequest,
+  Door,
+  HttpsAddress,
+  KeyFacts,
+  LastingRequest,
+  RequestFilter,
+  Signed,
+  SignOrder,
+} from './door.js';
 import { HttpsDoor } from './https.js';
+import { socketDoor } from './socket.js';
 
 export { MpcError } from '../core/errors.js';
 export { Signature } from '../crypto/curve/ecdsa.js';
-export type { HttpsAddress } from './door.js';
+export type { DetachedRequest, HttpsAddress, LastingRequest, RequestFilter, RequestState } from './door.js';
 
 /** The control socket of a daemon on this machine. Its user can do everything. */
 export interface SocketAddress {
@@ -32,12 +40,27 @@ export interface Message {
   readonly message: string | Uint8Array;
 }
 
-export interface SignOptions {
-  /** Aborting the signal ends the waiting. Over the control socket it also withdraws the request. */
+export interface WaitOptions {
+  /** Aborting the signal ends the waiting. Over the control socket it also withdraws a request that does not last. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A daemon that can be asked. Throws `USAGE` for a faulty address. The first call that reaches the daemon is `key`. */
+export interface SignOptions extends WaitOptions {
+  /** A word for the approvers, at most 500 characters. */
+  readonly note?: string | undefined;
+  /**
+   * A name for this order, such as an invoice number: 1 to 255 printable ASCII characters. The same call with the same name is the
+   * same request, also after a restart. With other messages or another note the call fails with `DISAGREEMENT`.
+   */
+  readonly idempotencyKey?: string | undefined;
+  readonly detach?: false | undefined;
+}
+
+export interface DetachOptions extends Omit<SignOptions, 'detach'> {
+  readonly detach: true;
+}
+
+/** A daemon that can be asked. Throws `USAGE` for a faulty address. Only the calls of the service reach the daemon. */
 export async function connect(address: SocketAddress | HttpsAddress): Promise<Service> {
   const hint = 'give { socket } or { url, accessKeyId, secretAccessKey }';
   checkArgument(isObject(address), 'the address of the daemon is not an object', hint);
@@ -60,6 +83,52 @@ export class Service {
     const isName = name === undefined || typeof name === 'string';
     checkArgument(isName, 'the name of the key is not a string', 'give its name or its id');
     return new Key(this.#door, await this.#door.publicKey(name, undefined));
+  }
+
+  /** The lasting request with that id, and its state. Throws `USAGE` for an id that the daemon does not know, or has forgotten. */
+  async request(id: string): Promise<LastingRequest> {
+    checkId(id);
+    return lastingOf(await this.#door.request(id));
+  }
+
+  /** The lasting requests, the oldest first. Over HTTPS, those of this client. */
+  async requests(filter: RequestFilter = {}): Promise<LastingRequest[]> {
+    checkOptions(filter, ['state', 'key', 'after']);
+    for (const [name, value] of Object.entries(filter)) checkText(value, name);
+    const all: LastingRequest[] = [];
+    for (;;) {
+      const { requests, more } = await this.#door.requests({
+        ...filter,
+        after: all.at(-1)?.id ?? filter.after,
+      });
+      all.push(...requests.map(lastingOf));
+      if (!more) return all;
+    }
+  }
+
+  /**
+   * The signatures of a lasting request, or the error that it has ended with. The daemon must answer at first. Later it may be away
+   * for five minutes at a time.
+   */
+  async wait(id: string, options: WaitOptions = {}): Promise<Signature[]> {
+    checkId(id);
+    checkOptions(options, ['signal']);
+    const signal = signalOf(options);
+    const { operation } = await this.#door.request(id, signal);
+    checkArgument(
+      operation === 'sign',
+      `a request for ${operation} has no signature`,
+      'call `service.request`',
+    );
+    return signaturesOf(await this.#door.wait(id, signal));
+  }
+
+  /** Withdraws an open request. Throws `USAGE` when it is too late, or the id is unknown. */
+  async cancel(id: string, options: { readonly reason?: string | undefined } = {}): Promise<void> {
+    checkId(id);
+    checkOptions(options, ['reason']);
+    checkText(options.reason, 'the reason');
+    await this.#door.cancel(id, options.reason);
   }
 }
 
@@ -108,29 +177,61 @@ export class Key {
     return new Key(this.#door, await this.#door.publicKey(this.id, path));
   }
 
+  /** Makes a lasting request, and returns its id at once. {@link Service.wait} gives the signature. */
+  sign(message: Message, options: DetachOptions): Promise<DetachedRequest>;
   /** Waits until enough parties have approved. Throws an {@link MpcError}, with code `REJECTED` if one says no. */
-  async sign(message: Message, options: SignOptions = {}): Promise<Signature> {
-    const [signature] = await this.signAll([message], options);
-    return signature!;
+  sign(message: Message, options?: SignOptions): Promise<Signature>;
+  async sign(
+    message: Message,
+    options: SignOptions | DetachOptions = {},
+  ): Promise<Signature | DetachedRequest> {
+    const answer = await this.#ask([message], options);
+    return Array.isArray(answer) ? answer[0]! : answer;
   }
 
+  /** Makes one lasting request for up to 64 messages, and returns its id at once. */
+  signAll(messages: readonly Message[], options: DetachOptions): Promise<DetachedRequest>;
   /** One request for up to 64 messages. Some kinds, such as `bitcoin`, need several signatures for one message. */
-  async signAll(messages: readonly Message[], options: SignOptions = {}): Promise<Signature[]> {
+  signAll(messages: readonly Message[], options?: SignOptions): Promise<Signature[]>;
+  signAll(
+    messages: readonly Message[],
+    options: SignOptions | DetachOptions = {},
+  ): Promise<Signature[] | DetachedRequest> {
+    return this.#ask(messages, options);
+  }
+
+  async #ask(
+    messages: readonly Message[],
+    options: SignOptions | DetachOptions,
+  ): Promise<Signature[] | DetachedRequest> {
     checkArgument(Array.isArray(messages), 'the messages are not a list', 'give [{ kind, message }]');
     // Other options are passed over: released programs may hand on objects with more fields.
-    const signal = options?.signal ?? undefined;
-    const isSignal = signal === undefined || typeof signal.throwIfAborted === 'function';
-    checkArgument(isSignal, 'the signal is not an AbortSignal', 'give the `signal` of an AbortController');
+    const { note, idempotencyKey, detach = false } = options ?? {};
+    const signal = signalOf(options);
+    checkText(note, 'the note');
+    checkText(idempotencyKey, 'the idempotency key');
+    checkArgument(typeof detach === 'boolean', 'detach is neither true nor false', 'give { detach: true }');
     const items = Array.from(messages, (message) => itemOf(message, this.path));
-    const { signatures } = await this.#door.sign({ key: this.id, items }, signal);
-    if (signatures === undefined)
-      throw new MpcError('UNDECIDED', 'the daemon did not get the signature', {
-        hint: 'ask the receiver of the signature',
-      });
-    return signatures.map(
-      ({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery),
-    );
+    const order = { key: this.id, items, note: note || undefined, idempotencyKey };
+    if (!detach && idempotencyKey === undefined) return signaturesOf(await this.#door.sign(order, signal));
+    // With the id in hand, the waiting outlasts a restart of the daemon from the first moment.
+    const { id, state } = await this.#door.detach(order, signal);
+    return detach ? { id, state } : signaturesOf(await this.#door.wait(id, signal));
   }
+}
+
+function signaturesOf({ signatures }: Signed): Signature[] {
+  if (signatures === undefined)
+    throw new MpcError('UNDECIDED', 'the daemon did not get the signature', {
+      hint: 'ask the receiver of the signature',
+    });
+  return signatures.map(({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery));
+}
+
+/** The fields of a lasting request, without those of the answer that has brought it. */
+function lastingOf(request: LastingRequest): LastingRequest {
+  const { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until } = request;
+  return { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until };
 }
 
 /** The entry of an order for a message. `path` is that of the key that signs. */
@@ -147,8 +248,3 @@ function itemOf(given: Message, path: string | undefined): SignOrder['items'][nu
   checkArgument(named === path, 'a message cannot name a path', 'sign with the key of `key.derive(path)`');
   return { kind, message, path };
 }
-
-const socketDoor = (socket: string): Door => ({
-  publicKey: (key, path) => runCommand({ socket }, 'public-key', { key, path }),
-  sign: (order, signal) => requestOperation({ socket, signal }, 'sign', order as never),
-});

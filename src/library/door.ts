@@ -3,6 +3,64 @@
 export interface Door {
   publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts>;
   sign(order: SignOrder, signal: AbortSignal | undefined): Promise<Signed>;
+  /** Makes a lasting request, and does not wait for its end. */
+  detach(order: SignOrder, signal: AbortSignal | undefined): Promise<DetachedRequest>;
+  /** Waits for the result of a lasting request, also while the daemon restarts. */
+  wait(id: string, signal: AbortSignal | undefined): Promise<Signed>;
+  request(id: string, signal?: AbortSignal): Promise<LastingRequest>;
+  /** One page of the list. */
+  requests(
+    filter: RequestFilter,
+  ): Promise<{ readonly requests: LastingRequest[]; readonly more?: true | undefined }>;
+  cancel(id: string, reason: string | undefined): Promise<unknown>;
+}
+
+/** The hint of the error when a daemon stays away while its lasting request is open. */
+export const WAIT_AGAIN = 'the request goes on: when the daemon is back, call `service.wait` with its id';
+
+export const REQUEST_STATES = [
+  'waiting',
+  'running',
+  'done',
+  'rejected',
+  'cancelled',
+  'expired',
+  'failed',
+  'undecided',
+] as const;
+
+/** A request is open while it is `waiting` or `running`. All other states are final: see docs/requests.md. */
+export type RequestState = (typeof REQUEST_STATES)[number];
+
+/** A request that goes on without its caller. */
+export interface DetachedRequest {
+  /** 64 hex digits. */
+  readonly id: string;
+  readonly state: RequestState;
+}
+
+/** A request that outlasts restarts, open or ended. Times are ISO 8601. */
+export interface LastingRequest extends DetachedRequest {
+  readonly operation: string;
+  /** One line that says what is asked for. */
+  readonly summary: string;
+  /** The id of the key. */
+  readonly key?: string | undefined;
+  readonly client?: string | undefined;
+  readonly note?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
+  readonly since: string;
+  readonly ended?: string | undefined;
+  /** When the daemon forgets the ended request. */
+  readonly until?: string | undefined;
+}
+
+export interface RequestFilter {
+  readonly state?: RequestState | undefined;
+  /** The name or id of a key. */
+  readonly key?: string | undefined;
+  /** Only requests that were made after the one with this id. */
+  readonly after?: string | undefined;
 }
 
 /** The address where a daemon serves applications, and the secrets of a client. */
@@ -32,6 +90,8 @@ export interface SignOrder {
     readonly message: Uint8Array;
     readonly path: string | undefined;
   }[];
+  readonly note?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
 }
 
 export interface Signed {

@@ -1,23 +1,34 @@
 /** Asks a daemon over HTTPS, as one of its clients. A proxy may stand between, and may answer in the daemon's place. */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { type RequestOptions, request } from 'node:https';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
 import { CollectedBytes } from '../core/collected-bytes.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import { printable } from '../core/untrusted.js';
+import { AWAY_MILLIS, keepAsking } from '../doors/keep-asking.js';
 import { checkArgument } from './arguments.js';
-import type { Door, HttpsAddress, KeyFacts, Signed, SignOrder } from './door.js';
+import {
+  type DetachedRequest,
+  type Door,
+  type HttpsAddress,
+  type KeyFacts,
+  type LastingRequest,
+  REQUEST_STATES,
+  type RequestFilter,
+  type Signed,
+  type SignOrder,
+  WAIT_AGAIN,
+} from './door.js';
 
-/** Longest answer that is read. That with 64 signatures has 30 KiB. */
+/** Longest answer that is read. That with 64 signatures has 30 KiB, and a page of requests up to 400 KiB. */
 const MAX_ANSWER_BYTES = 1024 * 1024;
 /** How long the daemon may hold back an answer to wait for approvals. The short time is for proxies that give up early. */
 const WAIT_SECONDS = { usual: 30, short: 5 };
 /** A connection that is silent for so long is dead. */
 const SILENCE_MILLIS = 90_000;
-/** The pauses after each of several failures in a row to ask for an open request. */
-const PAUSES_MILLIS = [250, 500, 1000, 2000];
+/** How long a proxy may fail while a request that does not last is open. */
+const PROXY_AWAY_MILLIS = 3_500;
 
 // A later daemon may answer with more fields.
 const scalar = z.string().regex(/^[0-9a-f]{64}$/);
@@ -30,16 +41,28 @@ const keyFacts = z.looseObject({
   ethereum: z.string().optional(),
 });
 const signatures = z.array(z.looseObject({ r: scalar, s: scalar, recovery: z.int().min(0).max(3) })).min(1);
+const requestId = z.string().regex(/^[\w-]{1,100}$/);
+const state = z.enum(REQUEST_STATES);
 const progress = z.union([
   z.object({ signatures }),
   z.object({ event: z.literal('result'), signatures: z.undefined().optional() }),
-  z.object({ request: z.string().regex(/^[\w-]{1,100}$/) }),
+  z.object({ request: requestId, state: z.string().optional() }),
 ]);
+const detached = z.object({ request: requestId, state });
+const text = z.string().optional();
+const lastingRequest = z.object({
+  ...{ id: requestId, state, operation: z.string(), summary: z.string(), since: z.string() },
+  ...{ key: text, client: text, note: text, idempotencyKey: text, ended: text, until: text },
+});
+const lastingList = z.object({ requests: z.array(lastingRequest), more: z.literal(true).optional() });
+const cancelled = z.object({ event: z.literal('cancelled') });
 const failure = z.looseObject({
   code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]),
   message: z.string(),
   hint: z.string().optional(),
   culprits: z.array(z.string()).default([]),
+  /** Set when the error is the end of a lasting request. */
+  state: z.string().optional(),
 });
 
 interface Question {
@@ -59,6 +82,8 @@ interface Reply {
 
 /** The errors that do not come from a daemon: its answer was lost, or something else has answered. */
 const lostAnswers = new WeakSet<MpcError>();
+/** The errors of a daemon that cannot answer at present. They are not the end of a lasting request. */
+const busyAnswers = new WeakSet<MpcError>();
 
 function lostAnswer(message: string, hint: string, cause?: unknown): MpcError {
   const error = new MpcError('UNREACHABLE', message, { hint, cause });
@@ -98,34 +123,63 @@ export class HttpsDoor implements Door {
     return this.#ask(keyFacts, { method: 'POST', path: '/v1/public-key', body: { key, path } });
   }
 
-  async sign({ key, items }: SignOrder, signal: AbortSignal | undefined): Promise<Signed> {
-    const encoded = items.map((item) => ({ ...item, message: Buffer.from(item.message).toString('base64') }));
-    const body = { key, items: encoded };
-    const answer = await this.#ask(progress, { method: 'POST', path: '/v1/sign', body, signal });
-    return 'request' in answer ? await this.#waitFor(answer.request, signal) : answer;
+  async sign(order: SignOrder, signal: AbortSignal | undefined): Promise<Signed> {
+    const answer = await this.#ask(progress, {
+      method: 'POST',
+      path: '/v1/sign',
+      body: bodyOf(order),
+      signal,
+    });
+    if (!('request' in answer)) return answer;
+    return await this.#waitFor(answer.request, signal, answer.state !== undefined);
   }
 
-  /** Asks until the request has ended. People may take hours, and one lost answer must not end the waiting. */
-  async #waitFor(id: string, signal: AbortSignal | undefined): Promise<Signed> {
+  async detach(order: SignOrder, signal: AbortSignal | undefined): Promise<DetachedRequest> {
+    const body = { ...bodyOf(order), detach: true };
+    const { request: id, state } = await this.#ask(detached, {
+      method: 'POST',
+      path: '/v1/sign',
+      body,
+      signal,
+    });
+    return { id, state };
+  }
+
+  wait(id: string, signal: AbortSignal | undefined): Promise<Signed> {
+    return this.#waitFor(id, signal, true);
+  }
+
+  request(id: string, signal?: AbortSignal): Promise<LastingRequest> {
+    return this.#ask(lastingRequest, { method: 'POST', path: '/v1/request-state', body: { id }, signal });
+  }
+
+  requests(filter: RequestFilter): Promise<z.output<typeof lastingList>> {
+    return this.#ask(lastingList, { method: 'POST', path: '/v1/lasting-requests', body: filter });
+  }
+
+  cancel(id: string, reason: string | undefined): Promise<unknown> {
+    return this.#ask(cancelled, { method: 'POST', path: '/v1/cancel', body: { id, reason } });
+  }
+
+  /** Asks until the request has ended. A daemon of version 0.2 names no state, and none of its requests `lasts`. */
+  #waitFor(id: string, signal: AbortSignal | undefined, lasts: boolean): Promise<Signed> {
     let seconds = WAIT_SECONDS.usual;
-    for (let failures = 0; ; )
-      try {
-        const path = `/v1/requests/${id}?wait=${seconds}`;
-        const answer = await this.#ask(progress, { method: 'GET', path, signal });
-        if (!('request' in answer)) return answer;
-        failures = 0;
-      } catch (cause) {
-        if (!(cause instanceof MpcError && lostAnswers.has(cause))) throw cause;
-        const pause = PAUSES_MILLIS[failures];
-        if (pause === undefined)
-          throw new MpcError('UNREACHABLE', `the request ${id} may still be signed: ${cause.message}`, {
-            hint: 'repeat the call: within ten minutes of its end, the daemon answers with that request',
-            cause,
-          });
-        failures += 1;
+    const ask = async (): Promise<Signed | undefined> => {
+      const path = `/v1/requests/${id}?wait=${seconds}`;
+      const answer = await this.#ask(progress, { method: 'GET', path, signal });
+      return 'request' in answer ? undefined : answer;
+    };
+    return keepAsking(id, ask, {
+      signal,
+      awayMillis: lasts ? AWAY_MILLIS : PROXY_AWAY_MILLIS,
+      hint: lasts
+        ? WAIT_AGAIN
+        : 'repeat the call: within ten minutes of its end, the daemon answers with that request',
+      isLost: (error) => lostAnswers.has(error) || (lasts && busyAnswers.has(error)),
+      away: () => {
         seconds = WAIT_SECONDS.short;
-        await sleep(pause, undefined, { signal }).catch(() => signal?.throwIfAborted());
-      }
+      },
+    });
   }
 
   async #ask<T>(schema: z.ZodType<T>, { method, path, body, signal }: Question): Promise<T> {
@@ -147,9 +201,16 @@ export class HttpsDoor implements Door {
     if (reply.status < 300 && answer !== undefined) return answer;
     const { data: error } = failure.safeParse(value);
     if (reply.status < 400 || error === undefined) throw strangeReply(this.#base, reply);
-    throw new MpcError(error.code, error.message, { hint: error.hint, culprits: error.culprits });
+    const thrown = new MpcError(error.code, error.message, { hint: error.hint, culprits: error.culprits });
+    if (reply.status === 503 && error.state === undefined) busyAnswers.add(thrown);
+    throw thrown;
   }
 }
+
+const bodyOf = ({ items, ...order }: SignOrder): object => ({
+  ...order,
+  items: items.map((item) => ({ ...item, message: Buffer.from(item.message).toString('base64') })),
+});
 
 /** One request and its reply. Throws the system's error. */
 function exchange(url: string, options: RequestOptions, body: string | undefined): Promise<Reply> {

@@ -317,6 +317,8 @@ export type DaemonEvent =
       /** That of the peer; missing: it has none. */
       readonly hash?: string | undefined;
     }
+  /** The request of an order with an idempotency key is on the disk. It goes on without its caller, and after a restart. */
+  | { readonly event: 'lasting'; readonly party: PartyName; readonly id: string }
   /** A request has ended: done, or why not. */
   | {
       readonly event: 'request-ended';

@@ -76,9 +76,17 @@ export class SignatureTeller {
     };
   }
 
-  /** Undefined where this party took no part, or the message needed several signatures. */
-  eventOf({ party, epoch, receivers, signatures = [] }: Signed): PartyEvent | undefined {
-    if (epoch === undefined || receivers === undefined || signatures.length > 1) return undefined;
-    return { event: 'signature', party, epoch, quorum: this.#quorum, receivers, der: signatures[0]?.der };
+  /** Undefined also for a repeated order, whose quorum no event has named. */
+  eventOf(signed: Signed): PartyEvent | undefined {
+    return this.#quorum.length === 0 ? undefined : signatureEvent(signed, this.#quorum);
   }
+}
+
+/** The event `signature` of a result. Undefined where this party took no part, or there are several signatures. */
+export function signatureEvent(
+  { party, epoch, receivers, signatures = [] }: Signed,
+  quorum: readonly PartyName[],
+): PartyEvent | undefined {
+  if (epoch === undefined || receivers === undefined || signatures.length > 1) return undefined;
+  return { event: 'signature', party, epoch, quorum, receivers, der: signatures[0]?.der };
 }

@@ -120,6 +120,23 @@ test('the waiting for approvals outlasts failures of a proxy, but not for ever',
   });
 });
 
+test('the waiting for a lasting request outlasts a busy daemon, and ends with the request', async () => {
+  const lasting = json(202, { request: 'abc', state: 'waiting' });
+  const error = { code: 'UNREACHABLE', message: 'too many' };
+  assert.equal(await signWith([lasting, json(503, error), signed]), 2n);
+  await assert.rejects(signWith([lasting, json(503, { ...error, state: 'failed' }), signed]), error);
+});
+
+test('a list of requests has all pages', async () => {
+  const listed = (id: string) => ({ id, state: 'done', operation: 'sign', summary: '', since: '' });
+  serve(json(200, { requests: [listed('a')], more: true }), json(200, { requests: [listed('b')] }));
+  const requests = await (await connect(address)).requests();
+  assert.deepEqual(
+    requests.map(({ id }) => id),
+    ['a', 'b'],
+  );
+});
+
 test('a kept connection that the server has closed is replaced', async () => {
   assert.equal(await signWith([hangUp, signed]), 2n);
 });

@@ -9,7 +9,7 @@ import { REPOSITORY, start } from '../support/processes/command.js';
 const PROGRAM = `
 import * as x509 from '@peculiar/x509';
 import { Psbt } from 'bitcoinjs-lib';
-import { connect, MpcError } from 'ecdsa-mpc';
+import { connect, type LastingRequest, MpcError, type Signature, type SignOptions } from 'ecdsa-mpc';
 import { signPsbt } from 'ecdsa-mpc/bitcoinjs';
 import { KeySigner } from 'ecdsa-mpc/ethers';
 import { accountOf } from 'ecdsa-mpc/viem';
@@ -18,8 +18,16 @@ import { Contract, JsonRpcProvider, NonceManager, type Signer } from 'ethers';
 import { createWalletClient, http, nonceManager } from 'viem';
 import { mainnet } from 'viem/chains';
 
-const key = await (await connect({ socket: 'control.sock' })).key('treasury');
+const service = await connect({ socket: 'control.sock' });
+const key = await service.key('treasury');
 await key.sign({ message: 'hello' }).catch((error) => error instanceof MpcError && error.code === 'REJECTED');
+
+const options: SignOptions = { note: 'rent', idempotencyKey: 'invoice-17' };
+const signature: Signature = await key.sign({ message: 'hello' }, options);
+const { id } = await key.sign({ message: 'hello' }, { ...options, detach: true });
+const signatures: Signature[] = await service.wait(id, { signal: AbortSignal.timeout(1000) });
+const waiting: LastingRequest[] = await service.requests({ state: 'waiting' });
+if ((await service.request(id)).state === 'waiting') await service.cancel(id, { reason: 'too late' });
 
 const signer: Signer = new KeySigner(key, new JsonRpcProvider(), { blind: true });
 new Contract('0x', [], new NonceManager(signer));

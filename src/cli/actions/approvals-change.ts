@@ -55,6 +55,6 @@ export async function proposeFile(
   const { text } = soundFile(file);
   await asParty(self, options, async (emit) => {
     const result = await runOperation('approvals', { text }, { self, options, context, emit });
-    tellResult(result, ['✓ The new approval policy is in force'], options);
+    if (result !== undefined) tellResult(result, ['✓ The new approval policy is in force'], options);
   });
 }

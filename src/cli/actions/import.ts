@@ -39,11 +39,12 @@ export async function importKey(
       kinds: kinds && [...kinds],
     };
     const result = await runOperation('import', order, { self, options, context, emit });
-    tellResult(
-      result,
-      [`✓ Imported. Back up all shares; then destroy ${file} and every other copy`],
-      options,
-    );
+    if (result !== undefined)
+      tellResult(
+        result,
+        [`✓ Imported. Back up all shares; then destroy ${file} and every other copy`],
+        options,
+      );
   });
 }
 

@@ -20,6 +20,6 @@ export async function keygen(options: KeygenOptions, context: CommandContext): P
   await asParty(self, options, async (emit) => {
     const order = { name, curve, policy: policy && parseJson(policy), kinds: kinds && [...kinds] };
     const result = await runOperation('keygen', order, { self, options, context, emit, create: true });
-    tellResult(result, [], options);
+    if (result !== undefined) tellResult(result, [], options);
   });
 }

@@ -30,16 +30,16 @@ export async function freeze(key: string, options: SharedOptions, context: Comma
   );
 }
 
-/** Lifts the freeze of this party's operator. Where there is none, or with --id, asks for the lifting of a person's freeze. */
+/** Lifts the freeze of this party's operator. Where there is none, or with flags of a request, asks for the lifting of a person's freeze. */
 export async function unfreeze(
   key: string,
   options: UnfreezeOptions,
   context: CommandContext,
 ): Promise<void> {
   const self = requireSelf(options);
-  const { id } = options;
+  const { id, detach, idempotencyKey } = options;
   const own =
-    id === undefined
+    id === undefined && !detach && idempotencyKey === undefined
       ? await withDaemonOrStore({ self, options, context }, (party) =>
           party.run('freeze', { key, on: false }),
         )

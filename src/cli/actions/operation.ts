@@ -16,6 +16,6 @@ export async function perform<N extends OperationName>(
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
     const result = await runOperation(operation, order, { self, options, context, emit });
-    tellResult(result, [done], options);
+    if (result !== undefined) tellResult(result, [done], options);
   });
 }

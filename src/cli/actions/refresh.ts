@@ -14,6 +14,6 @@ export async function refresh(options: RefreshCommandOptions, context: CommandCo
   await asParty(self, options, async (emit) => {
     const order = { key: options.key, backup: backupOf(options) };
     const result = await runOperation('refresh', order, { self, options, context, emit });
-    tellResult(result, backupLines(result, options), options);
+    if (result !== undefined) tellResult(result, backupLines(result, options), options);
   });
 }

@@ -9,6 +9,7 @@ import { askDaemon } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
 import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
 import { askerOf, noteLines, printJson, printLine } from '../ui.js';
+import { findLasting, printLasting } from './requests-lasting.js';
 
 interface FromOptions extends SharedOptions {
   readonly from?: PartyName;
@@ -61,9 +62,22 @@ async function printWhole(
 }
 
 export async function show(id: string, options: SharedOptions, context: CommandContext): Promise<void> {
-  const found = await askDaemon('request', { id }, options, context);
-  if (options.json) return printJson(found);
+  const found = await askDaemon('request', { id }, options, context).catch((error) => {
+    if (error instanceof MpcError && error.code === 'USAGE') return undefined;
+    throw error;
+  });
+  const lasting = await findLasting(id, options, context);
+  if (lasting !== undefined && (found === undefined || lasting.ended !== undefined))
+    return options.json ? printJson(lasting) : printLasting(lasting);
+  if (found === undefined)
+    throw new MpcError('USAGE', 'there is no open request of that id, and no lasting one of this party', {
+      hint: `list the open requests: ecdsa-mpc requests; or see what became of it: ecdsa-mpc audit show --request ${id.slice(0, 16)}`,
+    });
+  // A script that polls a lasting request finds `state` in the same place before and after the end.
+  if (options.json)
+    return printJson({ ...found, state: lasting?.state, idempotencyKey: lasting?.idempotencyKey });
   requestLines({ ...found.request, contents: [], more: undefined }).forEach(printLine);
+  if (lasting !== undefined) printLine('  lasts through restarts, until it ends or is cancelled');
   for (const { kind, path, summary, fields } of found.messages) {
     printLine(`  ${kind}${path === undefined ? '' : `, signed by the derived key ${path}`}`);
     for (const line of describe({ summary, fields }, 76)) printLine(`    ${line}`);

@@ -22,6 +22,6 @@ export async function reshare(options: ReshareOptions, context: CommandContext):
       backup: backupOf(options),
     };
     const result = await runOperation('reshare', order, { self, options, context, emit });
-    tellResult(result, backupLines(result, options), options);
+    if (result !== undefined) tellResult(result, backupLines(result, options), options);
   });
 }

@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc approvals`. */
 
 import { Command } from 'commander';
+import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, namesOption, requestOption } from '../options.js';
 
@@ -69,7 +70,7 @@ export function approvalsCommand(context: CommandContext): Command {
       (await changeActions()).installFile(file, self.optsWithGlobals(), context),
     );
 
-  const propose = new Command('propose')
+  const propose = withAskingOptions(new Command('propose'))
     .summary('ask for another approval policy')
     .description(
       'Ask all parties for another approval policy. The rules in force say who must approve the change. ' +

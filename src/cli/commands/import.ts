@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc import`. */
 
 import { Command, Option } from 'commander';
+import { noteOption } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption } from '../options.js';
 
@@ -32,6 +33,7 @@ export function importCommand(context: CommandContext): Command {
       'who can sign, written as in the cluster file (default: the policy of that file)',
     )
     .addOption(kindsOption('bytes'))
+    .addOption(noteOption())
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/import.js')).importKey(file, self.optsWithGlobals(), context),
     );

@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc keygen`. */
 
 import { Command, Option } from 'commander';
+import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption } from '../options.js';
 
@@ -38,5 +39,5 @@ export function keygenCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/keygen.js')).keygen(self.optsWithGlobals(), context),
     );
-  return addExamples(command, EXAMPLES);
+  return addExamples(withAskingOptions(command), EXAMPLES);
 }

@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc keys`. */
 
 import { Command } from 'commander';
+import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, daysOption, keyOption, kindsOption } from '../options.js';
 
@@ -65,7 +66,7 @@ function exportCommand(context: CommandContext): Command {
 }
 
 function termsCommand(context: CommandContext): Command {
-  const command = new Command('terms')
+  const command = withAskingOptions(new Command('terms'))
     .summary('change the name of a key, or the kinds of content that it signs')
     .description(`Change the name of a stored key, or the kinds of content that it signs. ${ALL_AGREE}`)
     .argument('<key>', 'name of the key, or the first digits of its id')
@@ -95,11 +96,11 @@ function freezeCommand(context: CommandContext): Command {
 }
 
 function unfreezeCommand(context: CommandContext): Command {
-  const command = new Command('unfreeze')
+  const command = withAskingOptions(new Command('unfreeze'))
     .summary('lift a freeze of a key')
     .description(
       "Lift the freeze of this party's operator, with or without a running daemon. If the operator has not frozen " +
-        "the key, or with --id, ask for the lifting of a person's freeze. That needs the daemons of more than half " +
+        "the key, or with --id, --detach or --idempotency-key, ask for the lifting of a person's freeze. That needs the daemons of more than half " +
         'of the parties, and the people of a rule for `approvals`.',
     )
     .argument('<key>', 'name of the key, or the first digits of its id')
@@ -135,7 +136,7 @@ const ALL_AGREE = 'All parties of the key must agree: without daemons, they all 
 
 function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext): Command {
   const { state, summary, done } = STATE_COMMANDS[verb];
-  return new Command(verb)
+  return withAskingOptions(new Command(verb))
     .summary(summary)
     .description(`${summary.charAt(0).toUpperCase()}${summary.slice(1)}. ${ALL_AGREE}`)
     .argument('<key>', 'name of the key, or the first digits of its id')
@@ -151,7 +152,7 @@ function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext
 }
 
 function deleteCommand(context: CommandContext): Command {
-  const command = new Command('delete')
+  const command = withAskingOptions(new Command('delete'))
     .summary('have all parties erase their shares of a key, after a waiting period')
     .description(
       'Delete a key. The key stops signing at once. After the waiting period, every daemon erases its share, ' +

@@ -1,10 +1,15 @@
 /** Flags and help of `ecdsa-mpc requests`, `approve` and `reject`. */
 
 import { Command } from 'commander';
+import { MpcError } from '../../core/errors.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, LISTED_REQUESTS, requestOption, type SharedOptions } from '../options.js';
+import type { Format } from '../signing.js';
+import { stateFilter } from '../state-option.js';
+import { formatOption, outOption } from './sign.js';
 
 const actions = () => import('../actions/requests.js');
+const lastingActions = () => import('../actions/requests-lasting.js');
 
 const EXAMPLES = `  $ ecdsa-mpc requests --self bob
   9c41…e07b
@@ -14,24 +19,91 @@ const EXAMPLES = `  $ ecdsa-mpc requests --self bob
     - 14 characters: "first of March"
   123 more of dave: ecdsa-mpc requests --from dave --self bob
   $ ecdsa-mpc requests 9c41…e07b --self bob          everything that the message says
-  $ ecdsa-mpc approve ID --self bob`;
+  $ ecdsa-mpc approve ID --self bob
+  $ ecdsa-mpc requests --state waiting --self alice
+  $ ecdsa-mpc requests ID --wait --format signed --out payment.signed --self alice`;
 
-export function requestsCommand(context: CommandContext): Command {
+interface RequestsOptions extends SharedOptions {
+  readonly from?: string;
+  readonly lasting?: boolean;
+  readonly key?: string;
+  readonly wait?: boolean;
+  readonly format?: Format;
+  readonly out?: string;
+}
+
+export function requestsCommand(program: Command, context: CommandContext): Command {
   const command = new Command('requests')
-    .summary('list the open requests, or show one')
+    .summary('list requests, show one, or wait for its result')
+    .usage('[options] [id]')
     .description(
       `List the open requests of this party and its peers, and which parties still have to approve them: ${LISTED_REQUESTS} of ` +
         'each party, or with --from all requests of one party. With an id, show the whole request, as this party has ' +
-        'read it.',
+        'read it, or how a lasting request has ended. --wait gives the result and the exit status of the command that ' +
+        'has made the request. --timeout then ends the waiting, and not the request; --connect-timeout is how long the ' +
+        'daemon may be away.',
     )
     .argument('[id]', 'the whole id of a request', requestOption)
     .option('--from <name>', 'only the requests of the named party')
+    .option(
+      '--lasting',
+      'list the lasting requests of this party and its clients, also those that have ended',
+    )
+    .option('--key <key>', 'list the lasting requests for this key');
+  const stateOf = stateFilter(
+    program,
+    command,
+    'list the lasting requests that are waiting, running, done, rejected, cancelled, expired, failed or undecided',
+  );
+  command
+    .option('--wait', 'wait for the result of a lasting request, also while the daemon restarts')
+    .addOption(formatOption())
+    .addOption(outOption())
+    .addCommand(cancelCommand(context))
     .action(async (id: string | undefined, _options, self: Command) => {
-      const { list, show } = await actions();
-      const options = self.optsWithGlobals<SharedOptions>();
-      return id === undefined ? list(options, context) : show(id, options, context);
+      const state = stateOf();
+      const options = self.optsWithGlobals<RequestsOptions>();
+      const isLasting = options.lasting === true || options.key !== undefined || state !== undefined;
+      checkFlags(id, isLasting, options);
+      if (isLasting) return await (await lastingActions()).listLasting(state, options, context);
+      if (id === undefined) return await (await actions()).list(options, context);
+      if (options.wait) return await (await import('../actions/requests-wait.js')).wait(id, options, context);
+      await (await actions()).show(id, options, context);
     });
   return addExamples(command, EXAMPLES);
+}
+
+/** Throws `USAGE` for flags that would have no effect. */
+function checkFlags(
+  id: string | undefined,
+  isLasting: boolean,
+  { from, wait, format, out }: RequestsOptions,
+): void {
+  if (wait && id === undefined)
+    throw new MpcError('USAGE', '--wait needs the id of a request', {
+      hint: 'list the ids: ecdsa-mpc requests --lasting',
+    });
+  if (!wait && (format !== undefined || out !== undefined))
+    throw new MpcError('USAGE', '--format and --out are for the result of a request', { hint: 'add --wait' });
+  if (isLasting && (id !== undefined || from !== undefined))
+    throw new MpcError('USAGE', "--lasting, --state and --key list this party's own requests", {
+      hint: 'leave out the id and --from',
+    });
+}
+
+function cancelCommand(context: CommandContext): Command {
+  const command = new Command('cancel')
+    .summary('withdraw a request of this party')
+    .description(
+      'Withdraw an open request that this party or one of its clients has made. The request ends at all parties. It is ' +
+        'too late once a share of the signature may have left.',
+    )
+    .argument('<id>', 'the whole id of the request', requestOption)
+    .option('--reason <text>', 'the reason, which the other parties see')
+    .action(async (id: string, _options, self: Command) =>
+      (await lastingActions()).cancel(id, self.optsWithGlobals(), context),
+    );
+  return addExamples(command, '  $ ecdsa-mpc requests cancel ID --self alice --reason "wrong amount"');
 }
 
 export function approveCommand(context: CommandContext): Command {

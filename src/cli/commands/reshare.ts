@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc reshare`. */
 
 import { Command } from 'commander';
+import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
 
@@ -24,5 +25,5 @@ export function reshareCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/reshare.js')).reshare(self.optsWithGlobals(), context),
     );
-  return addExamples(withBackupOptions(command), EXAMPLES);
+  return addExamples(withAskingOptions(withBackupOptions(command)), EXAMPLES);
 }

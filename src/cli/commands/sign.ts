@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc sign`. */
 
 import { Command, Option } from 'commander';
+import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, KIND_NAMES, keyOption, quorumOption, receiverOption } from '../options.js';
 import type { Format } from '../signing.js';
@@ -10,6 +11,20 @@ const FORMATS = Object.keys({ der: true, compact: true, ethereum: true, signed: 
   true
 >);
 
+export const formatOption = (): Option =>
+  new Option(
+    '--format <format>',
+    'DER; r and s, 64 bytes; r, s and v, 65 bytes, for Ethereum; or the signed transaction, PSBT, token or ' +
+      'certificate',
+  ).choices(FORMATS);
+
+export const outOption = (): Option =>
+  new Option(
+    '--out <file>',
+    'new file for the bytes of the signature or for the signed message, on receivers; with several ' +
+      'messages, the file names end in -1, -2, …',
+  );
+
 const EXAMPLES = `  $ ecdsa-mpc sign --self alice --message "first of March" --quorum alice,bob --out sig.der
   …
   [alice] ✓ Signature created (I am the receiver) and verified
@@ -18,7 +33,9 @@ const EXAMPLES = `  $ ecdsa-mpc sign --self alice --message "first of March" --q
   $ ecdsa-mpc sign --self bob --message "first of March" --quorum alice,bob      at the same time, on bob's machine
   $ ecdsa-mpc sign --self bob --key 1f6c --message-file release.tar.gz --receiver all --json
   $ ecdsa-mpc sign --self alice --key treasury --kind ethereum --derive 0/5 --message-file payment.hex --format signed
-  $ ecdsa-mpc sign --self alice --key treasury --kind bitcoin --message-file - --format signed --out signed.psbt < payment.psbt`;
+  $ ecdsa-mpc sign --self alice --key treasury --kind bitcoin --message-file - --format signed --out signed.psbt < payment.psbt
+  $ ID=$(ecdsa-mpc sign --self alice --message-file payment.hex --note "rent for March" --idempotency-key invoice-17 --detach)
+  $ ecdsa-mpc requests $ID --wait --format signed --self alice`;
 
 export function signCommand(context: CommandContext): Command {
   const command = new Command('sign')
@@ -45,22 +62,10 @@ export function signCommand(context: CommandContext): Command {
     .option('--derive <path>', 'sign with a derived key, such as 0/5')
     .addOption(quorumOption())
     .addOption(receiverOption())
-    .addOption(
-      new Option(
-        '--format <format>',
-        'DER; r and s, 64 bytes; r, s and v, 65 bytes, for Ethereum; or the signed transaction, PSBT, token or ' +
-          'certificate',
-      )
-        .choices(FORMATS)
-        .default('der'),
-    )
-    .option(
-      '--out <file>',
-      'new file for the bytes of the signature or for the signed message, on receivers; with several ' +
-        'messages, the file names end in -1, -2, …',
-    )
+    .addOption(formatOption().default('der'))
+    .addOption(outOption())
     .action(async (_options, self: Command) =>
       (await import('../actions/sign.js')).sign(self.optsWithGlobals(), context),
     );
-  return addExamples(command, EXAMPLES);
+  return addExamples(withAskingOptions(command), EXAMPLES);
 }

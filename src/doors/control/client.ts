@@ -2,14 +2,7 @@
 import { connect, type Socket } from 'node:net';
 import { z } from 'zod';
 import { whenAborted } from '../../core/abort-signal.js';
-import {
-  ERROR_CODES,
-  type ErrorCode,
-  invariant,
-  MpcError,
-  type PartyName,
-  throwIfAborted,
-} from '../../core/errors.js';
+import { ERROR_CODES, type ErrorCode, invariant, MpcError, throwIfAborted } from '../../core/errors.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import { COMMANDS, type CommandName, type CommandOrder, type CommandResult } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
@@ -146,11 +139,17 @@ function parseEvent(line: string): PartyEvent | { readonly event: 'end' } {
   if (event.event !== 'error') return event;
   const { data } = errorSchema.safeParse(event);
   if (data === undefined) throw strangeAnswer();
-  throw new MpcError(isErrorCode(data.code) ? data.code : 'BUG', data.message, {
-    culprits: data.culprits as PartyName[],
-    hint: data.hint,
-  });
+  throw errorOf(data);
 }
+
+/** The error that a daemon has described. */
+export const errorOf = ({
+  code,
+  message,
+  culprits,
+  hint,
+}: Omit<z.output<typeof errorSchema>, 'event' | 'party'>): MpcError =>
+  new MpcError(isErrorCode(code) ? code : 'BUG', message, { culprits, hint });
 
 function parseObject(line: string): PartyEvent | { readonly event: 'end' } {
   try {
@@ -180,7 +179,7 @@ const gone = (cause?: unknown): MpcError =>
     cause,
   });
 
-const strangeAnswer = (cause?: unknown): MpcError =>
+export const strangeAnswer = (cause?: unknown): MpcError =>
   new MpcError('BUG', 'the daemon gives an answer that this version does not understand', {
     hint: 'restart the daemon after an upgrade; `ecdsa-mpc audit show` tells what became of the request',
     cause,

@@ -4,21 +4,44 @@ import { KINDS } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { type OperationName, type OrderOf, operationOf } from '../../party/operations/table.js';
-import type { limitsSchema } from '../../service/lasting-schemas.js';
+import { type Detached, detachedSchema } from '../../service/lasting-schemas.js';
 import { resultSchemaOf } from '../../service/operation-result.js';
 import type { OperationResult } from '../../service/schemas.js';
 import { ask, type ClientOptions } from './client.js';
 
-/** Asks for an operation on keys, which the daemon withdraws when one of the `limits` is over. */
+/** The fields that may stand beside the order of any operation. */
+export interface Asking {
+  /** The daemon withdraws the request when one of these limits is over, in milliseconds. */
+  readonly timeout?: number | undefined;
+  readonly connectTimeout?: number | undefined;
+  readonly note?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
+}
+
+/** Asks for an operation on keys, and waits for its result. */
 export async function requestOperation<N extends OperationName>(
   options: ClientOptions,
   name: N,
   order: OrderOf<N>,
-  limits: z.input<typeof limitsSchema> = {},
+  asking: Asking = {},
 ): Promise<OperationResult<N>> {
+  return await ask(options, { ...lineOf(name, order), ...asking }, resultSchemaOf(name));
+}
+
+/** Makes a lasting request for an operation on keys, and returns once the request is on the daemon's disk. */
+export async function detachOperation<N extends OperationName>(
+  options: ClientOptions,
+  name: N,
+  order: OrderOf<N>,
+  asking: Asking = {},
+): Promise<Detached> {
+  return await ask(options, { ...lineOf(name, order), ...asking, detach: true }, detachedSchema);
+}
+
+function lineOf<N extends OperationName>(name: N, order: OrderOf<N>): object {
   const encoded = z.safeEncode(operationOf(name).order, order);
   if (!encoded.success) throw faultyOrder(encoded.error.issues[0]!);
-  return await ask(options, { do: name, ...(encoded.data as object), ...limits }, resultSchemaOf(name));
+  return { do: name, ...(encoded.data as object) };
 }
 
 const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>

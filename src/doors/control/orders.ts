@@ -9,6 +9,7 @@ import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import { hashFields, messageFields, SignatureTeller } from '../../party/one-message.js';
 import { isOperation, type OperationName } from '../../party/operations/table.js';
 import { isCommand } from '../../service/commands.js';
+import type { Detached } from '../../service/lasting-schemas.js';
 import { findRequest, listRequests } from '../../service/open-requests.js';
 import { ORDER_HINT } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
@@ -19,10 +20,10 @@ type Order = Readonly<Record<string, unknown>>;
 
 const fieldsOf = (line: unknown): Order => (typeof line === 'object' ? { ...line } : {});
 
-/** Whether other parties have to approve what `line` asks for. */
+/** Whether the answer to `line` may wait until other parties have approved something. */
 export function mayWait(line: unknown): boolean {
-  const { do: name } = fieldsOf(line);
-  return typeof name === 'string' && isOperation(name);
+  const { do: name, wait } = fieldsOf(line);
+  return name === 'request-state' ? Boolean(wait) : typeof name === 'string' && isOperation(name);
 }
 
 /** Carries out `{ do: NAME, ...order }`. Throws `USAGE` for an unknown command or a faulty order, and what the command throws. */
@@ -41,9 +42,12 @@ async function operate<N extends OperationName>(
   name: N,
   order: Order,
   user: User,
-): Promise<OperationResult<N>> {
+): Promise<OperationResult<N> | Detached> {
   // Only the operator can open the control socket, and may order everything.
-  const { outcome } = await service.ask(name, order, { ...user, authorise: (whole) => whole });
+  const { id, outcome } = await service.ask(name, order, { ...user, authorise: (whole) => whole });
+  if (order.detach === true) return await service.detached(id);
+  // A repeated order has no other event that names its request.
+  if (order.idempotencyKey !== undefined) user.emit({ event: 'lasting', party: service.context.self, id });
   return await outcome;
 }
 
@@ -69,6 +73,7 @@ async function signMessage(
   const teller = new SignatureTeller();
   const user = { emit: teller.before(emit), signal };
   const result = await operate(service, 'sign', { ...order, items: [{ message }] }, user);
+  if (result.event === 'detached') return result;
   const event = teller.eventOf(result);
   if (event === undefined) return result;
   emit(event);

@@ -58,6 +58,8 @@ export function socketOf(path: string, group?: string): SocketFile | undefined {
 /** Why connecting to a socket failed: its daemon has ended, or has too many clients. */
 export function judgeConnect(path: string, { code }: NodeJS.ErrnoException): 'left behind' | 'busy' {
   switch (code) {
+    // A daemon that ends resets the connections that it has not accepted yet.
+    case 'ECONNRESET':
     case 'ECONNREFUSED':
     case 'ENOENT':
       return 'left behind';

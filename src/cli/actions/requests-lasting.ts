@@ -1,0 +1,75 @@
+/** `ecdsa-mpc requests --lasting`, `requests cancel`, and ended requests: what this party has asked for, and what became of it. */
+import { MpcError } from '../../core/errors.js';
+import { folded, printable, quoted } from '../../core/untrusted.js';
+import type { RequestState } from '../../daemon/requests/states.js';
+import type { LastingDescription } from '../../service/lasting-schemas.js';
+import type { CommandResult } from '../../service/schemas.js';
+import { askDaemon } from '../daemon.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { askerOf, noteLines, printJson, printLine } from '../ui.js';
+
+interface ListOptions extends SharedOptions {
+  readonly key?: string;
+}
+
+interface CancelOptions extends SharedOptions {
+  readonly reason?: string;
+}
+
+export async function listLasting(
+  state: string | undefined,
+  options: ListOptions,
+  context: CommandContext,
+): Promise<void> {
+  const filter = { state: state?.toLowerCase() as RequestState | undefined, key: options.key };
+  const requests: LastingDescription[] = [];
+  let page: CommandResult<'lasting-requests'>;
+  do {
+    page = await askDaemon('lasting-requests', { ...filter, after: requests.at(-1)?.id }, options, context);
+    requests.push(...page.requests);
+  } while (page.more);
+  if (options.json) return printJson({ ...page, requests });
+  if (requests.length === 0) printLine('no requests');
+  for (const request of requests) lastingLines(page.party, request).forEach(printLine);
+}
+
+export async function cancel(id: string, options: CancelOptions, context: CommandContext): Promise<void> {
+  const cancelled = await askDaemon('cancel', { id, reason: options.reason }, options, context);
+  if (options.json) printJson(cancelled);
+  else printLine(`cancelled ${id}`);
+}
+
+/** The lasting request of this party with that id, open or ended. */
+export async function findLasting(
+  id: string,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<CommandResult<'request-state'> | undefined> {
+  try {
+    return await askDaemon('request-state', { id }, options, context);
+  } catch (error) {
+    if (error instanceof MpcError && error.code === 'USAGE') return undefined;
+    throw error;
+  }
+}
+
+export function printLasting(found: CommandResult<'request-state'>): void {
+  const { id, party, result, error } = found;
+  lastingLines(party, found).forEach(printLine);
+  if (error !== undefined)
+    folded(printable(error.message, 1000), `  ${error.code}: `, '    > ').forEach(printLine);
+  if (result !== undefined) printLine(`  for the result: ecdsa-mpc requests ${id} --wait --self ${party}`);
+}
+
+function lastingLines(from: string, request: LastingDescription): string[] {
+  const { id, client, summary, idempotencyKey, state, since, ended, until } = request;
+  return [
+    id,
+    `  ${askerOf({ from, client })} ${ended === undefined ? 'asks' : 'has asked'} to ${summary}`,
+    ...noteLines(request).flatMap((line) => folded(line, '', '    > ')),
+    ...(idempotencyKey === undefined
+      ? []
+      : folded(quoted(idempotencyKey, 1000), '  idempotency key: ', '    > ')),
+    ended === undefined ? `  ${state}, since ${since}` : `  ${state} at ${ended}, kept until ${until}`,
+  ];
+}

@@ -1,0 +1,31 @@
+/** The flags that say how a daemon is asked for an operation: `--note`, `--idempotency-key` and `--detach`. */
+import { type Command, Option } from 'commander';
+
+export interface AskingOptions {
+  readonly note?: string;
+  readonly idempotencyKey?: string;
+  readonly detach?: boolean;
+}
+
+export const noteOption = (): Option =>
+  new Option('--note <text>', 'a word for the approvers, at most 500 characters; needs a daemon');
+
+export const withAskingOptions = (command: Command): Command =>
+  command
+    .addOption(noteOption())
+    .option(
+      '--idempotency-key <key>',
+      'a name for this order, such as an invoice number: the same command with the same name is the same ' +
+        'request, also after a restart; needs a daemon',
+    )
+    .option(
+      '--detach',
+      'print the id of the request and end; `requests ID --wait` gives the result; needs a daemon',
+    );
+
+/** The first of these flags that is given. */
+export function askingFlagOf({ detach, idempotencyKey, note }: AskingOptions): string | undefined {
+  if (detach) return '--detach';
+  if (idempotencyKey !== undefined) return '--idempotency-key';
+  return note === undefined ? undefined : '--note';
+}

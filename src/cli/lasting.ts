@@ -1,0 +1,111 @@
+/** What commands do and say about a request that lasts: it goes on when the command ends, and when the daemon restarts. */
+import { anyOf } from '../core/abort-signal.js';
+import { formatDuration } from '../core/duration.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import type { ClientOptions } from '../doors/control/client.js';
+import { type RequestFacts, resultOfEnded, waitForEnd } from '../doors/control/lasting.js';
+import { type Asking, detachOperation, requestOperation } from '../doors/control/operations.js';
+import type { EventSink } from '../party/events.js';
+import type { OperationName, OrderOf } from '../party/operations/table.js';
+import type { OperationResult } from '../service/schemas.js';
+import type { SharedOptions } from './options.js';
+import type { PartyAccess } from './party-keys.js';
+import { printJson, printLine, tellResult } from './ui.js';
+
+/** An order for an operation, and the daemon that gets it. */
+export interface Ordered<N extends OperationName> {
+  readonly client: ClientOptions;
+  readonly name: N;
+  readonly order: OrderOf<N>;
+  readonly asking: Asking;
+}
+
+const waitCommand = (id: string, self: PartyName): string => `ecdsa-mpc requests ${id} --wait --self ${self}`;
+
+const goesOn = (id: string | undefined, self: PartyName): string =>
+  id === undefined
+    ? `the request may have been made, and then goes on: see \`ecdsa-mpc requests --lasting --self ${self}\``
+    : `the request goes on: \`${waitCommand(id, self)}\` waits for it, and ` +
+      `\`ecdsa-mpc requests cancel ${id} --self ${self}\` withdraws it`;
+
+/** The user's interruption, with a hint. main.ts prints an error whose cause is the interruption. */
+function interrupted(id: string | undefined, { self, context: { signal } }: PartyAccess): MpcError {
+  const reason: MpcError = signal.reason;
+  return new MpcError(reason.code, reason.message, { hint: goesOn(id, self), cause: reason });
+}
+
+/** Has the daemon make a lasting request, and prints its id. Standard output gets nothing else. */
+export async function detach<N extends OperationName>(
+  { client, name, order, asking }: Ordered<N>,
+  access: PartyAccess,
+): Promise<void> {
+  const { self, options, context } = access;
+  const emit: EventSink = (event) =>
+    options.json || event.event === 'lasting' ? undefined : client.emit?.(event);
+  const detached = await detachOperation({ ...client, emit }, name, order, asking).catch((error) => {
+    throw context.signal.aborted ? interrupted(undefined, access) : error;
+  });
+  if (options.json) return printJson(detached);
+  printLine(detached.id);
+  const { format = 'der' } = options as { readonly format?: string };
+  const flag = format === 'der' ? '' : ` --format ${format}`;
+  process.stderr.write(`[${self}] For the result: ${waitCommand(detached.id, self)}${flag}\n`);
+}
+
+/** Has the daemon carry out an order with an idempotency key, and waits for the result through restarts of the daemon. */
+export async function requestLasting<N extends OperationName>(
+  { client, name, order, asking }: Ordered<N>,
+  access: PartyAccess,
+): Promise<OperationResult<N>> {
+  let id: string | undefined;
+  /** Whether events tell what the request does. A repeated order gets only its result. */
+  let isTold = false;
+  const emit: EventSink = (event) => {
+    if (event.event === 'lasting') id = event.id;
+    if (event.event === 'request') isTold = true;
+    client.emit?.(event);
+  };
+  let result: OperationResult<N>;
+  try {
+    result = await requestOperation({ ...client, emit }, name, order, asking);
+  } catch (error) {
+    if (access.context.signal.aborted) throw interrupted(id, access);
+    if (id === undefined || !(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
+    isTold = false;
+    // The daemon ends the request at its time limits.
+    result = resultOfEnded<N>(await follow(client.socket, id, access, {}));
+  }
+  if (!isTold && name !== 'sign' && !access.options.json) tellResult(result, doneLines(result), {});
+  return result;
+}
+
+/** Returns the request once it has ended. `timeout` limits the waiting, and `connectTimeout` an absence of the daemon. */
+export async function follow(
+  socket: string,
+  id: string,
+  access: PartyAccess,
+  { timeout, connectTimeout }: Pick<SharedOptions, 'timeout' | 'connectTimeout'>,
+): Promise<RequestFacts> {
+  const { self, context } = access;
+  const hint = goesOn(id, self);
+  using ending = anyOf(context.signal);
+  const giveUp = (millis: number): void =>
+    ending.abort(
+      new MpcError('TIMEOUT', `the request has not ended within ${formatDuration(millis)}`, { hint }),
+    );
+  const timer = timeout === undefined ? undefined : setTimeout(giveUp, timeout, timeout);
+  const away = (): void => void process.stderr.write(`[${self}] Waiting for the daemon to come back\n`);
+  try {
+    return await waitForEnd({ socket, signal: ending.signal, awayMillis: connectTimeout, hint, away }, id);
+  } catch (error) {
+    throw context.signal.aborted ? interrupted(id, access) : error;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** The result of an operation other than `sign`, for somebody who has not seen its progress. */
+export const doneLines = ({ command, keyId, epoch, publicKey }: OperationResult): string[] => [
+  `✓ Request done: ${command}`,
+  ...(keyId === undefined ? [] : [`  Public Key: ${publicKey}`, `  Key ID: ${keyId}`, `  Epoch: ${epoch}`]),
+];

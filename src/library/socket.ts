@@ -1,0 +1,18 @@
+/** Asks a daemon at its control socket, as its operator. */
+import { runCommand } from '../doors/control/client.js';
+import { resultOfEnded, waitForEnd } from '../doors/control/lasting.js';
+import { detachOperation, requestOperation } from '../doors/control/operations.js';
+import { type Door, WAIT_AGAIN } from './door.js';
+
+export const socketDoor = (socket: string): Door => ({
+  publicKey: (key, path) => runCommand({ socket }, 'public-key', { key, path }),
+  sign: ({ key, items, ...asking }, signal) =>
+    requestOperation({ socket, signal }, 'sign', { key, items } as never, asking),
+  detach: ({ key, items, ...asking }, signal) =>
+    detachOperation({ socket, signal }, 'sign', { key, items } as never, asking),
+  wait: async (id, signal) =>
+    resultOfEnded<'sign'>(await waitForEnd({ socket, signal, hint: WAIT_AGAIN }, id)),
+  request: (id, signal) => runCommand({ socket, signal }, 'request-state', { id }),
+  requests: (filter) => runCommand({ socket }, 'lasting-requests', filter),
+  cancel: (id, reason) => runCommand({ socket }, 'cancel', { id, reason }),
+});
