@@ -1,0 +1,251 @@
+// A client pays over HTTPS with idempotency keys, and repeats whatever fails. Daemons are killed at random moments, also the one
+// that it asks. Each payment is signed once and counted once.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import { request } from 'node:https';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { getBytes, parseEther, recoverAddress, Transaction } from 'ethers';
+import { SPENDING_FILE, spendingSchema } from '#src/approvals/spending.js';
+import type { PartyName } from '#src/core/errors.js';
+import type { DescribedSignature } from '#src/service/schemas.js';
+import type { AuditRecord } from '#src/storage/audit/record.js';
+import { freePort } from '../network/node.js';
+import { PAYEE, policyFile } from '../support/approvals/approvals.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { Chance, count, either } from '../support/torture.js';
+import { until } from '../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const PAYMENTS = either(48, 1000);
+/** Payments that the client has under way at a time. */
+const AT_A_TIME = 6;
+/** So many payments, from and below, begin between two kills. */
+const BETWEEN_KILLS = either([6, 12] as const, [6, 24] as const);
+/** Who is killed together. Each group has its turn before any has another one. */
+const VICTIMS = [['alice'], ['bob'], ['charlie'], ['alice', 'bob'], ['bob', 'charlie'], ['alice'], PARTIES];
+/** How long one payment may take, with all its repetitions. */
+const LONGEST_SECONDS = 600;
+
+const RULES = [
+  { name: 'new keys', operation: 'keygen', approvals: 0 },
+  {
+    ...{ name: 'payments', operation: 'sign', chain: 1, asset: 'ETH', function: 'transfer' },
+    ...{ amount: '1', perDay: '1000', fee: '0.01', approvals: 0 },
+  },
+];
+
+/** A reply of the daemon, with its HTTP status. */
+interface Reply {
+  readonly status: number;
+  readonly request?: string;
+  readonly signatures?: readonly DescribedSignature[];
+  readonly code?: string;
+  readonly message?: string;
+}
+
+interface Payment {
+  readonly idempotencyKey: string;
+  readonly transaction: Transaction;
+  /** All that the daemon has answered to it. */
+  readonly replies: Reply[];
+}
+
+/** No two payments have the same amount, so that one counted twice does not make up for another. */
+const paymentOf = (nonce: number): Payment => ({
+  idempotencyKey: `invoice-${nonce}`,
+  transaction: Transaction.from({
+    ...{ type: 2, chainId: 1, nonce, to: PAYEE, value: BigInt(nonce + 1) * parseEther('0.0001') },
+    ...{ gasLimit: 21_000, maxFeePerGas: 30_000_000_000n, maxPriorityFeePerGas: 1_000_000_000n },
+  }),
+  replies: [],
+});
+
+const messageOf = ({ transaction }: Payment): Buffer => Buffer.from(getBytes(transaction.unsignedSerialized));
+
+/** A program that knows nothing but HTTPS. */
+class Shop {
+  readonly #url: string;
+  readonly #ca: Buffer;
+  readonly #authorization: string;
+  repetitions = 0;
+
+  constructor(url: string, ca: Buffer, token: string) {
+    this.#url = url;
+    this.#ca = ca;
+    this.#authorization = `Bearer ${token}`;
+  }
+
+  /** Orders the payment again and again, until it is signed or undecided. */
+  async pay(payment: Payment): Promise<void> {
+    const deadline = performance.now() + LONGEST_SECONDS * 1000;
+    for (; ; this.repetitions += 1) {
+      const reply = await this.#try(payment).catch((error: NodeJS.ErrnoException) => {
+        assert.match(error.code ?? error.message, /^(ECONNREFUSED|ECONNRESET|EPIPE)$/);
+      });
+      if (reply?.status === 200 || reply?.code === 'UNDECIDED') return;
+      const said = `${payment.idempotencyKey}: ${JSON.stringify(payment.replies.at(-1))}`;
+      assert.ok(reply === undefined || reply.status === 503, said);
+      assert.ok(performance.now() < deadline, said);
+      await sleep(200);
+    }
+  }
+
+  async #try(payment: Payment): Promise<Reply> {
+    const order = { items: [{ message: messageOf(payment).toString('base64') }] };
+    let reply = await this.#ask(payment, '/v1/sign', order);
+    while (reply.status === 202) reply = await this.#ask(payment, `/v1/requests/${reply.request}?wait=30`);
+    return reply;
+  }
+
+  async #ask({ idempotencyKey, replies }: Payment, path: string, order?: object): Promise<Reply> {
+    const headers = {
+      authorization: this.#authorization,
+      ...(order && { 'idempotency-key': idempotencyKey }),
+    };
+    const reply = await new Promise<Reply>((resolve, reject) => {
+      request(this.#url + path, { method: order ? 'POST' : 'GET', headers, ca: this.#ca }, (response) =>
+        json(response).then((body) => resolve({ ...(body as object), status: response.statusCode! }), reject),
+      )
+        .on('error', reject)
+        .end(order && JSON.stringify(order));
+    });
+    replies.push(reply);
+    return reply;
+  }
+}
+
+/** Has the shop make all payments, and kills daemons in the middle of them. Returns the number of kills. */
+async function storm(
+  daemons: DaemonProcesses,
+  shop: Shop,
+  payments: readonly Payment[],
+  chance: Chance,
+): Promise<number> {
+  let [begun, allowed, kills] = [0, 0, 0];
+  const pay = async (): Promise<void> => {
+    // Otherwise the two parties that are left would sign all the rest while the third starts.
+    while (
+      await until(() => begun < allowed || begun === payments.length, 'the next kill', LONGEST_SECONDS)
+    ) {
+      if (begun === payments.length) return;
+      if (begun < allowed) await shop.pay(payments[begun++]!);
+    }
+  };
+  const kill = async (): Promise<void> => {
+    for (let turns: string[][] = []; allowed < payments.length; ) {
+      if (turns.length === 0) turns = chance.shuffle(VICTIMS);
+      const victims = turns.pop()!;
+      allowed = Math.min(payments.length, allowed + chance.between(BETWEEN_KILLS[0], BETWEEN_KILLS[1]));
+      const last = allowed - chance.between(0, AT_A_TIME);
+      await until(() => begun >= last, `${last} payments have begun`, LONGEST_SECONDS);
+      await sleep(chance.between(0, 80));
+      await Promise.all(victims.map((self) => daemons.kill(self)));
+      kills += victims.length;
+      await Promise.all(victims.map((self) => daemons.start(self)));
+      await daemons.linked();
+    }
+  };
+  await Promise.all([kill(), ...Array.from({ length: AT_A_TIME }, pay)]);
+  return kills;
+}
+
+const distinct = <T>(all: readonly T[]): T[] => [...new Set(all)];
+
+/** The records of one party about each payment, whatever the ids of its requests are. */
+function recordsOf(
+  records: readonly AuditRecord[],
+  payments: readonly Payment[],
+): Map<Payment, AuditRecord[]> {
+  const byHash = new Map(
+    payments.map((each) => [createHash('sha256').update(messageOf(each)).digest('hex'), each]),
+  );
+  const byId = new Map<string, Payment | undefined>();
+  const found = new Map(payments.map((each) => [each, [] as AuditRecord[]]));
+  for (const record of records) {
+    if (record.event === 'requested') byId.set(record.id, byHash.get(record.items?.[0]?.split(' ')[1] ?? ''));
+    const payment = 'id' in record ? byId.get(record.id) : undefined;
+    if (payment !== undefined) found.get(payment)!.push(record);
+  }
+  return found;
+}
+
+function sumAt(daemons: DaemonProcesses, self: PartyName): bigint {
+  const folder = daemons.stateOf(self);
+  if (!readdirSync(folder).includes(SPENDING_FILE)) return 0n;
+  const { entries } = spendingSchema.parse(JSON.parse(readFileSync(join(folder, SPENDING_FILE), 'utf8')));
+  return entries.reduce((sum, { amount }) => sum + parseEther(amount), 0n);
+}
+
+const makeFolder = clusterFolders();
+
+test(`${PAYMENTS} payments are signed once each, while daemons are killed`, async (context) => {
+  const policy = { threshold: 2, of: PARTIES };
+  const { cwd } = await makeFolder('once', PARTIES, { curve: 'secp256k1', multiplication: 'ot', policy });
+  const port = await freePort();
+  const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    approval: 'policy',
+    presignatures: self === 'alice' ? 4 : 0,
+    api: self === 'alice' ? { address: `127.0.0.1:${port}` } : undefined,
+  }));
+  await daemons.startAll();
+  const text = JSON.stringify({ ...policyFile(), rules: RULES });
+  for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text });
+  await daemons.request('alice', 'keygen', { name: 'treasury', kinds: ['ethereum'] });
+  const { ethereum: account } = await daemons.order('alice', 'public-key', {});
+  const client = await daemons.order('alice', 'add-client', {
+    name: 'shop',
+    keys: ['treasury'],
+    may: ['sign'],
+  });
+  const ca = readFileSync(join(cwd, 'certs', 'rootCA.pem'));
+  const shop = new Shop(`https://localhost:${port}`, ca, `${client.accessKeyId}.${client.secretAccessKey}`);
+  const payments = Array.from({ length: PAYMENTS }, (_, nonce) => paymentOf(nonce));
+
+  const kills = await storm(daemons, shop, payments, new Chance(context));
+  const { repetitions } = shop;
+  // The shop has lost its books, and orders everything once more.
+  for (const payment of payments) await shop.pay(payment);
+  await daemons.atRest();
+  await daemons.stopAll();
+
+  const logs = new Map(PARTIES.map((self) => [self, recordsOf(daemons.records(self), payments)]));
+  const undecided = payments.filter(({ replies }) => replies.at(-1)!.code === 'UNDECIDED');
+  for (const payment of payments) {
+    const { idempotencyKey, transaction, replies } = payment;
+    const records = [...logs.values()].flatMap((log) => log.get(payment)!);
+    const told = `${idempotencyKey}\n${[...replies, ...records].map((each) => JSON.stringify(each)).join('\n')}`;
+    const answered = replies.flatMap(({ signatures = [] }) => signatures);
+    const logged = records.flatMap((record) => (record.event === 'done' && record.signatures) || []);
+    const signatures = distinct([...answered.map(({ der }) => der), ...logged]);
+    const isUndecided = replies.some(({ code }) => code === 'UNDECIDED');
+    assert.equal(signatures.length, isUndecided ? 0 : 1, told);
+    for (const { r, s, recovery } of answered.slice(0, 1)) {
+      const signature = { r: `0x${r}`, s: `0x${s}`, v: 27 + recovery };
+      assert.equal(recoverAddress(transaction.unsignedHash, signature), account, told);
+    }
+    const signings = records.filter((record) => record.event === 'signing');
+    const ids = [...signings.map(({ id }) => id), ...replies.flatMap(({ request: id = [] }) => id)];
+    assert.equal(distinct(ids).length, 1, told);
+    for (const log of logs.values())
+      assert.ok(log.get(payment)!.filter(({ event }) => event === 'signing').length <= 1, told);
+  }
+  for (const [self, log] of logs) {
+    const counted = payments.filter((each) => log.get(each)!.some(({ event }) => event === 'signing'));
+    const sum = counted.reduce((all, { transaction }) => all + transaction.value, 0n);
+    assert.equal(sumAt(daemons, self), sum, `the sum of ${self}`);
+  }
+  const files = PARTIES.map((self) => join(daemons.stateOf(self), 'audit.log'));
+  const verified = await daemons.run('alice', 'audit', 'verify', ...files);
+  assert.equal(verified.status, 0, verified.stdout + verified.stderr);
+
+  count(context, 'payments signed once', PAYMENTS - undecided.length);
+  count(context, 'payments undecided', undecided.length);
+  count(context, 'payments repeated', repetitions);
+  count(context, 'daemons killed', kills);
+});
