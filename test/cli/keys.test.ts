@@ -150,6 +150,8 @@ test('keygen: all parties keep a share of one key, ready for use', async () => {
   assert.equal(statSync(stateOf('charlie')).mode & 0o777, 0o700);
   for (const file of readdirSync(stateOf('charlie')))
     assert.equal(statSync(join(stateOf('charlie'), file)).mode & 0o777, 0o600, file);
+  const { stdout } = await run('charlie', 'audit', 'show');
+  assert.match(stdout, new RegExp(` holders key=${key.keyId} origin=keygen .*holders=${PARTIES.join()} `));
 });
 
 test('keys: what is stored, for people and for programs; the public key as PEM', async () => {
