@@ -1,0 +1,90 @@
+/** A lasting signing ends with exactly one signature, at whichever frame a signer is killed. */
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import type { PartyName } from '#src/core/errors.js';
+import { assertAgreement } from '../../support/daemons/daemons.js';
+import {
+  nameOf,
+  type Payments,
+  PaymentsWithKey,
+  type Sent,
+  SHARE,
+} from '../../support/daemons/stored-shares.js';
+import { count, either } from '../../support/torture.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const KEYS = {
+  '2 of 2': new PaymentsWithKey(PARTIES.slice(0, 2), 2),
+  '2 of 3': new PaymentsWithKey(PARTIES, 2),
+  '3 of 3': new PaymentsWithKey(PARTIES, 3),
+};
+after(() => {
+  for (const each of Object.values(KEYS)) each[Symbol.dispose]();
+});
+
+/** The short form kills only where shares are stored. */
+const isStep = (sent: Sent): boolean =>
+  sent.frame.kind === 'round'
+    ? either(sent.frame.step === 'sign', true)
+    : either(['end'], ['request', 'answer', 'begin', 'hello', 'hello echo', 'end']).includes(nameOf(sent));
+
+const placeOf = (sent: Sent): string => `${nameOf(sent)} from ${sent.from} to ${sent.to}`;
+
+/** Pays once, with a kill of `victim` at the frame `place`. */
+async function payThroughKill(payments: Payments, receiver: string, victim: PartyName, place: string) {
+  const before = payments.sums();
+  payments.sent = [];
+  const killed = payments.killAt(victim, (sent) => placeOf(sent) === place);
+  const payment = await payments.pay(receiver);
+  await killed;
+  await payments.start(victim, payment);
+  const end = await payments.end(payment);
+  assert.equal(end.state, 'done', 'error' in end ? end.error.message : '');
+  await payments.rest();
+  const { quorum, receivers } = payment.content;
+  const have = payments.assertOneSignature(payment);
+  // Where the initiator has the signature, it does not wait for the other receivers.
+  const mayLack = receiver === 'all' && victim !== 'alice';
+  assert.deepEqual(mayLack ? have.slice(0, 1) : have, mayLack ? ['alice'] : receivers);
+  for (const [i, self] of payments.daemons.homes.parties.entries()) {
+    const isSigner = quorum.includes(self);
+    assert.equal(payments.logs(payment)[i], isSigner ? 'signing done' : '');
+    assert.equal(payments.sums()[i]! - before[i]!, isSigner ? 1 : 0);
+    assert.ok(payments.sharesOf(self).size <= 1);
+  }
+  for (const sent of payments.sent) if (nameOf(sent) === SHARE) assert.ok(receivers.includes(sent.to));
+}
+
+const CASES = either<readonly (readonly [keyof typeof KEYS, string])[]>(
+  [
+    ['2 of 3', 'alice'],
+    ['2 of 2', 'bob'],
+    ['2 of 2', 'all'],
+  ],
+  (['2 of 2', '2 of 3', '3 of 3'] as const).flatMap((key) =>
+    ['alice', 'bob', 'all'].map((receiver) => [key, receiver] as const),
+  ),
+);
+
+for (const [key, receiver] of CASES)
+  test(`${key}, for ${receiver}: one signature, one share of each signer, counted once`, async (context) => {
+    using payments = await KEYS[key].make();
+    // The first payment makes the set-up.
+    await payments.end(await payments.pay(receiver));
+    await payments.rest();
+    payments.sent = [];
+    const payment = await payments.pay(receiver);
+    await payments.end(payment);
+    await payments.rest();
+    const places = new Set(payments.sent.filter(isStep).map(placeOf));
+    assert.ok(places.size >= 5);
+    const { quorum } = payment.content;
+    for (const victim of quorum)
+      for (const place of places)
+        await payThroughKill(payments, receiver, victim, place).catch((cause: unknown) => {
+          throw new Error(`${victim} was killed at ${place}: ${cause}`, { cause });
+        });
+    await assertAgreement(payments.daemons);
+    count(context, 'kills during lasting signings', quorum.length * places.size);
+  });

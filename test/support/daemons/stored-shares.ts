@@ -1,0 +1,248 @@
+/** Lasting payments among daemons in memory, which a test can kill at any frame. */
+import assert from 'node:assert/strict';
+import { setImmediate as turn } from 'node:timers/promises';
+import { hexToBytes, keccak256, parseEther, serializeTransaction } from 'viem';
+import { z } from 'zod';
+import { Spending } from '#src/approvals/spending.js';
+import { toHex } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import type { PartyName } from '#src/core/errors.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { isSignature } from '#src/crypto/curve/ecdsa.js';
+import type { RequestEnd } from '#src/daemon/requests/own-request.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { newNonce } from '#src/party/operations/fields.js';
+import type { SignRequest } from '#src/party/operations/sign.js';
+import type { Sharing } from '#src/protocol/key-share.js';
+import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
+import type { AuditRecord } from '#src/storage/audit/record.js';
+import { folderOnDisk } from '#src/storage/files/folder.js';
+import { PAYEE } from '../approvals/approvals.js';
+import { policyWith } from '../approvals/people.js';
+import { valuesOf } from '../protocol/memory-network.js';
+import { Homes } from '../storage/stores.js';
+import { until } from '../until.js';
+import { TestClock } from './clock.js';
+import { Daemons, nobody, signContent } from './daemons.js';
+
+const RULE = { name: 'small', operation: 'sign', chain: 1, asset: 'ETH', perDay: '9999', approvals: 0 };
+const TRANSACTION = { type: 'eip1559', chainId: 1, to: PAYEE, gas: 21_000n, maxFeePerGas: 1n } as const;
+
+export const REQUEST_MILLIS = 3_600_000;
+
+/** Pauses pass in a moment. Waits for absent parties and expiries pass only when the test says so. */
+class HastyClock extends TestClock {
+  override now(): Date {
+    return new Date(Date.now() + this.millis());
+  }
+
+  override after(millis: number, act: () => void): Disposable {
+    return millis > 5_000 ? super.after(millis, act) : systemClock.after(millis / 100, act);
+  }
+}
+
+export interface Sent {
+  readonly from: PartyName;
+  readonly to: PartyName;
+  readonly frame: Frame;
+}
+
+/** The round of a frame, or the subject of a control message. */
+export const nameOf = ({ frame }: Sent): string =>
+  frame.kind === 'round' ? frame.round : frame.kind === 'control' ? frame.subject : frame.kind;
+
+/** Chooses the frames of `from` of that name. */
+export const sends =
+  (from: PartyName, name: string) =>
+  (sent: Sent): boolean =>
+    sent.from === from && nameOf(sent) === name;
+
+export const SHARE = 'partial signature';
+
+/** One ether that alice pays. */
+export interface Payment {
+  readonly id: string;
+  readonly content: SignRequest;
+  /** What alice's daemons have told their caller. */
+  readonly ends: RequestEnd[];
+}
+
+export class Payments implements Disposable {
+  readonly daemons: Daemons;
+  readonly sharing: Sharing;
+  readonly clock = new HastyClock();
+  /** The frames that have left their senders. */
+  sent: Sent[] = [];
+  /** Gives what arrives in the place of a frame, or `undefined` for the frame itself. */
+  trap: (sent: Sent) => readonly Uint8Array[] | undefined = () => undefined;
+  readonly #threshold: number;
+
+  constructor(homes: Homes, sharing: Sharing, threshold: number) {
+    this.sharing = sharing;
+    this.#threshold = threshold;
+    this.daemons = new Daemons(homes, (from, to, bytes) => {
+      const sent = { from, to, frame: decodeFrame(bytes) };
+      const arrives = this.trap(sent);
+      if (arrives?.length !== 0) this.sent.push(sent);
+      return arrives;
+    });
+  }
+
+  /** Starts the daemon of `self`. That of alice takes up those of `payments` that its log has open. */
+  async start(self: PartyName, ...payments: readonly Payment[]): Promise<void> {
+    await turn();
+    const settings = { clock: this.clock, requestTimeoutMillis: REQUEST_MILLIS, policy: policyWith(RULE) };
+    const { audit } = await this.daemons.start(self, settings);
+    await turn();
+    for (const payment of self === 'alice' ? payments : [])
+      if (audit.unfinished().has(payment.id)) await this.#ask(payment, { isResumed: true });
+  }
+
+  /** A payment that the first parties are proposed for. */
+  payment(receiver = 'alice'): Payment {
+    const quorum = this.daemons.homes.parties.slice(0, this.#threshold);
+    const message = hexToBytes(serializeTransaction({ ...TRANSACTION, value: parseEther('1') }));
+    const content = signContent(this.sharing, {
+      nonce: newNonce({ clock: this.clock, random: this.daemons.at('alice').context.random }),
+      items: [{ kind: 'ethereum', path: [], message }],
+      ...{ quorum, receiver, receivers: receiver === 'all' ? quorum : [receiver] },
+    });
+    return { id: describeRequest('alice', content).id, content, ends: [] };
+  }
+
+  async pay(receiver?: string, lasts = true): Promise<Payment> {
+    const payment = this.payment(receiver);
+    await this.#ask(payment, { lasts });
+    return payment;
+  }
+
+  /** Kills `victim` at the next frame that `isIt`. A frame of the victim does not leave, and one to the victim does not arrive. */
+  killAt(victim: PartyName, isIt: (sent: Sent) => boolean): Promise<void> {
+    return new Promise((resolve) => {
+      this.trap = (sent) => {
+        if (!isIt(sent)) return undefined;
+        this.trap = () => undefined;
+        this.daemons.kill(victim);
+        resolve();
+        return sent.from === victim ? [] : undefined;
+      };
+    });
+  }
+
+  /** Waits until alice has told an end of the payment. */
+  end({ ends }: Payment): Promise<RequestEnd> {
+    return until(() => ends.at(-1), 'the end of the payment');
+  }
+
+  /** Waits until no request is open at these parties, and no share is stored. */
+  async rest(parties = this.daemons.homes.parties): Promise<void> {
+    for (const self of parties) {
+      const { audit, faults } = this.daemons.at(self);
+      await until(() => faults.length > 0 || audit.unfinished().size === 0, `no open request at ${self}`);
+      assert.deepEqual(faults, []);
+      await until(() => this.shelfAt(self).keys().length === 0, `no stored share at ${self}`);
+    }
+  }
+
+  shelfAt(self: PartyName) {
+    return this.daemons.at(self).journal.shelf('shares of signatures', z.any());
+  }
+
+  recordsAt(self: PartyName, { id }: Payment): AuditRecord[] {
+    return this.daemons.linesOf(self).flatMap((line) => (line.includes(id) ? [JSON.parse(line)] : []));
+  }
+
+  /** For each party: `signing` as often as its log has it, and the last record. */
+  logs(payment: Payment): string[] {
+    return this.daemons.homes.parties.map((self) =>
+      this.recordsAt(self, payment)
+        .filter(({ event }, i, all) => event === 'signing' || i === all.length - 1)
+        .map(({ event }) => event)
+        .join(' '),
+    );
+  }
+
+  /** The sum of each party, as its disk has it. */
+  sums(): number[] {
+    return this.daemons.homes.parties.map((self) => {
+      const { policy } = this.daemons.at(self).context.policyApprovals.file;
+      const spending = new Spending(folderOnDisk(this.daemons.homes.folderOf(self)));
+      return Number(spending.spent(policy!, RULE.name, this.clock.now()));
+    });
+  }
+
+  /** The different shares that have left `self`. */
+  sharesOf(self: PartyName): Set<string> {
+    const frames = this.sent.filter(sends(self, SHARE)).map(({ frame }) => frame);
+    return new Set(frames.flatMap((frame) => (frame.kind === 'round' ? [toHex(frame.direct!)] : [])));
+  }
+
+  /** Checks that the caller and the logs know one signature, which is valid. Returns the parties whose logs have it. */
+  assertOneSignature(payment: Payment): PartyName[] {
+    const { content, ends } = payment;
+    const logged = this.daemons.homes.parties.flatMap((self) =>
+      this.recordsAt(self, payment)
+        .flatMap((record) => (record.event === 'done' ? (record.signatures ?? []) : []))
+        .map((signature) => ({ self, signature })),
+    );
+    const told = ends.flatMap((end) => (end.state === 'done' ? (end.outcome.signatures ?? []) : []));
+    const all = new Set([...logged.map(({ signature }) => signature), ...told.map(({ der }) => toHex(der))]);
+    assert.equal(all.size, 1);
+    const { curve, publicKey } = this.sharing;
+    const digest = keccak256(content.items[0]!.message, 'bytes');
+    assert.ok(isSignature(curve, publicKey, digest, Buffer.from([...all][0]!, 'hex')));
+    return logged.map(({ self }) => self);
+  }
+
+  [Symbol.dispose](): void {
+    this.daemons.dispose();
+  }
+
+  async #ask({ content, ends }: Payment, how: { lasts?: boolean; isResumed?: boolean }): Promise<void> {
+    const { daemon, end } = this.daemons.at('alice');
+    const request = await daemon.read(content);
+    const caller = {
+      ...nobody(),
+      ...how,
+      ends: (each: RequestEnd) => void (end.signal.aborted || ends.push(each)),
+    };
+    daemon.run(daemon.open(request, caller)).catch(() => {});
+  }
+}
+
+/** Makes sets of running daemons, each with copies of the shares of one key. Any `threshold` of `parties` can sign. */
+export class PaymentsWithKey implements Disposable {
+  readonly #homes: Homes;
+  readonly #threshold: number;
+  #generated: Promise<Sharing> | undefined;
+
+  constructor(parties: readonly PartyName[], threshold: number) {
+    const policy = parsePolicy({ threshold, of: [...parties] }, parties);
+    this.#homes = new Homes(parties, { curve: curveByName('secp256k1'), policy, by: 'ot' });
+    this.#threshold = threshold;
+  }
+
+  async make(): Promise<Payments> {
+    this.#generated ??= this.#generate();
+    const sharing = await this.#generated;
+    const payments = new Payments(this.#homes.copy(), sharing, this.#threshold);
+    for (const self of this.#homes.parties) await payments.start(self);
+    return payments;
+  }
+
+  [Symbol.dispose](): void {
+    this.#homes.dispose();
+  }
+
+  async #generate(): Promise<Sharing> {
+    const sharing = valuesOf(
+      await this.#homes.command(({ keys, work }) => keys.generate(work, 'keygen')),
+    )[0]!;
+    for (const self of this.#homes.parties) {
+      using store = await this.#homes.open(self);
+      store.changeTerms(sharing.keyId, { ...store.key(sharing.keyId)!.terms, kinds: ['ethereum'] });
+    }
+    return sharing;
+  }
+}
