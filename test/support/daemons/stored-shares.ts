@@ -27,6 +27,7 @@ import { TestClock } from './clock.js';
 import { Daemons, nobody, signContent } from './daemons.js';
 
 const RULE = { name: 'small', operation: 'sign', chain: 1, asset: 'ETH', perDay: '9999', approvals: 0 };
+const REFRESH = { name: 'refresh', operation: 'refresh', approvals: 0 };
 const TRANSACTION = { type: 'eip1559', chainId: 1, to: PAYEE, gas: 21_000n, maxFeePerGas: 1n } as const;
 
 export const REQUEST_MILLIS = 3_600_000;
@@ -34,7 +35,11 @@ export const REQUEST_MILLIS = 3_600_000;
 /** Pauses pass in a moment. Waits for absent parties and expiries pass only when the test says so. */
 class HastyClock extends TestClock {
   override now(): Date {
-    return new Date(Date.now() + this.millis());
+    return new Date(Date.now() + super.millis());
+  }
+
+  override millis(): number {
+    return systemClock.millis() + super.millis();
   }
 
   override after(millis: number, act: () => void): Disposable {
@@ -92,7 +97,11 @@ export class Payments implements Disposable {
   /** Starts the daemon of `self`. That of alice takes up those of `payments` that its log has open. */
   async start(self: PartyName, ...payments: readonly Payment[]): Promise<void> {
     await turn();
-    const settings = { clock: this.clock, requestTimeoutMillis: REQUEST_MILLIS, policy: policyWith(RULE) };
+    const settings = {
+      clock: this.clock,
+      requestTimeoutMillis: REQUEST_MILLIS,
+      policy: policyWith(RULE, REFRESH),
+    };
     const { audit } = await this.daemons.start(self, settings);
     await turn();
     for (const payment of self === 'alice' ? payments : [])
@@ -118,16 +127,15 @@ export class Payments implements Disposable {
   }
 
   /** Kills `victim` at the next frame that `isIt`. A frame of the victim does not leave, and one to the victim does not arrive. */
-  killAt(victim: PartyName, isIt: (sent: Sent) => boolean): Promise<void> {
-    return new Promise((resolve) => {
-      this.trap = (sent) => {
-        if (!isIt(sent)) return undefined;
-        this.trap = () => undefined;
-        this.daemons.kill(victim);
-        resolve();
-        return sent.from === victim ? [] : undefined;
-      };
-    });
+  killAt(victim: PartyName, isIt: (sent: Sent) => boolean): Promise<boolean> {
+    let isKilled = false;
+    this.trap = (sent) => {
+      if (isKilled || !isIt(sent)) return undefined;
+      isKilled = true;
+      this.daemons.kill(victim);
+      return sent.from === victim ? [] : undefined;
+    };
+    return until(() => isKilled, `the moment to kill ${victim}`);
   }
 
   /** Waits until alice has told an end of the payment. */

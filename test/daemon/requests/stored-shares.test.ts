@@ -1,0 +1,359 @@
+/** What becomes of the stored shares of a lasting signing when its attempt cannot simply be finished. */
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { copyFileSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { NOTHING_COUNTED } from '#src/approvals/spending.js';
+import { fromHex } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import type { ControlBody } from '#src/daemon/control-messages.js';
+import { ABSENT_MILLIS } from '#src/daemon/requests/chooser.js';
+import { cancelled } from '#src/daemon/requests/request-errors.js';
+import { printId } from '#src/protocol/key-share.js';
+import { decisionAt } from '../../support/approvals/people.js';
+import { assertAgreement, nobody, refreshContent } from '../../support/daemons/daemons.js';
+import {
+  nameOf,
+  type Payment,
+  type Payments,
+  PaymentsWithKey,
+  REQUEST_MILLIS,
+  SHARE,
+  sends,
+} from '../../support/daemons/stored-shares.js';
+import { garbled } from '../../support/protocol/memory-network.js';
+import { copyFolder } from '../../support/storage/copy-folder.js';
+import { until } from '../../support/until.js';
+
+const key = new PaymentsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => key[Symbol.dispose]());
+
+/** Pays, and kills `victim` when the share of `from` is to leave. That party has recorded its signing by then. */
+async function cutOff(payments: Payments, victim: PartyName, from: PartyName, receiver?: string) {
+  const killed = payments.killAt(victim, sends(from, SHARE));
+  const payment = await payments.pay(receiver);
+  await killed;
+  return payment;
+}
+
+/** Waits until alice has seen the attempt fail. */
+const waitsToFinish = ({ daemons }: Payments, { id }: Payment) =>
+  until(() => daemons.at('alice').daemon.initiator.find(id)?.cutOff, 'alice waits to finish the attempt');
+
+async function assertFails(payments: Payments, payment: Payment, state: string, message: RegExp) {
+  const end = await payments.end(payment);
+  assert.equal(end.state, state);
+  assert.ok('error' in end);
+  assert.match(end.error.message, message);
+  assert.equal(end.error.code === 'UNDECIDED', state === 'undecided');
+}
+
+/** Copies the folder of `self`. The result puts those files back whose names begin with `prefix`. */
+function imageOf({ daemons: { homes } }: Payments, self: PartyName): (prefix?: string) => void {
+  const [folder, image] = [homes.folderOf(self), homes.folderOf(`image of ${self}`)];
+  copyFolder(folder, image);
+  return (prefix = '') => {
+    const names = (path: string): string[] =>
+      readdirSync(path, { withFileTypes: true }).flatMap((entry) =>
+        entry.isFile() && entry.name.startsWith(prefix) && !entry.name.includes('lock') ? [entry.name] : [],
+      );
+    for (const name of names(folder)) rmSync(join(folder, name));
+    for (const name of names(image)) copyFileSync(join(image, name), join(folder, name));
+  };
+}
+
+/** alice begins an attempt by hand. Returns why bob takes no part. */
+async function refusalOf(payments: Payments, { id }: Payment, more: Partial<ControlBody<'begin'>>) {
+  payments.sent = [];
+  const requests = [{ id: fromHex(id)!, attempt: Date.now() }];
+  const begin = { requests, parties: ['alice', 'bob'], exclusive: false, presignatures: [], ...more };
+  payments.daemons.at('alice').context.post('bob', 'begin', begin);
+  const sent = await until(() => payments.sent.find(({ from }) => from === 'bob'), 'an answer of bob');
+  assert.notEqual(nameOf(sent), 'hello');
+  const { frame } = await until(() => payments.sent.find(sends('bob', 'failed')), 'the refusal of bob');
+  return frame.kind === 'control' ? Buffer.from(frame.body).toString() : '';
+}
+
+test('a share is on the disk before `ready` leaves, and only that of a lasting request', async () => {
+  using payments = await key.make();
+  const stored: number[] = [];
+  payments.trap = (sent) =>
+    void (nameOf(sent) === 'ready' && stored.push(payments.shelfAt(sent.from).keys().length));
+  await payments.end(await payments.pay('alice', false));
+  assert.deepEqual(stored, [0, 0]);
+  for (const self of ['alice', 'bob']) {
+    const killed = payments.killAt(self, sends(self, 'ready'));
+    const payment = await payments.pay();
+    await killed;
+    await payments.start(self);
+    assert.ok(payments.shelfAt(self).has(payment.id), self);
+    if (self === 'alice')
+      payments.daemons
+        .at(self)
+        .daemon.initiator.answers.giveUp(payment.id, { error: cancelled(), state: 'cancelled' });
+    await payments.rest();
+  }
+});
+
+test('another quorum signs when a signer stays away with its share', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'bob', 'bob');
+  await waitsToFinish(payments, payment);
+  payments.clock.pass(ABSENT_MILLIS);
+  assert.equal((await payments.end(payment)).state, 'done');
+  await payments.start('bob');
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['signing done', 'signing undecided', 'signing done']);
+  assert.deepEqual(payments.sums(), [1, 1, 1]);
+  payments.assertOneSignature(payment);
+  await assertAgreement(payments.daemons);
+});
+
+test('a signer that is back before another attempt has stored a share finishes its own', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'bob', 'bob');
+  await waitsToFinish(payments, payment);
+  payments.trap = (sent) => (sends('charlie', 'answer')(sent) ? [] : undefined);
+  payments.clock.pass(ABSENT_MILLIS);
+  await until(() => payments.recordsAt('charlie', payment).length > 0, 'charlie is asked');
+  await payments.start('bob');
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', 'done']);
+});
+
+test('a restarted initiator knows the attempt that it has given up', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'bob', 'bob');
+  await waitsToFinish(payments, payment);
+  const killed = payments.killAt('alice', sends('charlie', SHARE));
+  payments.clock.pass(ABSENT_MILLIS);
+  await killed;
+  await payments.start('bob');
+  await payments.start('alice', payment);
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['signing done', 'signing undecided', 'signing done']);
+  assert.equal(payments.sharesOf('charlie').size, 1);
+});
+
+test('an initiator whose share has left asks no other quorum, and is undecided at the expiry', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'bob', 'alice', 'bob');
+  await waitsToFinish(payments, payment);
+  payments.clock.pass(ABSENT_MILLIS);
+  const { initiator } = payments.daemons.at('alice').daemon;
+  assert.equal(initiator.find(payment.id)?.state, 'running');
+  assert.throws(() => initiator.cancel(payment.id), /too late/);
+  payments.clock.pass(REQUEST_MILLIS);
+  await assertFails(payments, payment, 'undecided', /could not be finished: .* no connection to bob/);
+  await payments.start('bob');
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['signing undecided', 'failed', '']);
+  assert.deepEqual(payments.sums(), [1, 0, 0]);
+});
+
+test('an initiator that receives for all keeps to the signers of its share', async () => {
+  using payments = await key.make();
+  const killed = payments.killAt('bob', sends('bob', SHARE));
+  const payment = await payments.pay('all');
+  await killed;
+  await until(() => payments.logs(payment)[0] === 'signing', 'alice has given her share');
+  await waitsToFinish(payments, payment);
+  payments.clock.pass(ABSENT_MILLIS);
+  await payments.start('bob');
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
+});
+
+test('the only receiver can cancel until the other shares have come, and then counts nothing', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'bob', 'bob');
+  await waitsToFinish(payments, payment);
+  payments.daemons.at('alice').daemon.initiator.cancel(payment.id);
+  await assertFails(payments, payment, 'cancelled', /cancelled/);
+  await payments.start('bob');
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['failed', 'signing undecided', '']);
+  assert.deepEqual(payments.sums(), [0, 1, 0]);
+});
+
+test('a signer makes no second share', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'alice', 'bob');
+  await payments.start('alice');
+  assert.match(await refusalOf(payments, payment, {}), /too late/);
+  assert.deepEqual(payments.logs(payment).slice(1), ['signing', '']);
+});
+
+test('a stored share fits only the quorum, the receivers and the digests of its attempt', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'alice', 'bob');
+  await payments.start('alice');
+  const shelf = payments.shelfAt('bob');
+  const entry = shelf.get(payment.id);
+  const items = [{ ...entry.items[0], digest: new Uint8Array(32) }];
+  for (const [changed, why] of [
+    [{ quorum: ['bob', 'charlie'] }, /another quorum or other receivers/],
+    [{ receivers: ['bob'] }, /another quorum or other receivers/],
+    [{ items }, /other digests/],
+    // As in a journal that is older than the audit log.
+    [{ isGiven: false }, /no stored share/],
+  ] as const) {
+    shelf.put(payment.id, { ...entry, ...changed });
+    assert.match(await refusalOf(payments, payment, { again: true }), why);
+  }
+});
+
+test('signers whose stored shares are of different nonce points give none', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'alice', 'alice', 'bob');
+  const shelf = payments.shelfAt('bob');
+  const entry = shelf.get(payment.id);
+  shelf.put(payment.id, {
+    ...entry,
+    items: [{ ...entry.items[0], R: payments.sharing.publicKey.toBytes() }],
+  });
+  await payments.start('alice', payment);
+  await assertFails(payments, payment, 'undecided', /nonce point 1/);
+  assert.equal(payments.sharesOf('alice').size, 0);
+});
+
+for (const stop of ['rejection', 'freeze'])
+  test(`a share is not sent again after a ${stop}`, async () => {
+    using payments = await key.make();
+    const payment = await cutOff(payments, 'alice', 'bob');
+    const bob = payments.daemons.at('bob');
+    const act = (): void => {
+      if (stop === 'freeze') bob.context.keys.freezer.freeze(printId(payments.sharing.keyId), new Date());
+      else
+        bob.context.policyApprovals.add(
+          payment.id,
+          decisionAt(bob, 'ann', payment.id, { decision: 'rejected' }),
+        );
+    };
+    payments.sent = [];
+    // The session has begun by then.
+    payments.trap = (sent) => void (sends('alice', 'ready')(sent) && sent.to === 'bob' && act());
+    await payments.start('alice', payment);
+    await payments.rest();
+    assert.equal(payments.sharesOf('bob').size, 0);
+    assert.equal(payments.logs(payment)[1], 'signing undecided');
+  });
+
+test('stored shares outlast a refresh', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'alice', 'bob');
+  await payments.start('alice');
+  await payments.daemons.at('alice').daemon.ask(refreshContent(payments.sharing), nobody());
+  payments.daemons.kill('alice');
+  await payments.start('alice', payment);
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
+  payments.assertOneSignature(payment);
+  await assertAgreement(payments.daemons);
+});
+
+test('an image of the initiator from before its share is undecided, and asks nobody to sign', async () => {
+  using payments = await key.make();
+  let killed = payments.killAt('alice', sends('alice', 'request'));
+  const payment = await payments.pay();
+  await killed;
+  const restore = imageOf(payments, 'alice');
+  killed = payments.killAt('alice', sends('alice', 'end'));
+  await payments.start('alice', payment);
+  await killed;
+  restore();
+  payment.ends.length = 0;
+  await payments.start('alice', payment);
+  await assertFails(payments, payment, 'undecided', /bob says that the request may be signed already/);
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['undecided', 'signing undecided', '']);
+});
+
+test('an image of the initiator with its share gets the same signature again', async () => {
+  using payments = await key.make();
+  const payment = await cutOff(payments, 'alice', 'bob');
+  const restore = imageOf(payments, 'alice');
+  const killed = payments.killAt('alice', sends('alice', 'end'));
+  await payments.start('alice', payment);
+  await killed;
+  restore();
+  await payments.start('alice', payment);
+  await payments.rest();
+  assert.equal(payment.ends.length, 2);
+  payments.assertOneSignature(payment);
+  assert.equal(payments.sharesOf('bob').size, 1);
+});
+
+test('a signer that has lost its journal makes no second share, and another one signs', async () => {
+  using payments = await key.make();
+  const restore = imageOf(payments, 'bob');
+  const payment = await cutOff(payments, 'bob', 'bob');
+  restore('journal-');
+  await payments.start('bob');
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['signing done', 'signing undecided', 'signing done']);
+});
+
+test('a receiver that comes back from an old image leaves the initiator undecided', async () => {
+  using payments = await key.make();
+  await payments.end(await payments.pay());
+  await payments.rest();
+  const restore = imageOf(payments, 'bob');
+  const payment = await cutOff(payments, 'bob', 'alice', 'bob');
+  restore();
+  await payments.start('bob');
+  await assertFails(payments, payment, 'undecided', /bob has no stored share/);
+  assert.equal(payments.sharesOf('alice').size, 1);
+});
+
+test('a wrong share fails the request, which does not count at the only receiver', async () => {
+  using payments = await key.make();
+  payments.trap = (sent) =>
+    sends('bob', SHARE)(sent) && sent.frame.kind === 'round' ? [garbled(sent.frame)] : undefined;
+  const payment = await payments.pay();
+  await assertFails(payments, payment, 'failed', /does not verify/);
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['signing failed', 'signing undecided', '']);
+  assert.deepEqual(payments.sums(), [0, 1, 0]);
+});
+
+for (const victim of ['alice', 'bob'])
+  test(`a request counts once when ${victim} is killed between its sum and its record`, async () => {
+    using payments = await key.make();
+    const { policyApprovals } = payments.daemons.at(victim).context;
+    const confirm = policyApprovals.confirm.bind(policyApprovals);
+    const killed = new Promise<void>((resolve) => {
+      policyApprovals.confirm = (requests, isSigning) => {
+        const counted = confirm(requests, isSigning);
+        if (!isSigning) return counted;
+        payments.daemons.kill(victim);
+        resolve();
+        return NOTHING_COUNTED;
+      };
+    });
+    const payment = await payments.pay();
+    await killed;
+    await payments.start(victim, payment);
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
+    assert.deepEqual(payments.sums(), [1, 1, 0]);
+  });
+
+test('of a session with both kinds of requests, the lasting one is finished and stays counted', async () => {
+  using payments = await key.make();
+  await payments.end(await payments.pay());
+  await payments.rest();
+  const killed = payments.killAt('bob', (sent) => {
+    if (nameOf(sent) === 'begin') payments.daemons.at('alice').daemon.initiator.keep(kept.id);
+    return sends('bob', SHARE)(sent);
+  });
+  const [other, kept] = await Promise.all([payments.pay('alice', false), payments.pay('alice', false)]);
+  await killed;
+  await payments.start('bob');
+  await payments.rest();
+  assert.deepEqual(payments.logs(kept), ['signing done', 'signing done', '']);
+  assert.deepEqual(payments.logs(other), ['signing failed', 'signing undecided', '']);
+  assert.deepEqual(payments.sums(), [2, 3, 0]);
+  payments.assertOneSignature(kept);
+});

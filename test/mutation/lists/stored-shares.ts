@@ -1,0 +1,112 @@
+/** Stored shares of the signatures of lasting requests. */
+import type { Mutant } from '../mutant.js';
+
+const test = 'daemon/requests/stored-shares';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: '`ready` leaves before the share is on the disk',
+    file: 'daemon/requests/attempt-shares',
+    edits: [['this.#context.synced().then(', 'Promise.resolve().then(']],
+    test,
+    named: 'on the disk before',
+  },
+  {
+    name: 'a signer begins another attempt after it has given its share',
+    file: 'daemon/requests/peer-attempts',
+    edits: [['if (given.length > 0)', 'if (false)']],
+    test,
+    named: 'a signer makes no second share',
+  },
+  {
+    name: 'a stored share goes to another quorum',
+    file: 'party/operations/sign',
+    edits: [['listOf(stored.quorum) !== listOf(quorum) ||', '']],
+    test,
+    named: 'a stored share fits only',
+  },
+  {
+    name: 'a stored share goes to other receivers',
+    file: 'party/operations/sign',
+    edits: [['|| listOf(stored.receivers) !== listOf(receivers)', '']],
+    test,
+    named: 'a stored share fits only',
+  },
+  {
+    name: 'a stored share is sent for other digests',
+    file: 'party/operations/sign',
+    edits: [['!== stored.digests.map(toHex).join()', '=== undefined']],
+    test,
+    named: 'a stored share fits only',
+  },
+  {
+    name: 'an older journal gives another share than the log names',
+    file: 'daemon/requests/stored-shares',
+    edits: [['entry?.isGiven || !this.#hasBegun(id)', 'true']],
+    test,
+    named: 'a stored share fits only',
+  },
+  {
+    name: 'signers need not agree on the nonce points of stored shares',
+    file: 'protocol/sign',
+    edits: [['[`nonce point ${b + 1}`, toHex(item.share.R.toBytes())],', '']],
+    test,
+    named: 'of different nonce points',
+  },
+  {
+    name: 'a share is sent again after a rejection',
+    file: 'daemon/requests/run-operation',
+    edits: [['policyApprovals.checkNotStopped(approved);', ';']],
+    test,
+    named: 'a share is not sent again',
+  },
+  {
+    name: 'an initiator whose share has left asks another quorum',
+    file: 'daemon/requests/chooser',
+    edits: [['return isReleased ? undefined', 'return false ? undefined']],
+    test,
+    named: 'asks no other quorum',
+  },
+  {
+    name: 'a request fails after its share has left',
+    file: 'daemon/requests/initiator',
+    edits: [['unfinished(thrown)', 'thrown']],
+    test,
+    named: 'asks no other quorum',
+  },
+  {
+    name: 'an old image goes on although a peer has given a share',
+    file: 'daemon/requests/cut-off-attempts',
+    edits: [['own.caller.isResumed && !shares.isGivenUp(id, name)', 'false']],
+    test,
+    named: 'an image of the initiator from before',
+  },
+  {
+    name: 'a signer takes the signature of another quorum for its own',
+    file: 'daemon/requests/stored-shares',
+    edits: [['&& signers?.join() === entry?.quorum.join()', '']],
+    test,
+    named: 'another quorum signs when',
+  },
+  {
+    name: 'a share that can be sent again is not counted',
+    file: 'daemon/requests/run-operation',
+    edits: [['(each) => kept.isGiven(each)', '']],
+    test,
+    named: 'both kinds of requests',
+  },
+  {
+    name: 'a request that a kill has cut off counts twice',
+    file: 'daemon/approvals/policy-approvals',
+    edits: [['?.hasBegun === false', '=== null']],
+    test,
+    named: 'between its sum and its record',
+  },
+  {
+    name: 'stored shares are never erased',
+    file: 'daemon/assemble',
+    edits: [['shares.recorded(event);', '']],
+    test,
+    named: 'a wrong share fails',
+  },
+];
