@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { bigintToBytes, bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
 import { bytesField } from '../../core/codec.js';
 import { MAX_DURATION_MILLIS } from '../../core/duration.js';
 import { asMpcError, invariant, type MpcError, type PartyName } from '../../core/errors.js';
@@ -13,9 +14,9 @@ import { CURVE_NAMES } from '../../crypto/curve/parameters.js';
 import type { StoredSigning } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
-import type { Shelf } from '../../storage/journal/journal.js';
-import type { DaemonContext } from '../context.js';
+import type { Journal, Shelf } from '../../storage/journal/journal.js';
 import type { ControlBody } from '../control-messages.js';
+import type { Recording } from '../recorder.js';
 import { failureRecord } from './validate-request.js';
 
 const scalar = bytesField(SCALAR_BYTES);
@@ -60,7 +61,11 @@ export interface StoredAttempt {
   readonly isGiven: boolean;
 }
 
-type Context = Pick<DaemonContext, 'self' | 'journal' | 'audit' | 'synced' | 'clock'>;
+interface Context extends Pick<Recording, 'audit' | 'synced'> {
+  readonly self: PartyName;
+  readonly journal: Pick<Journal, 'shelf'>;
+  readonly clock: Clock;
+}
 
 export class StoredShares {
   readonly #context: Context;
