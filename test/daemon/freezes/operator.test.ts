@@ -119,6 +119,12 @@ test("a client's order that is repeated after the lifting is signed, and no clie
   const pay = async () =>
     (await session.ask('sign', { items: [{ message: 'aGk=' }], quorum: ['alice', 'bob'] })).outcome;
   freeze(bob);
+  // A greeting has the rules judge anew, too.
+  await until(
+    () => ['bob', 'charlie'].every((peer) => alice.daemon.exchange.greetingOf(peer)),
+    'the greetings',
+  );
+  await until(() => shownAt(alice), 'the freeze at alice');
   await assert.rejects(pay(), { code: 'REJECTED', message: FROZEN_AT_BOB });
   freeze(bob, false);
   await until(() => shownAt(alice) === undefined, 'the lifting at alice');
