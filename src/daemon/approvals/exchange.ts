@@ -172,7 +172,8 @@ export class ApprovalExchange {
     this.#greetings.set(peer, { version, policy, console: told.console ?? undefined, suspended });
     this.#follow(peer);
     await this.#inTurn(peer, () => {
-      if (isNews) this.#tellRejections(peer);
+      // The peer may not have been able to check a rejection by the file that it had.
+      if (isNews) this.rejections.sendAgain(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#bringTogether(peer, policy, isNews);
     });
   }
@@ -211,17 +212,6 @@ export class ApprovalExchange {
       console: origin ?? null,
       suspended: [...people.suspendedHere],
     });
-  }
-
-  /**
-   * `peer` may have asked another quorum, because it has missed the rejection of a person, or could not check it by the file that
-   * it had.
-   */
-  #tellRejections(peer: PartyName): void {
-    const { audit, post } = this.#options.context;
-    for (const [id, rejection] of audit.begun(peer).rejections)
-      post(peer, 'approvals', { id: fromHex(id)!, approvals: [rejection] });
-    this.rejections.sendAgain(peer);
   }
 
   /** Puts in force whom `peer` suspends. */

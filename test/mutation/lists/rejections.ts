@@ -62,7 +62,10 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rejection that was lost is not sent again',
     file: 'daemon/approvals/exchange',
-    edits: [['this.#tellRejections(peer);', ';']],
+    edits: [
+      ['this.rejections.sendAgain(peer); for', 'for'],
+      ['if (isNews) this.rejections.sendAgain(peer);', ''],
+    ],
     test: 'daemon/approvals/rejections',
     named: 'after its party was replaced',
     hangs: true,
