@@ -2,6 +2,7 @@
 import { formatDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import { mayLast } from '../daemon/requests/lasting/lasting-requests.js';
+import type { EventSink } from '../party/events.js';
 import type { OperationName } from '../party/operations/table.js';
 import { splitOrder } from './asking.js';
 import { recognise } from './idempotency.js';
@@ -37,8 +38,11 @@ export async function askLasting<N extends OperationName>(
     key === undefined
       ? (recentLasting(parts, owner, repetition) ?? { orders: [] })
       : recognise(parts, name, key, { ...fields, note: asking.note || undefined }, asker);
-  const { id } = 'id' in found ? found : await ask({ ...asker, repetition, lasting: found });
+  const events = relayTo(asker.emit);
+  const { id } =
+    'id' in found ? found : await ask({ ...asker, emit: events.emit, repetition, lasting: found });
   await context.synced();
+  if (asking.detach) events.close();
 
   // The `timeout` of the first order ends the request. That of a repetition ends only its own waiting.
   const millis = 'id' in found ? asking.timeout : undefined;
@@ -47,9 +51,18 @@ export async function askLasting<N extends OperationName>(
     id,
     get outcome(): Promise<OperationResult<N>> {
       outcome ??= outcomeOf(parts, id, asker, millis) as Promise<OperationResult<N>>;
-      // A caller who has detached does not look at it.
-      outcome.catch(() => {});
       return outcome;
+    },
+  };
+}
+
+/** Passes events on until it is closed. Then it lets go of `sink`, which may hold a connection. */
+function relayTo(sink: EventSink): { readonly emit: EventSink; readonly close: () => void } {
+  let to: EventSink | undefined = sink;
+  return {
+    emit: (event) => to?.(event),
+    close() {
+      to = undefined;
     },
   };
 }

@@ -40,6 +40,7 @@ export interface Asker extends User, Pick<Caller, 'maker'> {
 /** A request that the parties have been asked for. */
 export interface Asked<N extends OperationName> {
   readonly id: string;
+  /** Of a request that lasts from its first moment, reading this field begins the waiting. */
   readonly outcome: Promise<OperationResult<N>>;
   /** Missing for a request that lasts from its first moment: `daemon.lasting` knows of it. */
   readonly open?: OpenOrder | undefined;

@@ -45,10 +45,13 @@ export class Service implements ServiceParts {
     return { event: 'detached', party: this.context.self, id, state };
   }
 
+  /** With `asker.lasting`, only the id is of use. */
   #ask<N extends OperationName>(name: N, order: object, asker: Asker): Promise<Asked<N>> {
     return new Promise((resolve, reject) => {
       const asked = (id: string, open: OpenOrder): void =>
-        void this.context.synced().then(() => resolve({ id, outcome, open }), reject);
+        void this.context
+          .synced()
+          .then(() => resolve({ id, outcome: outcome as Asked<N>['outcome'], open }), reject);
       const emit = this.#afterSync(asker.emit);
       const outcome = this.#onRecord(wayOfRequest(this, name, order, { ...asker, emit }, asked));
       outcome.catch(reject);

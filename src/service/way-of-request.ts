@@ -3,21 +3,24 @@ import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { Requester } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
-import { keepingOf, openOrder, splitOrder } from './asking.js';
+import { keepingOf, openOrder, runUnattended, splitOrder } from './asking.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
 import type { Asker, OpenOrder, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
-/** Carries out an operation on keys. Calls `asked` with the id of the request, once the other parties are being asked. */
+/**
+ * Carries out an operation on keys. Calls `asked` with the id of the request, once the other parties are being asked. A request that
+ * lasts from its first moment goes on by itself: its answer comes from the journal, and not from here.
+ */
 export async function wayOfRequest<N extends OperationName>(
   parts: ServiceParts,
   name: N,
   sent: object,
   asker: Asker,
   asked: (id: string, open: OpenOrder) => void,
-): Promise<OperationResult<N>> {
+): Promise<OperationResult<N> | undefined> {
   const { context, daemon } = parts;
   const { emit, client, maker } = asker;
   const operation = operationOf(name);
@@ -46,6 +49,7 @@ export async function wayOfRequest<N extends OperationName>(
   asked(request.id, openOrder(daemon, own, keeping));
 
   // 5. Sign, or run the other operation, once all have approved. If a party fails, another quorum is asked.
+  if (asker.lasting) return void runUnattended(parts, own, asking);
   const outcome = await daemon.run(own);
 
   // 6. Answer. Clients are not told where backups are.

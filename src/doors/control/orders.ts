@@ -44,11 +44,12 @@ async function operate<N extends OperationName>(
   user: User,
 ): Promise<OperationResult<N> | Detached> {
   // Only the operator can open the control socket, and may order everything.
-  const { id, outcome } = await service.ask(name, order, { ...user, authorise: (whole) => whole });
+  const asked = await service.ask(name, order, { ...user, authorise: (whole) => whole });
+  const { id } = asked;
   if (order.detach === true) return await service.detached(id);
   // A repeated order has no other event that names its request.
   if (order.idempotencyKey !== undefined) user.emit({ event: 'lasting', party: service.context.self, id });
-  return await outcome;
+  return await asked.outcome;
 }
 
 async function run(service: Service, name: CommandName, order: Order, user: User): Promise<object> {

@@ -9,10 +9,12 @@ import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { Catalogue, type Entry, entryOf, labelOf } from '#src/daemon/requests/lasting/catalogue.js';
 import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
+import { handleOrder } from '#src/doors/control/orders.js';
 import { Clients } from '#src/service/clients/clients.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey, hasRequests, nobody } from '../../support/daemons/daemons.js';
 import { APPROVED, LastingPair, orderOf } from '../../support/daemons/lasting.js';
+import { countHeld } from '../../support/secrets/collected.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -41,6 +43,19 @@ test('a lasting request goes on after a restart under its id, and its result is 
   pair.ahead = 7 * DAY;
   await assert.rejects(pair.stateOf(id), { code: 'USAGE', message: /no lasting request/ });
   await assertAgreement(pair.daemons);
+});
+
+test('a detached request holds neither its order nor its caller', async () => {
+  const pair = await LastingPair.of(shared);
+  const detach = async (): Promise<WeakRef<object>[]> => {
+    const order = { do: 'sign', ...orderOf('pay', { detach: true, timeout: 60_000 }) };
+    const user = { ...nobody(), emit: () => {} };
+    await handleOrder(pair.context.service, order, user);
+    return [order.items!, user.emit, user.signal].map((each) => new WeakRef(each));
+  };
+  const given = await detach();
+  await hasRequests(pair.bob, 1);
+  assert.equal(await countHeld(given), 0);
 });
 
 test('approvals of people count after a restart', async () => {

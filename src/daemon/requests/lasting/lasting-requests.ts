@@ -104,9 +104,10 @@ export class LastingRequests {
   /** Opens a request that lasts from its first moment; see {@link Asking.open}. Throws `UNREACHABLE` when its owner has no room. */
   open(request: ValidRequest, caller: Caller, keeping: Keeping = {}): OwnRequest {
     invariant(mayLast(request.operation.name), 'a request with a private key was to last');
+    caller.signal.throwIfAborted();
     const entry = this.#add(request, keeping);
     try {
-      return this.#daemon.open(request, { ...caller, lasts: true });
+      return this.#daemon.open(request, { ...caller, signal: this.#context.signal, lasts: true });
     } catch (error) {
       this.#store.remove(entry);
       throw error;
