@@ -109,6 +109,7 @@ class Server implements ServiceControl {
   readonly #doors: Door[] = [];
   readonly #metrics = new Metrics(() => this.#measure());
   readonly #since = systemClock.now();
+  #clients: Clients | undefined;
   #reloaded = Promise.resolve();
 
   constructor(options: ServeOptions, parts: Pick<HostOptions, 'audit' | 'journal' | 'party' | 'end'>) {
@@ -185,6 +186,7 @@ class Server implements ServiceControl {
     renewal[Symbol.dispose]();
     await Promise.all(this.#doors.map((door) => door.close()));
     await this.#host.history.close();
+    this.#clients?.[Symbol.dispose]();
     this.#host[Symbol.dispose]();
   }
 
@@ -193,11 +195,12 @@ class Server implements ServiceControl {
     const { daemon, context, waiting, renewal } = this.#host;
     const sessions = new Sessions(systemClock, randomBytes);
     const origin = settings.console?.origin;
+    this.#clients = new Clients(store);
     const service = new Service({
       context,
       daemon,
       approvals: waiting,
-      clients: new Clients(store),
+      clients: this.#clients,
       status: async () => {
         // A user who has just installed a certificate looks whether it is in use.
         await renewal.look();

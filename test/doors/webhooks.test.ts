@@ -8,6 +8,7 @@ import { after, test } from 'node:test';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { Webhook as Verifier } from 'standardwebhooks';
 import { z } from 'zod';
+import { Secret } from '#src/core/bytes.js';
 import type { Clock } from '#src/core/clock.js';
 import { Backlog } from '#src/doors/webhooks/backlog.js';
 import { ATTEMPT_MILLIS, post } from '#src/doors/webhooks/post.js';
@@ -232,6 +233,33 @@ test('a redirection is not followed, and an endless answer is cut off', async ()
   assert.deepEqual([await postTo(moved.url), elsewhere.posts.length], [307, 0]);
   const endless = await newReceiver(({ response }) => response.write(Buffer.alloc(100_000)));
   assert.equal(await postTo(endless.url), 200);
+  const interim = await newReceiver(({ response }) =>
+    response.socket!.end('HTTP/1.1 102 Processing\r\n\r\n'.repeat(10_000)),
+  );
+  assert.equal(await postTo(interim.url), 'too long an answer');
+  const upgrading = await newReceiver(({ response }) =>
+    response.socket!.write('HTTP/1.1 101 Switching\r\nConnection: upgrade\r\nUpgrade: other\r\n\r\n'),
+  );
+  assert.notEqual(await postTo(upgrading.url), 200);
+});
+
+test('the secret of a webhook is read again, and wiped with its client or its daemon', () => {
+  using store = Keystore.inMemory('alice');
+  const live = Secret.live;
+  {
+    using clients = new Clients(store);
+    const add = (name: string) =>
+      clients.add({ name, keys: [], may: ['keygen'], webhook: `http://${HOST}/` });
+    const [shop, other] = [add('shop'), add('other')];
+    clients.remove('other');
+    assert.ok(other.webhook!.secret.disposed);
+    using again = new Clients(store);
+    assert.equal(
+      webhookSecretText(again.withId(shop.accessKeyId)!.webhook!),
+      webhookSecretText(shop.webhook!),
+    );
+  }
+  assert.equal(Secret.live, live);
 });
 
 test('a receiver with TLS must have a certificate for its name, of a known or a given authority', async () => {

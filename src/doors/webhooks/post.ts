@@ -27,7 +27,7 @@ export function post(
   signal: AbortSignal,
 ): Promise<number | string> {
   const timestamp = Math.floor(clock.now().getTime() / 1000);
-  const signature = createHmac('sha256', secret).update(`${id}.${timestamp}.${body}`).digest('base64');
+  const signature = createHmac('sha256', secret.bytes).update(`${id}.${timestamp}.${body}`).digest('base64');
   const headers = {
     'content-type': 'application/json',
     'content-length': Buffer.byteLength(body),
@@ -53,10 +53,16 @@ export function post(
     });
     request.on('response', (response) => {
       outcome = response.statusCode;
+      response.resume();
+    });
+    // All bytes count: a receiver could send interim answers, such as status 102, without end.
+    request.on('socket', (socket) => {
       let bytes = 0;
-      response.on('data', ({ length }: Buffer) => {
+      socket.on('data', ({ length }: Buffer) => {
         bytes += length;
-        if (bytes > MAX_ANSWER_BYTES) request.destroy();
+        if (bytes <= MAX_ANSWER_BYTES) return;
+        outcome ??= 'too long an answer';
+        request.destroy();
       });
     });
     request.on('error', ({ code }: NodeJS.ErrnoException) => {

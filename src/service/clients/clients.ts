@@ -35,7 +35,7 @@ export const secretText = ({ secret }: Client): string => Buffer.from(secret).to
 /** The kinds of a client without keys: those of a key whose maker names none. */
 const DEFAULT_KINDS = ['bytes'] as const;
 
-export class Clients {
+export class Clients implements Disposable {
   /** Called when a client has been removed: its lasting requests must end. */
   onRemoved: (accessKeyId: string) => void = () => {};
   readonly #store: Keystore;
@@ -104,7 +104,12 @@ export class Clients {
       limitsMade: kinds !== undefined,
       webhook: newWebhook(webhook, webhookCa),
     };
-    this.#write([...this.#clients, client]);
+    try {
+      this.#write([...this.#clients, client]);
+    } catch (error) {
+      client.webhook?.secret.dispose();
+      throw error;
+    }
     return client;
   }
 
@@ -116,6 +121,7 @@ export class Clients {
     this.#write(this.#clients.filter((each) => each !== client));
     this.#removals.get(client.accessKeyId)?.abort(removed(client));
     this.#removals.delete(client.accessKeyId);
+    client.webhook?.secret.dispose();
     this.onRemoved(client.accessKeyId);
   }
 
@@ -164,6 +170,11 @@ export class Clients {
   #write(clients: readonly Client[]): void {
     writeClients(this.#store, clients);
     this.#clients = clients;
+  }
+
+  /** Wipes the secrets of the webhooks. */
+  [Symbol.dispose](): void {
+    for (const { webhook } of this.#clients) webhook?.secret.dispose();
   }
 }
 

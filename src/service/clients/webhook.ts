@@ -1,7 +1,7 @@
 /** The webhook of a client: where the ends of its lasting requests are posted. Only the operator sets it. */
 import { X509Certificate } from 'node:crypto';
 import { z } from 'zod';
-import { randomBytes } from '../../core/bytes.js';
+import { Secret } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
 
@@ -10,7 +10,10 @@ const SECRET_BYTES = 32;
 export const webhookSchema = z.strictObject({
   url: z.string(),
   /** The key of the signatures of its messages. */
-  secret: bytesField(SECRET_BYTES),
+  secret: z.codec(bytesField(SECRET_BYTES), z.custom<Secret>(), {
+    decode: (bytes) => Secret.own(bytes),
+    encode: ({ bytes }) => bytes,
+  }),
   /** The only authorities that are trusted for the receiver, PEM. With `null`, those of Node.js. */
   ca: z.string().nullable(),
 });
@@ -25,9 +28,9 @@ export const webhookFields = {
 
 /** The secret as the libraries of Standard Webhooks take it. */
 export const webhookSecretText = ({ secret }: Webhook): string =>
-  `whsec_${Buffer.from(secret).toString('base64')}`;
+  `whsec_${Buffer.from(secret.bytes).toString('base64')}`;
 
-/** The webhook of a new client, with a new secret. Throws `USAGE`. No error quotes the URL, which may hold a token. */
+/** The webhook of a new client, with a secret that the caller disposes. Throws `USAGE`, without the URL, which may hold a token. */
 export function newWebhook(text: string | undefined, ca: string | undefined): Webhook | null {
   const url = text === undefined ? undefined : checkedUrl(text);
   if (ca !== undefined && url?.protocol !== 'https:')
@@ -37,8 +40,8 @@ export function newWebhook(text: string | undefined, ca: string | undefined): We
   if (url === undefined) return null;
   return {
     url: url.href,
-    secret: randomBytes(SECRET_BYTES),
     ca: ca === undefined ? null : certificatesIn(ca),
+    secret: Secret.random(SECRET_BYTES),
   };
 }
 

@@ -93,6 +93,12 @@ export const mutants: readonly Mutant[] = [
     'an end is posted when it is on the disk',
   ),
   posted(
+    'the secret of a removed client stays in memory',
+    'service/clients/clients',
+    ['client.webhook?.secret.dispose();\n        this.onRemoved', 'this.onRemoved'],
+    'the secret of a webhook is read again',
+  ),
+  posted(
     'any certificate of a receiver will do',
     'doors/webhooks/post',
     ['rejectUnauthorized: true', 'rejectUnauthorized: false'],
