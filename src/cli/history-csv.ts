@@ -12,6 +12,8 @@ interface Row {
 
 /** The start of a formula, also in its full-width form. An apostrophe gets one more, so that a program can take the first one off. */
 const FORMULA = /^[\t\r\n']|^\s*[=+\-@＝＋－＠]/;
+/** The same within a text. A spreadsheet that expects semicolons or tabs misses the quotes, and begins a new cell there. */
+const INNER_FORMULA = /(?<=[;\t\r\n])(?='|[ "]*[=+\-@＝＋－＠])/g;
 /** Text that a spreadsheet takes for a number, a date, a time or a truth value. */
 const VALUE =
   /^[\s\d.,:/%$€£()e+-]+(?:[ap]m)?$|^\s*(?:true|false)\s*$|^[\s\d.,/-]*(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[\s\d.,/-]*$/i;
@@ -26,7 +28,8 @@ export function textCell(value: unknown): string {
     HIDDEN,
     (hidden) => `\\u{${hidden.codePointAt(0)!.toString(16)}}`,
   );
-  const marked = FORMULA.test(text) || VALUE.test(text) ? `'${text}` : text;
+  const start = FORMULA.test(text) || VALUE.test(text) ? "'" : '';
+  const marked = start + text.replace(INNER_FORMULA, "'");
   return /[",;\t\r\n]/.test(marked) ? `"${marked.replaceAll('"', '""')}"` : marked;
 }
 

@@ -62,8 +62,15 @@ export interface Assembled {
 
 /** Throws `CONFIG` or `FILE` when a file of the approvals in the state folder cannot be used. */
 export function assemble(parts: DaemonParts): Assembled {
-  const { self, store, settings, peers, audit, recorder, emit, signal, clock, random } = parts;
+  const { self, store, settings, peers, audit, recorder, signal, clock, random } = parts;
   let assembled: Assembled | undefined;
+  // The output of a daemon is a log, too: it has notes only where the audit log has them.
+  const emit: DaemonContext['emit'] = (event) =>
+    parts.emit(
+      event.event === 'request' && event.note !== undefined && !assembled?.context.settings.audit?.facts
+        ? { ...event, note: undefined }
+        : event,
+    );
   const synced = (): Promise<void> => recorder.synced();
   const shares = new StoredShares({ self, journal: parts.journal, audit, synced, clock });
   const record = (event: AuditEvent): void => {

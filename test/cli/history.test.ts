@@ -158,6 +158,13 @@ test('a spreadsheet neither computes nor rounds a cell', () => {
     assert.deepEqual(rowsOf(`${textCell(text)}\r\n`), [[`'${text}`]]);
   for (const text of ['a=b', PAYEE, '9ab2', 'a, "b"; c', '2026-05-01T10:00:00.000Z'])
     assert.deepEqual(rowsOf(`${textCell(text)}\r\n`), [[text]]);
+  for (const [text, cell] of [
+    ['a;=1+1;', "a;'=1+1;"],
+    ['a\n@b\t-c', "a\n'@b\t'-c"],
+    ['a;"=b', 'a;\'"=b'],
+    ["a;'b", "a;''b"],
+  ])
+    assert.deepEqual(rowsOf(`${textCell(text)}\r\n`), [[cell]]);
   for (const amount of ['0', '0.25', '99999999999', '1234567.12345678'])
     assert.equal(numberCell(amount), amount);
   for (const amount of ['1.000000000000000001', '1234567890123456', '123456789012'])

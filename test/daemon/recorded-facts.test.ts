@@ -83,6 +83,8 @@ test('note and facts are recorded where the settings say so, whoever decides', a
   assert.equal(told(daemons, 'bob', 'facts').length, 1);
   assert.equal(told(daemons, 'charlie', 'signing').length, 1);
   assert.doesNotMatch(daemons.linesOf('charlie').join(), /the-note|the-issuer/);
+  const isPrinted = (self: PartyName) => JSON.stringify(daemons.at(self).events).includes('the-note');
+  assert.deepEqual(PARTIES.map(isPrinted), [true, true, false]);
   assert.deepEqual(
     (
       await verifyLogs(

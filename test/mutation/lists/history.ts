@@ -10,6 +10,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a spreadsheet neither computes nor rounds a cell',
   },
   {
+    name: 'a formula after a semicolon reaches the spreadsheet',
+    file: 'cli/history-csv',
+    edits: [['text.replace(INNER_FORMULA, "\'")', 'text']],
+    test: 'cli/history',
+    named: 'a spreadsheet neither computes nor rounds a cell',
+  },
+  {
+    name: 'a daemon prints notes although facts are off',
+    file: 'daemon/assemble',
+    edits: [['{ ...event, note: undefined }', 'event']],
+    test: 'daemon/recorded-facts',
+    named: 'note and facts are recorded where the settings say so',
+  },
+  {
     name: 'a line is written before its record is on the disk',
     file: 'storage/history/from-logs',
     edits: [['record.n > last', 'false']],
