@@ -136,7 +136,7 @@ test('a restarted initiator knows the attempt that it has given up', async () =>
   assert.equal(payments.sharesOf('charlie').size, 1);
 });
 
-test('an initiator whose share has left asks no other quorum, and is undecided at the expiry', async () => {
+test('an initiator whose share has left is undecided at the expiry', async () => {
   using payments = await key.make();
   const payment = await cutOff(payments, 'bob', 'alice', 'bob');
   await waitsToFinish(payments, payment);
@@ -344,12 +344,18 @@ test('of a session with both kinds of requests, the lasting one is finished and 
   using payments = await key.make();
   await payments.end(await payments.pay());
   await payments.rest();
-  const killed = payments.killAt('bob', (sent) => {
-    if (nameOf(sent) === 'begin') payments.daemons.at('alice').daemon.initiator.keep(kept.id);
-    return sends('bob', SHARE)(sent);
-  });
-  const [other, kept] = await Promise.all([payments.pay('alice', false), payments.pay('alice', false)]);
+  const { daemon, context } = payments.daemons.at('alice');
+  // Both requests wait in one queue while the key is reserved.
+  const lock = context.locks.of(printId(payments.sharing.keyId));
+  await lock.reserve('the test', 'alice', context.signal, () => {});
+  const [other, kept] = [await payments.pay('alice', false), await payments.pay('alice', false)];
+  await until(() => daemon.initiator.list().every(({ queue }) => queue !== undefined), 'both are approved');
+  daemon.initiator.keep(kept.id);
+  const killed = payments.killAt('bob', sends('bob', SHARE));
+  lock.release('the test');
   await killed;
+  await waitsToFinish(payments, kept);
+  assert.equal(payments.logs(kept)[0], 'signing');
   await payments.start('bob');
   await payments.rest();
   assert.deepEqual(payments.logs(kept), ['signing done', 'signing done', '']);

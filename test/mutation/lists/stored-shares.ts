@@ -65,14 +65,14 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/requests/chooser',
     edits: [['return isReleased ? undefined', 'return false ? undefined']],
     test,
-    named: 'asks no other quorum',
+    named: 'keeps to the signers of its share',
   },
   {
     name: 'a request fails after its share has left',
     file: 'daemon/requests/initiator',
     edits: [['unfinished(thrown)', 'thrown']],
     test,
-    named: 'asks no other quorum',
+    named: 'is undecided at the expiry',
   },
   {
     name: 'an old image goes on although a peer has given a share',
