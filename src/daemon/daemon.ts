@@ -254,7 +254,7 @@ export class Daemon implements Disposable {
         this.initiator.answers.failed(from, toHex(body.id), body);
         return this.#refiller.failed(from, toHex(body.id), body);
       case 'reserve':
-        return await this.participant.attempts.reserve(from, toHex(body.id), body);
+        return await this.participant.reserve(from, toHex(body.id), body);
       case 'unconfirmed':
         return this.confirmations.asked(from, body);
       case 'certificate':

@@ -24,6 +24,8 @@ export interface Open {
   readonly given: Map<string, CheckedApproval>;
   /** By person. They stand apart, so that no approval takes their place. */
   readonly rejections: Map<string, CheckedApproval>;
+  /** How many approvals each person has given, also those that have expired. */
+  readonly counts: Map<string, number>;
   /** Whether the request changes the approval policy. */
   readonly isChange: boolean;
   /** The file that was in force when it came. */
@@ -49,6 +51,7 @@ export class OpenDecisions {
     const open: Open = {
       given: new Map(),
       rejections: new Map(),
+      counts: new Map(),
       isChange: operation === 'approvals',
       policy: this.#state.file.policy,
       tokens,
@@ -111,6 +114,10 @@ export class OpenDecisions {
     if (this.#counts(open.given.get(name))) return false;
     if (open.given.size >= MAX_APPROVALS && !open.given.has(name))
       throw uncounted(approval, `the request has ${MAX_APPROVALS} approvals already`);
+    // A peer with one passkey could fill the log with approvals that expire at once.
+    const count = open.counts.get(person) ?? 0;
+    if (count >= MAX_APPROVALS) throw uncounted(approval, `they have approved the request ${count} times`);
+    open.counts.set(person, count + 1);
     open.given.set(name, checked);
     const { self, emit } = this.#context;
     emit({ event: 'approval', party: self, id, person, console: checked.console, decision });

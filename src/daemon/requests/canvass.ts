@@ -52,7 +52,7 @@ export class Canvass {
     return [...this.withheld].findLast(([name]) => partiesIn(this.proposal).includes(name))?.[1];
   }
 
-  /** Makes `request` the proposal. Returns the peers that have to be told. */
+  /** Makes `request` the proposal. Returns the peers that have to be told, and that then decide anew. */
   propose(request: ValidRequest): readonly PartyName[] {
     this.proposal = request;
     const peers = partiesIn(request).filter((name) => {
@@ -60,7 +60,10 @@ export class Canvass {
       const before = this.asked.get(name);
       return before === undefined || before.facts.quorum?.join() !== request.facts.quorum?.join();
     });
-    for (const peer of peers) this.asked.set(peer, request);
+    for (const peer of peers) {
+      this.asked.set(peer, request);
+      this.approvals.delete(peer);
+    }
     return peers;
   }
 

@@ -144,7 +144,7 @@ export class Chooser {
   #choose(own: OwnRequest, isLate: boolean): ValidRequest | undefined {
     const { self, isUp, clock } = this.#context;
     const { canvass, peers } = own;
-    if (!canvass.approvals.has(self) || own.unrecalled !== undefined) return undefined;
+    if (!canvass.approvals.has(self) || own.timers.recall !== undefined) return undefined;
     if (own.cutOff !== undefined) return canvass.isApproved(own.cutOff) ? own.cutOff : undefined;
     const proposed = canvass.isApproved(canvass.proposal) ? canvass.proposal : undefined;
     const areUp = peers.every(isUp);

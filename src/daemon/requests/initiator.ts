@@ -189,8 +189,8 @@ export class Initiator {
   /** `from` has given its share for the request `id` in the attempt `name`. */
   given(from: PartyName, id: string, name: Uint8Array): void {
     const own = this.#own.get(id);
-    if (own?.hasEnded === false && (own.told.has(from) || own.unrecalled?.has(from)))
-      this.#cutOffs.given(own, from, name);
+    if (own?.hasEnded !== false || own.request.operation.name !== 'sign') return;
+    if (own.told.has(from) || own.unrecalled?.has(from)) this.#cutOffs.given(own, from, name);
   }
 
   /** Passes approvals of people on to all who know of the request `id`, but the one that has sent them. */

@@ -104,6 +104,11 @@ export class Participant implements Disposable {
     if (open !== undefined) this.#requests.record(open);
   }
 
+  /** See {@link PeerAttempts.reserve}. A daemon that stops stays silent: its refusal would end a lasting request. */
+  async reserve(from: PartyName, id: string, message: ControlBody<'reserve'>): Promise<void> {
+    if (!(this.#isStopping && message.on)) await this.attempts.reserve(from, id, message);
+  }
+
   /** The initiator of some requests begins an attempt: takes part, or says why not. */
   async begin(from: PartyName, message: ControlBody<'begin'>): Promise<void> {
     try {
@@ -139,12 +144,20 @@ export class Participant implements Disposable {
    */
   withdraw(id: string, reason = ''): boolean {
     const open = this.find(id);
-    if (!open?.isApproved) return false;
-    if (open.isReleased || open.state === 'done') throw tooLateTo('rejection', id, open.isReleased);
+    // After a restart only the log has the approval, until the request has been read again.
+    const isUnread = open === undefined ? this.dormant.find(id) !== undefined : open.step === 'received';
+    const logged = isUnread ? this.#context.audit.unfinished().get(id) : undefined;
+    if (!open?.isApproved && !logged?.isApproved) return false;
+    const isReleased = open?.isReleased || logged?.hasBegun === true;
+    if (isReleased || open?.state === 'done') throw tooLateTo('rejection', id, isReleased);
     const why = printable(reason, MAX_REASON);
     const what = `the approval of the request was taken back here${why && `: ${why}`}`;
-    this.#requests.end(open, { error: new MpcError('INTERRUPTED', what), state: 'rejected' });
-    this.#refuse(open.request, why);
+    const error = new MpcError('INTERRUPTED', what);
+    if (open === undefined) this.dormant.fail(id, error, 'rejected');
+    else {
+      this.#requests.end(open, { error, state: 'rejected' });
+      this.#refuse(open.request, why);
+    }
     return true;
   }
 

@@ -72,7 +72,9 @@ export class PeerAnswers {
   answer(from: PartyName, id: string, { approved, reason, quorum, byRules }: ControlBody<'answer'>): void {
     const own = this.#own.get(id);
     if (!own?.told.has(from) || own.canvass.withheld.has(from)) return;
-    const { approvals } = own.canvass;
+    const { approvals, asked } = own.canvass;
+    // The peer drops its approval of an earlier proposal when it gets the present one.
+    if (approved && quorum !== undefined && quorum.join() !== asked.get(from)?.facts.quorum?.join()) return;
     const approval = quorum ?? 'any';
     if (approved && String(approvals.get(from)) === String(approval)) return;
     const said = reason === '' ? undefined : printable(reason, MAX_REASON);
@@ -125,14 +127,14 @@ export class PeerAnswers {
 
   /**
    * Asks all holders whether a resumed request has ended there. The request does not begin before they have answered, or have
-   * stayed away for as long as a lost peer may.
+   * stayed away for as long as a lost peer may. A holder that comes later is still asked.
    */
   recall(own: OwnRequest): void {
     const { self, isUp, post, clock } = this.#context;
     own.unrecalled = new Set(holdersOf(own.request, this.#context).filter((name) => name !== self));
     for (const peer of own.unrecalled) if (isUp(peer)) post(peer, 'recall', { id: own.id });
     own.timers.recall = clock.after(ABSENT_MILLIS, () => {
-      own.unrecalled = undefined;
+      own.stopTimer('recall');
       for (const peer of own.peers) if (!isUp(peer)) this.#chooser.passOver(own, peer);
       this.#chooser.consider(own);
     });
@@ -143,7 +145,6 @@ export class PeerAnswers {
     const own = this.#own.get(id);
     if (!own?.unrecalled?.delete(from) || own.unrecalled.size > 0) return;
     own.stopTimer('recall');
-    own.unrecalled = undefined;
     this.#chooser.consider(own);
   }
 

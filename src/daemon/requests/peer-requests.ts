@@ -17,8 +17,8 @@ export class PeerRequests {
   readonly #context: ParticipantContext;
   readonly #open = new Map<string, PeerRequest>();
   readonly #loads = new Map<PartyName, Load>();
-  /** Requests that count in these loads. One that is ending takes no room. */
-  readonly #counted = new Set<PeerRequest>();
+  /** Requests that count in these loads, with the bytes of their first proposal. One that is ending takes no room. */
+  readonly #counted = new Map<PeerRequest, number>();
   readonly #condition = new Condition();
 
   constructor(context: ParticipantContext) {
@@ -62,7 +62,7 @@ export class PeerRequests {
     open.expiry = at(clock, until, () => this.#expire(open));
     this.#open.set(id, open);
     this.#loads.set(from, load);
-    this.#counted.add(open);
+    this.#counted.set(open, bytes);
     load.count += 1;
     load.bytes += bytes;
     return open;
@@ -78,8 +78,9 @@ export class PeerRequests {
     emit(requestEvent(self, open.request));
   }
 
-  /** From now on the request outlives the daemons. */
+  /** From now on the request outlives the daemons, unless it is ending: nobody would record its end. */
   keep(open: PeerRequest): void {
+    if (open.ending !== undefined) return;
     const { audit, record } = this.#context;
     const { id } = open.request;
     open.lasts = true;
@@ -189,10 +190,12 @@ export class PeerRequests {
   }
 
   #uncount(open: PeerRequest): void {
-    if (!this.#counted.delete(open)) return;
+    const bytes = this.#counted.get(open);
+    if (bytes === undefined) return;
+    this.#counted.delete(open);
     const load = this.#loads.get(open.request.from)!;
     load.count -= 1;
-    load.bytes -= open.request.bytes;
+    load.bytes -= bytes;
   }
 }
 

@@ -112,6 +112,8 @@ export class Scheduler {
     for (;;) {
       this.#waits(own);
       await own.condition.until(() => own.isApproved, own.over.signal);
+      // The request may have ended, or lost an approval, while this function woke up.
+      if (own.over.signal.aborted || !own.isApproved) continue;
       own.isAgain = own.cutOff !== undefined;
       const outcome = await (own.isAgain
         ? this.#runAgain(own)

@@ -203,16 +203,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an approval that was taken back stands',
     file: 'daemon/requests/participant',
-    edits: [
-      ["this.#requests.end(open, { error: new MpcError('INTERRUPTED', what), state: 'rejected' });", ''],
-    ],
+    edits: [["this.#requests.end(open, { error, state: 'rejected' });", '']],
     test: 'daemon/approvals/rejections',
     named: 'sends the proof before',
   },
   {
     name: 'an approval is taken back after the share has left',
     file: 'daemon/requests/participant',
-    edits: [["if (open.isReleased || open.state === 'done') throw", "if (open.state === 'done') throw"]],
+    edits: [["if (isReleased || open?.state === 'done') throw", "if (open?.state === 'done') throw"]],
     test: 'daemon/requests/unruly-peers',
     named: 'cannot be rejected any more',
   },

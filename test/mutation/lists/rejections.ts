@@ -87,7 +87,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a participant ends what is done',
     file: 'daemon/requests/participant',
-    edits: [["open.isReleased || open.state === 'done'", 'open.isReleased']],
+    edits: [["isReleased || open?.state === 'done'", 'isReleased']],
     test: 'daemon/approvals/last-checks',
     named: 'a change that is done',
   },
