@@ -62,8 +62,10 @@ export class Host implements Disposable {
       failed: (reason) => logger.warn({ reason }, 'the program of `notify`'),
       signal: end.signal,
     });
-    this.waiting = new ManualApprovals(systemClock, settings.requestTimeoutMillis, (request, over) =>
-      this.#notifier.tell(request, over),
+    this.waiting = new ManualApprovals(
+      systemClock,
+      settings.requestTimeoutMillis,
+      (request, over) => this.#notifier.program && this.#notifier.tell(request, over.signal),
     );
     this.history = new HistoryWriter({
       folder: store.folder,

@@ -7,8 +7,7 @@ import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { type Order, orderSchema } from './clients/clients.js';
 import { askingSchema } from './lasting-schemas.js';
 import { parse } from './parse.js';
-import type { Asker, OpenOrder, ServiceParts } from './parts.js';
-import { TimeLimits } from './time-limits.js';
+import type { Asker, OpenOrder } from './parts.js';
 
 type Asking = z.output<typeof askingSchema>;
 
@@ -34,16 +33,6 @@ export const keepingOf = (
   timeout,
   backup: (order as Pick<Keeping, 'backup'>).backup,
 });
-
-/** Runs a lasting request within its time limits. Nothing of its order stays in memory: thousands may wait for hours. */
-export function runUnattended(parts: ServiceParts, own: OwnRequest, asking: Asking): void {
-  const isLimited = asking.timeout !== undefined || asking.connectTimeout !== undefined;
-  const limits = isLimited ? new TimeLimits(asking, own.over.signal, parts) : undefined;
-  limits?.watch(own);
-  // The end is stored, whatever it is.
-  const ended = (): void => limits?.[Symbol.dispose]();
-  parts.daemon.run(own).then(ended, ended);
-}
 
 export const openOrder = ({ lasting }: Daemon, own: OwnRequest, keeping: Keeping): OpenOrder => ({
   progress: own,

@@ -42,12 +42,17 @@ export class TimeLimits implements Disposable {
     }
   }
 
-  /** From now on the errors name the parties that `own` waits for. */
-  watch(own: OwnRequest): void {
+  /** From now on the errors name the parties that `own` waits for, and only the returned function ends the limits. */
+  watch(own: OwnRequest): (() => void) | undefined {
     this.#own = own;
+    return this.#ending && (() => this.#end());
   }
 
   [Symbol.dispose](): void {
+    if (this.#own === undefined) this.#end();
+  }
+
+  #end(): void {
     for (const timer of this.#timers) timer[Symbol.dispose]();
     this.#ending?.[Symbol.dispose]();
   }

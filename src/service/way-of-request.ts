@@ -3,7 +3,7 @@ import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { Requester } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
-import { keepingOf, openOrder, runUnattended, splitOrder } from './asking.js';
+import { keepingOf, openOrder, splitOrder } from './asking.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
 import type { Asker, OpenOrder, ServiceParts } from './parts.js';
@@ -42,19 +42,27 @@ export async function wayOfRequest<N extends OperationName>(
 
   // 4. Ask. The request is recorded, and goes to each participant, whose rules or people decide.
   const backupTarget = target && (() => target);
-  const caller = { emit, signal: limits.signal, backupTarget, privateKey, maker };
+  limits.signal.throwIfAborted();
+  // No signal of its caller ends a lasting request.
+  const signal = asker.lasting ? context.signal : limits.signal;
+  const caller = { emit, signal, backupTarget, privateKey, maker };
   const keeping = keepingOf(asker, asking, order);
   const own = asker.lasting ? daemon.lasting.open(request, caller, keeping) : daemon.open(request, caller);
-  limits.watch(own);
+  const endLimits = limits.watch(own);
   asked(request.id, openOrder(daemon, own, keeping));
 
   // 5. Sign, or run the other operation, once all have approved. If a party fails, another quorum is asked.
-  if (asker.lasting) return void runUnattended(parts, own, asking);
-  const outcome = await daemon.run(own);
+  const running = daemon.run(own).finally(endLimits);
+  // The end of a lasting request is stored, whatever it is.
+  if (asker.lasting) return void running.catch(() => {});
 
   // 6. Answer. Clients are not told where backups are.
-  const result = describeOutcome(context.self, name, outcome);
-  return client === undefined ? result : { ...result, voided: undefined };
+  const answer = running.then((outcome) => {
+    const result = describeOutcome(context.self, name, outcome);
+    return client === undefined ? result : { ...result, voided: undefined };
+  });
+  // Thousands of requests may wait for days, so this call keeps nothing of the order but a private key.
+  return privateKey === undefined ? answer : await answer;
 }
 
 /** What an operation needs to choose a quorum. */

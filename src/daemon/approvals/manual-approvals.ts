@@ -20,8 +20,8 @@ interface Waiting {
   readonly decide: (decision: Decision) => void;
 }
 
-/** Called when a request begins to wait. `over` is aborted when it has stopped waiting. */
-export type WaitListener = (request: ApprovalRequest, over: AbortSignal) => void;
+/** Called when a request begins to wait. `over.signal` is aborted when it has stopped waiting; a signal that nobody reads takes no memory. */
+export type WaitListener = (request: ApprovalRequest, over: Pick<AbortController, 'signal'>) => void;
 
 export class ManualApprovals {
   readonly #clock: Clock;
@@ -63,7 +63,7 @@ export class ManualApprovals {
           stopListening();
         };
         this.#waiting.set(id, { by, decide: resolve });
-        this.#begins(request, over.signal);
+        this.#begins(request, over);
       });
     } finally {
       ended();

@@ -146,7 +146,7 @@ export class PolicyApprovals {
     const decision = this.#decide(this.#decisions.read(request), request);
     if (decision !== undefined) return decision;
     this.#rounds.plan();
-    return await this.#waiting.wait(request, signal, 'policy');
+    return this.#waiting.wait(request, signal, 'policy');
   }
 
   /**

@@ -158,7 +158,7 @@ function signing(view: ClientView, asked: Order): Order {
     if (kinds.includes(kind)) return { ...item, kind };
     const others =
       kinds.length === 0 ? ', nor any other kind that the key signs' : `, only ${kinds.join(', ')}`;
-    throw forbidden(view.client, `have ${kind} signed with this key${others}`);
+    throw forbidden(view.client, `have ${printable(kind, 40)} signed with this key${others}`);
   });
   return { ...asked, key: printId(key.keyId), items };
 }

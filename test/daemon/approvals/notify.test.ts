@@ -66,7 +66,9 @@ test('a request that has ended does not stay in the queue of a slow program', as
   const end = new AbortController();
   context.after(() => end.abort());
   const notifier = new Notifier(program('sleep 10'), { failed: assert.fail, signal: end.signal });
-  const waiting = new ManualApprovals(systemClock, 60_000, (...told) => notifier.tell(...told));
+  const waiting = new ManualApprovals(systemClock, 60_000, (request, over) =>
+    notifier.tell(request, over.signal),
+  );
   const decide = async (id: string): Promise<WeakRef<object>> => {
     const request = requestOf(id);
     const decided = waiting.wait(request, end.signal);
