@@ -4,6 +4,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
@@ -13,6 +14,7 @@ import { getBytes, parseEther, recoverAddress, Transaction } from 'ethers';
 import { SPENDING_FILE, spendingSchema } from '#src/approvals/spending.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { DescribedSignature } from '#src/service/schemas.js';
+import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { freePort } from '../network/node.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
@@ -120,6 +122,18 @@ class Shop {
   }
 }
 
+/** Waits until the audit log of `self` has one more record `signing`, or until none is to come. */
+async function nextSigning(daemons: DaemonProcesses, self: PartyName, isOver: () => boolean): Promise<void> {
+  await using log = await open(join(daemons.stateOf(self), AUDIT_FILE));
+  const { size } = await log.stat();
+  const buffer = Buffer.alloc(256 * 1024);
+  const hasCome = async (): Promise<boolean> => {
+    const { bytesRead } = await log.read(buffer, 0, buffer.length, size);
+    return buffer.subarray(0, bytesRead).includes('"event":"signing"');
+  };
+  await until(async () => isOver() || (await hasCome()), `${self} signs`, LONGEST_SECONDS);
+}
+
 /** Has the shop make all payments, and kills daemons in the middle of them. Returns the number of kills. */
 async function storm(
   daemons: DaemonProcesses,
@@ -127,14 +141,16 @@ async function storm(
   payments: readonly Payment[],
   chance: Chance,
 ): Promise<number> {
-  let [begun, allowed, kills] = [0, 0, 0];
+  let [begun, ended, allowed, kills] = [0, 0, 0, 0];
   const pay = async (): Promise<void> => {
     // Otherwise the two parties that are left would sign all the rest while the third starts.
     while (
       await until(() => begun < allowed || begun === payments.length, 'the next kill', LONGEST_SECONDS)
     ) {
       if (begun === payments.length) return;
-      if (begun < allowed) await shop.pay(payments[begun++]!);
+      if (begun === allowed) continue;
+      await shop.pay(payments[begun++]!);
+      ended += 1;
     }
   };
   const kill = async (): Promise<void> => {
@@ -144,7 +160,9 @@ async function storm(
       allowed = Math.min(payments.length, allowed + chance.between(BETWEEN_KILLS[0], BETWEEN_KILLS[1]));
       const last = allowed - chance.between(0, AT_A_TIME);
       await until(() => begun >= last, `${last} payments have begun`, LONGEST_SECONDS);
-      await sleep(chance.between(0, 80));
+      // A signing takes a few milliseconds, so every second kill waits for a share that is about to leave.
+      if (chance.between(0, 2) === 0) await sleep(chance.between(0, 80));
+      else await nextSigning(daemons, chance.pick(PARTIES), () => ended === allowed);
       await Promise.all(victims.map((self) => daemons.kill(self)));
       kills += victims.length;
       await Promise.all(victims.map((self) => daemons.start(self)));
@@ -173,6 +191,20 @@ function recordsOf(
     if (payment !== undefined) found.get(payment)!.push(record);
   }
   return found;
+}
+
+/** How many signings had begun and not ended at a party when its daemon was killed. */
+function cutOffIn(logs: readonly (readonly AuditRecord[])[]): number {
+  const cutOff = new Set<string>();
+  for (const records of logs) {
+    const begun = new Set<string>();
+    for (const record of records) {
+      if (record.event === 'signing') begun.add(record.id);
+      else if (record.event === 'done' || record.event === 'undecided') begun.delete(record.id);
+      else if (record.event === 'opened') for (const id of begun) cutOff.add(id);
+    }
+  }
+  return cutOff.size;
 }
 
 function sumAt(daemons: DaemonProcesses, self: PartyName): bigint {
@@ -215,7 +247,6 @@ test(`${PAYMENTS} payments are signed once each, while daemons are killed`, asyn
   await daemons.stopAll();
 
   const logs = new Map(PARTIES.map((self) => [self, recordsOf(daemons.records(self), payments)]));
-  const undecided = payments.filter(({ replies }) => replies.at(-1)!.code === 'UNDECIDED');
   for (const payment of payments) {
     const { idempotencyKey, transaction, replies } = payment;
     const records = [...logs.values()].flatMap((log) => log.get(payment)!);
@@ -223,8 +254,9 @@ test(`${PAYMENTS} payments are signed once each, while daemons are killed`, asyn
     const answered = replies.flatMap(({ signatures = [] }) => signatures);
     const logged = records.flatMap((record) => (record.event === 'done' && record.signatures) || []);
     const signatures = distinct([...answered.map(({ der }) => der), ...logged]);
-    const isUndecided = replies.some(({ code }) => code === 'UNDECIDED');
-    assert.equal(signatures.length, isUndecided ? 0 : 1, told);
+    // No reason that docs/requests.md names for `undecided` applies: all daemons come back, with their own folders.
+    assert.ok(!replies.some(({ code }) => code === 'UNDECIDED'), told);
+    assert.equal(signatures.length, 1, told);
     for (const { r, s, recovery } of answered.slice(0, 1)) {
       const signature = { r: `0x${r}`, s: `0x${s}`, v: 27 + recovery };
       assert.equal(recoverAddress(transaction.unsignedHash, signature), account, told);
@@ -240,12 +272,12 @@ test(`${PAYMENTS} payments are signed once each, while daemons are killed`, asyn
     const sum = counted.reduce((all, { transaction }) => all + transaction.value, 0n);
     assert.equal(sumAt(daemons, self), sum, `the sum of ${self}`);
   }
-  const files = PARTIES.map((self) => join(daemons.stateOf(self), 'audit.log'));
+  const files = PARTIES.map((self) => join(daemons.stateOf(self), AUDIT_FILE));
   const verified = await daemons.run('alice', 'audit', 'verify', ...files);
   assert.equal(verified.status, 0, verified.stdout + verified.stderr);
 
-  count(context, 'payments signed once', PAYMENTS - undecided.length);
-  count(context, 'payments undecided', undecided.length);
+  count(context, 'payments signed once', PAYMENTS);
+  count(context, 'signings that a kill has cut off', cutOffIn(PARTIES.map((self) => daemons.records(self))));
   count(context, 'payments repeated', repetitions);
   count(context, 'daemons killed', kills);
 });
