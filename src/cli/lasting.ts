@@ -5,6 +5,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import type { ClientOptions } from '../doors/control/client.js';
 import { type RequestFacts, resultOfEnded, waitForEnd } from '../doors/control/lasting.js';
 import { type Asking, detachOperation, requestOperation } from '../doors/control/operations.js';
+import { AWAY_MILLIS } from '../doors/keep-asking.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName, OrderOf } from '../party/operations/table.js';
 import type { OperationResult } from '../service/schemas.js';
@@ -57,6 +58,7 @@ export async function requestLasting<N extends OperationName>(
   { client, name, order, asking }: Ordered<N>,
   access: PartyAccess,
 ): Promise<OperationResult<N>> {
+  const began = performance.now();
   let id: string | undefined;
   /** Whether events tell what the request does. A repeated order gets only its result. */
   let isTold = false;
@@ -72,8 +74,10 @@ export async function requestLasting<N extends OperationName>(
     if (access.context.signal.aborted) throw interrupted(id, access);
     if (id === undefined || !(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
     isTold = false;
-    // The daemon ends the request at its time limits.
-    result = resultOfEnded<N>(await follow(client.socket, id, access, {}));
+    // A daemon that is up ends the request at its time limits. They also limit the waiting for a daemon that is away.
+    const { timeout = Number.POSITIVE_INFINITY, connectTimeout = AWAY_MILLIS } = asking;
+    const left = Math.min(connectTimeout, began + timeout - performance.now());
+    result = resultOfEnded<N>(await follow(client.socket, id, access, { connectTimeout: left }));
   }
   if (!isTold && name !== 'sign' && !access.options.json) tellResult(result, doneLines(result), {});
   return result;

@@ -9,11 +9,11 @@ const OF_ONE_PARTY = [
 /** A command ends at a backquote, at punctuation, or with the text. */
 const COMMAND = new RegExp(`ecdsa-mpc (?:${OF_ONE_PARTY.join('|')})\\b[^\`;,]*`, 'g');
 
-/** `text` with `--self` in each command that needs it. A command that all parties are to run stays as it is. */
+/** `text` with `--self` in each command that needs it. A command for other parties stays as it is. */
 export function withSelf(text: string, self: PartyName | undefined): string {
   if (self === undefined) return text;
   return text.replace(COMMAND, (command: string, at: number) =>
-    /--self|--help/.test(command) || text.startsWith('` at all', at + command.length)
+    /--self|--help/.test(command) || /^` (at all|there)/.test(text.slice(at + command.length))
       ? command
       : `${command} --self ${self}`,
   );

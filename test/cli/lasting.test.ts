@@ -6,6 +6,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { Transaction } from 'ethers';
+import { z } from 'zod';
+import { ask } from '#src/doors/control/client.js';
 import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
 import { type Ended, unfolded } from '../support/processes/command.js';
@@ -118,7 +120,6 @@ test('the waiting outlasts a kill of the daemon, and gives the signed transactio
   await until(() => notified().includes(`"note":${JSON.stringify(note)}`), 'notify has got the note');
   assert.equal(await stateOf(id), 'waiting');
 
-  // Each command says nothing while it waits, so this one is seen to wait by its time limit.
   assertFails(
     await alice('requests', id, '--wait', '--timeout=1ms'),
     3,
@@ -126,7 +127,15 @@ test('the waiting outlasts a kill of the daemon, and gives the signed transactio
   );
   const keyed = daemons.command('alice', ...signing('keyed'), '--idempotency-key=keyed', '--json');
   await keyed.prints(/"event":"lasting"/);
+  const impatient = daemons.command(
+    'alice',
+    ...signing('keyed'),
+    '--idempotency-key=keyed',
+    '--connect-timeout=1ms',
+  );
+  await impatient.prints(/ lasts\n/);
   await daemons.kill('alice');
+  assertFails(await impatient.ended, 3, /may still be signed: .*\nhint: the request goes on/);
   await daemons.start('alice');
   const waiting = alice('requests', id, '--wait', '--format=signed');
   await decide(id, 'approve');
@@ -158,6 +167,9 @@ test('the same idempotency key gives the same signature, and is refused for anot
   const [one, two] = [resultIn(await repeat('keyed')), resultIn(await repeat('keyed'))];
   assertSigned(one, 'keyed');
   assert.deepEqual(two, one);
+  const line = { do: 'sign', key: 'notes', message: btoa('keyed'), idempotencyKey: 'keyed' };
+  const short = await ask({ socket: daemons.socketOf('alice') }, line, z.object({ signature: z.string() }));
+  assert.equal(short.signature, one.signature);
   assert.equal(errorIn(await repeat('other')).code, 'DISAGREEMENT');
   const { stdout } = await alice(...signing('keyed'), '--idempotency-key=keyed', '--detach', '--json');
   const { event, id, state } = JSON.parse(stdout);

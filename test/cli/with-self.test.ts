@@ -20,6 +20,7 @@ test('other commands stay as they are', () => {
     'start the daemon: ecdsa-mpc serve --self alice',
     'see `ecdsa-mpc keys --help`',
     'run `ecdsa-mpc refresh` at all parties',
+    'at alice, by a person: see `ecdsa-mpc keys` there',
     'see all faults with `ecdsa-mpc audit verify audit.log`',
   ])
     assert.equal(withSelf(hint, 'bob'), hint);

@@ -57,13 +57,14 @@ function unfrozenLines(
   const done = lifted
     ? `✓ Unfrozen: the operator of ${self} has lifted their freeze of the key ${name}`
     : `The key ${name} is not frozen at ${self}`;
-  return frozen === undefined ? [done] : [done, ...stillLines(name, frozen)];
+  return frozen === undefined ? [done] : [done, ...stillLines(self, name, frozen)];
 }
 
-const stillLines = (name: string, frozen: FrozenDescription): string[] => [
+const stillLines = (self: PartyName, name: string, frozen: FrozenDescription): string[] => [
   '! The key is still frozen:',
   ...frozenLines(frozen).map((line) => `  ${line}`),
   ...frozen.people.map(
-    ({ person, id }) => `  To lift the freeze of ${person}: ecdsa-mpc keys unfreeze ${name} --id ${id}`,
+    ({ person, id }) =>
+      `  To lift the freeze of ${person}: ecdsa-mpc keys unfreeze ${name} --id ${id} --self ${self}`,
   ),
 ];

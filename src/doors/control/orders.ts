@@ -76,9 +76,9 @@ async function signMessage(
   const result = await operate(service, 'sign', { ...order, items: [{ message }] }, user);
   if (result.event === 'detached') return result;
   const event = teller.eventOf(result);
-  if (event === undefined) return result;
-  emit(event);
-  return { ...result, signature: result.signatures?.[0]?.der };
+  if (event !== undefined) emit(event);
+  const [only, another] = result.signatures ?? [];
+  return another === undefined ? { ...result, signature: only?.der } : result;
 }
 
 /** The open requests by their ids: all of them, or only the request `id`. */
