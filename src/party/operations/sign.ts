@@ -7,20 +7,12 @@ import { refusal } from '../../content/kind.js';
 import { signingKeyOf } from '../../content/signing-key.js';
 import { bytesToBigint, concatBytes, equalBytes, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
-import { deriveKey, MAX_PATH_LENGTH, type Path, parsePath } from '../../crypto/curve/derivation.js';
+import { deriveKey, MAX_PATH_LENGTH, parsePath } from '../../crypto/curve/derivation.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
-import {
-  MAX_ITEMS,
-  reserveItems,
-  type SigningItem,
-  signAgain,
-  signRounds,
-  sign as signSession,
-  storedDescriptor,
-} from '../../protocol/sign.js';
+import { MAX_ITEMS, reserveItems, signRounds, sign as signSession } from '../../protocol/sign.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
 import { checkUnfrozen, frozenLast } from '../freezes/check.js';
@@ -40,16 +32,10 @@ import {
   partyField,
   refused,
 } from './fields.js';
-import type {
-  KeyContext,
-  KeyOutcome,
-  OrderedOperation,
-  ReadMessage,
-  SignInputs,
-  StoredSigning,
-} from './operation.js';
+import type { KeyContext, KeyOutcome, OrderedOperation, ReadMessage, SignInputs } from './operation.js';
 import { presignBatch, signersOf } from './presign.js';
 import { resultOf, sharingFields } from './results.js';
+import { keyAt, signStored } from './sign-stored.js';
 
 /** A message to sign, as orders have it. */
 export const itemOrder = z.strictObject({
@@ -209,7 +195,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
 
   run: (context, asked) =>
     context.stored !== undefined
-      ? signStored(context, context.stored, asked)
+      ? signStored(context, context.stored, asked, signingTerms(asked))
       : context.presignatures === undefined
         ? signAtOnce(context, asked)
         : signPrepared(context, context.presignatures, asked),
@@ -419,36 +405,3 @@ export async function signWith(
     for (const presignature of presignatures) presignature[Symbol.dispose]();
   }
 }
-
-/**
- * Finishes an earlier attempt with the shares that this party has stored in it. Throws `DISAGREEMENT` unless that attempt had
- * the quorum, the receivers and the digests of `asked`. The shares need no share of the key, so they outlast a refresh.
- */
-async function signStored(
-  { keys, session, name, beforeShares, keeperOf, messages = [] }: KeyContext & SignInputs,
-  stored: StoredSigning,
-  asked: SignRequest,
-): Promise<SignOutcome> {
-  const { key: keyId, quorum, receivers } = asked;
-  if (listOf(stored.quorum) !== listOf(quorum) || listOf(stored.receivers) !== listOf(receivers))
-    throw refused('the stored share of the signature is for another quorum or other receivers');
-  const digests = messages.flatMap((reading) => reading.digests);
-  if (digests.map(({ digest }) => toHex(digest)).join() !== stored.digests.map(toHex).join())
-    throw refused('the stored share of the signature is for other digests');
-  const { sharing } = inForce(keys.store.key(keyId)!);
-  const items = digests.map(({ digest, path }, b) => ({
-    digest,
-    publicKey: keyAt(sharing, path).publicKey,
-    share: stored.shares[b]!,
-    presignature: stored.presignatures[b]!,
-  }));
-  const rounds = signRounds(session.curve, items.length);
-  const terms = Object.assign(signingTerms(asked), storedDescriptor(items));
-  const plan = { id: name, operation: 'sign again', parties: quorum, keyId, rounds, terms };
-  const delivery = { receivers, beforeShares: () => beforeShares?.(stored), keeper: keeperOf?.(stored) };
-  const signatures = await openSession(session, plan, (run) => signAgain(run, items, delivery));
-  return { sharing: { ...sharing, epoch: stored.epoch }, receivers, signatures };
-}
-
-const keyAt = (sharing: Sharing, path: Path): Pick<SigningItem, 'publicKey' | 'offset'> =>
-  path.length === 0 ? { publicKey: sharing.publicKey } : deriveKey(rootKeyOf(sharing), path);
