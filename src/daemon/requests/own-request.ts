@@ -121,9 +121,19 @@ export class OwnRequest extends OpenRequest {
     return this.isApproved ? [] : this.canvass.waitingFor;
   }
 
+  /** An expiry waits until the holders have told whether they know of a signature: this party's folder may be an old image. */
   override end(ending: Ending): void {
-    super.end(ending);
-    this.queue?.leave(this);
+    if (ending.state === 'expired' && this.timers.recall !== undefined) this.ending ??= ending;
+    else {
+      super.end(ending);
+      this.queue?.leave(this);
+    }
+  }
+
+  /** The holders have answered `recall`, or their time is over. */
+  recalled(): void {
+    this.stopTimer('recall');
+    if (this.ending !== undefined) this.endAfterAttempt(this.ending);
   }
 
   stopTimer(wait: Wait): void {

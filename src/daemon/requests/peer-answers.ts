@@ -134,7 +134,7 @@ export class PeerAnswers {
     own.unrecalled = new Set(holdersOf(own.request, this.#context).filter((name) => name !== self));
     for (const peer of own.unrecalled) if (isUp(peer)) post(peer, 'recall', { id: own.id });
     own.timers.recall = clock.after(ABSENT_MILLIS, () => {
-      own.stopTimer('recall');
+      own.recalled();
       for (const peer of own.peers) if (!isUp(peer)) this.#chooser.passOver(own, peer);
       this.#chooser.consider(own);
     });
@@ -144,7 +144,7 @@ export class PeerAnswers {
   recalled(from: PartyName, id: string): void {
     const own = this.#own.get(id);
     if (!own?.unrecalled?.delete(from) || own.unrecalled.size > 0) return;
-    own.stopTimer('recall');
+    own.recalled();
     this.#chooser.consider(own);
   }
 

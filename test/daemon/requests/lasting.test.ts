@@ -113,7 +113,7 @@ test("the caller's timeout ends a lasting request, also after a restart", async 
   assert.equal((await pair.endOf(soon)).state, 'expired');
   pair.ahead = 20_000;
   await pair.restart();
-  assert.match((await pair.stateOf(over)).error?.message ?? '', /not done within 20s/);
+  assert.match((await pair.endOf(over)).error?.message ?? '', /not done within 20s/);
   assert.equal((await pair.stateOf(later)).state, 'waiting');
   pair.ahead = 50_000 - 200 - (Date.now() - Date.parse((await pair.stateOf(later)).since));
   await pair.restart();

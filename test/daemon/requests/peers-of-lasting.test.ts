@@ -180,3 +180,27 @@ test('a resumed request waits for an absent holder as long as for a lost peer', 
   clock.pass(1);
   assert.equal((await asked).signatures?.length, 1);
 });
+
+test('an initiator with an old folder does not call expired what a holder has signed', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll();
+  const content = signContent(sharing, { ...ANY, quorum: ['alice', 'charlie'] });
+  const { id } = describeRequest('alice', content);
+  await send(daemons.at('charlie'), 'request', { content, lasts: true });
+  await until(() => daemons.at('charlie').audit.unfinished().has(id), 'the record');
+  await send(daemons.at('charlie'), 'end', { id: fromHex(id)!, state: 'done', code: '', reason: '' });
+  daemons.at('charlie').audit.sync();
+  daemons.kill('charlie');
+  const clock = new TestClock();
+  clock.pass(120_000);
+  const alice = await daemons.restart('alice', { clock });
+  const other = signContent(sharing, ANY);
+  const [known, unknown] = [failure(resumed(alice, content)), failure(resumed(alice, other))];
+  await settled();
+  clock.pass(1);
+  await settled();
+  assert.equal(alice.daemon.initiator.list().length, 2);
+  await daemons.start('charlie');
+  assert.deepEqual([(await known).code, (await unknown).code], ['UNDECIDED', 'TIMEOUT']);
+  assert.deepEqual(recordsOf(daemons, 'bob', 'signing'), []);
+});

@@ -28,6 +28,9 @@ export interface Asking {
 /** A start waits so long for the requests, so that lists are whole at once unless there are many. */
 const AWAITED_MILLIS = 500;
 
+/** Sets the timer for the caller's own time limit, if there is one. */
+type Deadline = (() => Disposable) | undefined;
+
 export interface ResumingOptions {
   readonly context: DaemonContext;
   readonly daemon: Asking;
@@ -85,12 +88,12 @@ export class Resuming {
     if (!isOpen()) return;
     try {
       const { content, caller, deadline } = this.#read(entry);
-      using _deadline = deadline;
-      await this.#linked(entry.id, content, next);
+      await this.#linked(entry.id, content, next, deadline);
       const request = await daemon.read(content);
       if (!isOpen()) return;
       invariant(request.id === entry.id, 'a stored request has another id');
       const own = daemon.open(request, caller);
+      using _deadline = deadline?.();
       next();
       // The end is stored and recorded, and nobody waits here.
       await daemon.run(own).catch(() => {});
@@ -100,7 +103,7 @@ export class Resuming {
     }
   }
 
-  #read(entry: Entry): { content: Request; caller: Caller; deadline: Disposable | undefined } {
+  #read(entry: Entry): { content: Request; caller: Caller; deadline: Deadline } {
     const { context, daemon, store, makerOf } = this.#options;
     const { id, owner } = entry;
     const stored = store.read(entry);
@@ -118,11 +121,11 @@ export class Resuming {
     if (timeout === undefined || context.audit.unfinished().get(id)?.hasBegun)
       return { content, caller, deadline: undefined };
     const error = (): MpcError => notDone(formatDuration(timeout), daemon.initiator.find(id), context);
-    return { content, caller, deadline: this.#expire(id, facts.since + timeout, error) };
+    return { content, caller, deadline: () => this.#expire(id, facts.since + timeout, error) };
   }
 
   /** A resharing names the certificates of its new holders, so it can be read only while their links are up. */
-  async #linked(id: string, content: Request, next: () => void): Promise<void> {
+  async #linked(id: string, content: Request, next: () => void, deadline: Deadline): Promise<void> {
     if (content.operation !== 'reshare') return;
     const { context } = this.#options;
     const missing = (): string[] =>
@@ -134,6 +137,7 @@ export class Resuming {
     const error = (): MpcError =>
       timedOut(`the request ${id} has waited too long`, missing(), context, 'ask again');
     using _expiry = this.#expire(id, expiryOf({ made: timeOf(content.nonce) }, context), error);
+    using _deadline = deadline?.();
     await this.#links.until(() => missing().length === 0, this.#stop.signal);
   }
 
