@@ -14,7 +14,7 @@ type Context = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
 export class TimeLimits implements Disposable {
   /** Aborted with the user's signal, and when a limit is over. */
   readonly signal: AbortSignal;
-  readonly #ending: CombinedSignal | undefined;
+  #ending: CombinedSignal | undefined;
   readonly #timers: Disposable[] = [];
   #own: OwnRequest | undefined;
 
@@ -45,7 +45,12 @@ export class TimeLimits implements Disposable {
   /** From now on the errors name the parties that `own` waits for, and only the returned function ends the limits. */
   watch(own: OwnRequest): (() => void) | undefined {
     this.#own = own;
-    return this.#ending && (() => this.#end());
+    if (own.lasts) {
+      // The user's signal may hold a connection.
+      this.#ending?.[Symbol.dispose]();
+      this.#ending = undefined;
+    }
+    return this.#timers.length === 0 ? undefined : () => this.#end();
   }
 
   [Symbol.dispose](): void {
