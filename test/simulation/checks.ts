@@ -1,9 +1,13 @@
 /** What must hold after every run. */
+import { z } from 'zod';
 import type { PartyName } from '#src/core/errors.js';
 import { Agreement } from '#src/storage/audit/agreement.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { RequestTracker } from '#src/storage/audit/request-tracker.js';
+import { NEEDED } from './approvers.js';
 import type { Run } from './scenario.js';
+import type { Asked } from './users.js';
+import type { Share } from './witness.js';
 
 /** What is wrong, in words; nothing when all is well. */
 export function faultsOf(run: Run): string[] {
@@ -15,6 +19,8 @@ export function faultsOf(run: Run): string[] {
     ...disagreements(run),
     ...repeated(run),
     ...misled(run),
+    ...storedEnds(run),
+    ...unsigned(run),
     ...forgotten(run),
     ...heldUp(run),
     ...leftovers(run),
@@ -22,7 +28,7 @@ export function faultsOf(run: Run): string[] {
 }
 
 /** Every request has ended, for the one who asked and in every log. */
-function* endless({ asked, honest, plan }: Run): Iterable<string> {
+function* endless({ users: { asked }, honest, plan }: Run): Iterable<string> {
   for (const { party, operation, id, outcome, error, hasDied } of asked)
     if (party !== plan.liar && !hasDied && outcome === undefined && error === undefined)
       yield `the request ${id} of ${party} to ${operation} never ends`;
@@ -34,7 +40,7 @@ function* endless({ asked, honest, plan }: Run): Iterable<string> {
 }
 
 /** No error is a bug of this program. */
-function* bugs({ honest, asked, plan }: Run): Iterable<string> {
+function* bugs({ honest, users: { asked }, plan }: Run): Iterable<string> {
   for (const { self, disk } of honest)
     for (const event of disk.log)
       if (event.event === 'failed' && event.code === 'BUG') yield `${self} records a bug: ${event.reason}`;
@@ -42,36 +48,44 @@ function* bugs({ honest, asked, plan }: Run): Iterable<string> {
     if (party !== plan.liar && error?.code === 'BUG') yield `${party} reports a bug: ${error.stack}`;
 }
 
-/** No party gives out its share of a signature for a request that it has not approved. */
-function* unapproved({ honest, approved }: Run): Iterable<string> {
-  for (const { self, disk } of honest) {
-    const own = new Set(
-      disk.log.flatMap((event) => (event.event === 'requested' && event.from === self ? event.id : [])),
-    );
-    for (const event of disk.log)
-      if (event.event === 'signing' && !own.has(event.id) && !approved.has(`${self} ${event.id}`))
-        yield `${self} signs ${event.id} without approval`;
+/** No party gives out its share of a signature for a request that its operator, or enough people, have not approved. */
+function* unapproved({ plan, witness, approvers, users }: Run): Iterable<string> {
+  for (const { party, id } of witness.shares) {
+    const approved = approvers.approved.get(id) ?? new Set();
+    const isOwn = users.asked.some((asked) => asked.party === party && asked.id === id);
+    if (plan.hasPeople ? approved.size < NEEDED : !isOwn && !approved.has(party))
+      yield `${party} signs ${id} without approval`;
   }
 }
 
-/** What a user has asked for once is signed once, also if other parties were asked in the place of some. */
-function* repeated({ honest }: Run): Iterable<string> {
-  for (const { self, disk } of honest) {
-    const own = new Map<string, string>();
-    const signed = new Set<string>();
-    for (const event of disk.log) {
-      if (event.event === 'requested' && event.from === self && event.items !== undefined)
-        own.set(event.id, event.items.join());
-      const items = event.event === 'signing' ? own.get(event.id) : undefined;
-      if (items === undefined) continue;
-      if (signed.has(items)) yield `${self} signs for two quorums what its user has asked for once`;
-      signed.add(items);
-    }
+/**
+ * A request has one signature. The exception of docs/protocol.md §12: each honest signer of both quorums has forgotten its share
+ * by an old image. Then an honest initiator must not have heard from a signer that remembers.
+ */
+function* repeated({ witness: { shares }, users, plan }: Run): Iterable<string> {
+  for (const { party: initiator, id } of users.asked) {
+    const given = shares.filter((share) => share.id === id);
+    const signed = given.filter(({ signatures }) => signatures !== undefined);
+    const isExcused = (first: Share, second: Share): boolean => {
+      const own = given.findLast(({ party, attempt }) => party === initiator && attempt === second.attempt);
+      const heard = initiator === plan.liar ? [] : (own?.recalled ?? []);
+      return given
+        .filter(({ attempt, isForgotten }) => attempt === first.attempt && !isForgotten)
+        .every(({ party }) => !second.quorum.includes(party) && !heard.includes(party));
+    };
+    const isTwice = signed.some((second, at) =>
+      signed
+        .slice(0, at)
+        .some((first) => first.signatures !== second.signatures && !isExcused(first, second)),
+    );
+    if (isTwice) yield `the request ${id} has two signatures`;
   }
 }
 
 /** The logs tell the same, and lack nothing. No request is signed twice, and no presignature is used for two. */
-function* disagreements({ honest }: Run): Iterable<string> {
+function* disagreements({ honest, witness }: Run): Iterable<string> {
+  // An old image lacks records, and may tell another end.
+  if (witness.hasOldImage()) return;
   const agreement = new Agreement();
   for (const { self, disk } of honest) {
     const tracker = new RequestTracker();
@@ -90,7 +104,7 @@ function* disagreements({ honest }: Run): Iterable<string> {
 }
 
 /** Nobody is told that a request has failed while somebody has its signature: it would be paid twice. */
-function* misled({ honest, asked }: Run): Iterable<string> {
+function* misled({ honest, users: { asked }, witness }: Run): Iterable<string> {
   const signed = new Map<string, PartyName>();
   for (const { self, disk } of honest)
     for (const event of disk.log)
@@ -103,14 +117,66 @@ function* misled({ honest, asked }: Run): Iterable<string> {
         yield `${self} records that ${event.id} has failed, and ${signed.get(event.id)} has its signature`;
     }
   }
-  for (const { party, id = '', error } of asked)
-    if (error !== undefined && error.code !== 'UNDECIDED' && signed.has(id))
-      yield `${party} is told that ${id} has failed (${error.code}), and ${signed.get(id)} has its signature`;
+  for (const { party, id = '', error, ends } of asked) {
+    if (!signed.has(id) || witness.hasOldImage(party)) continue;
+    for (const told of [error, ...ends.map(({ end }) => end?.error)])
+      if (told !== undefined && told.code !== 'UNDECIDED')
+        yield `${party} is told that ${id} has failed (${told.code}), and ${signed.get(id)} has its signature`;
+  }
+}
+
+/** Whether some step sets back a disk or a journal, at `party` or anywhere. */
+const setsBack = ({ plan }: Run, party?: PartyName): boolean =>
+  plan.steps.some(
+    (step) => 'image' in step && step.image !== undefined && step.party === (party ?? step.party),
+  );
+
+/** A user who was told that their request lasts gets one end from every later daemon, and the audit log has the same. */
+function* storedEnds(run: Run): Iterable<string> {
+  for (const { party, id, lasts, ends } of run.users.asked) {
+    if (!lasts || party === run.plan.liar || setsBack(run, party)) continue;
+    const { life, disk } = run.machines.get(party)!;
+    const stored = life?.daemon.lasting.find(id!);
+    const told = new Set([...ends, stored].map((each) => JSON.stringify([each?.state, each?.end])));
+    if (stored?.end === undefined || ends.length === 0)
+      yield `the lasting request ${id} of ${party} has no stored end`;
+    else if (told.size > 1)
+      yield `the lasting request ${id} of ${party} has several ends: ${[...told].join(' and ')}`;
+    const last = disk.log.findLast(
+      (event) => 'id' in event && event.id === id && event.event !== 'rejection',
+    );
+    const logged =
+      last?.event === 'failed' ? last.state : last?.event === 'decided' ? last.decision : last?.event;
+    if (logged !== stored?.state)
+      yield `the request ${id} is ${stored?.state} in the journal of ${party}, and ${logged} in its log`;
+  }
+}
+
+/** Where nobody lies, forgets or objects, and clocks are right, a lasting request is signed whatever else happens. */
+function* unsigned(run: Run): Iterable<string> {
+  const { plan, users, approvers } = run;
+  if (plan.liar !== undefined || setsBack(run) || plan.steps.some(({ kind }) => kind === 'clock')) return;
+  for (const asked of users.asked) {
+    const { party, operation, id = '', isGivenUp, ends } = asked;
+    const [stored] = ends;
+    if (operation !== 'sign' || isGivenUp || approvers.rejected.has(id) || stored === undefined) continue;
+    if (stored.state !== 'done' && !hasReason(run, asked))
+      yield `the lasting request ${id} of ${party} is ${stored.state}: ${stored.end?.error?.message}`;
+  }
+}
+
+/** Whether a signer has given its share before it knew that the request lasts. That share is not stored. */
+function hasReason({ honest }: Run, { id }: Asked): boolean {
+  return honest.some(({ disk }) => {
+    const events = disk.log.flatMap((event) => ('id' in event && event.id === id ? event.event : []));
+    return events.includes('signing') && !events.slice(0, events.indexOf('signing')).includes('lasting');
+  });
 }
 
 /** What a user was told to be done is in the log of their party, also after a power cut. */
-function* forgotten({ honest, asked }: Run): Iterable<string> {
+function* forgotten({ honest, users: { asked }, witness }: Run): Iterable<string> {
   for (const { self, disk } of honest) {
+    if (witness.hasOldImage(self)) continue;
     const done = new Set(disk.log.flatMap((event) => (event.event === 'done' ? event.id : [])));
     for (const { party, id = '', outcome } of asked)
       if (party === self && outcome !== undefined && !done.has(id))
@@ -119,7 +185,7 @@ function* forgotten({ honest, asked }: Run): Iterable<string> {
 }
 
 /** Where nothing fails, a liar cannot keep the others from signing among themselves: no key is shut for too long. */
-function* heldUp({ plan, asked }: Run): Iterable<string> {
+function* heldUp({ plan, users: { asked } }: Run): Iterable<string> {
   if (plan.steps.some(({ kind }) => kind !== 'ask' && kind !== 'clock')) return;
   for (const { isAmongHonest, party, id, error } of asked)
     if (isAmongHonest && error !== undefined && !['INTERRUPTED', 'REJECTED'].includes(error.code))
@@ -133,6 +199,12 @@ function* leftovers({ honest }: Run): Iterable<string> {
     const { daemon, context } = life;
     if (daemon.initiator.list().length > 0) yield `${self} still has requests of its own`;
     for (const { request } of daemon.participant.list()) yield `${self} still has the request ${request.id}`;
+    for (const { id } of daemon.lasting.after())
+      if (daemon.lasting.isOpen(id)) yield `${self} still has ${id} open in its journal`;
+    for (const id of context.journal.shelf('shares of signatures', z.unknown()).keys())
+      yield `${self} still has a stored share of ${id}`;
+    for (const id of context.policyApprovals.waiting)
+      yield `${self} still waits for people to decide on ${id}`;
     if (context.running.list().length > 0) yield `${self} still runs an operation`;
     if (context.locks.list().length > 0) yield `${self} still has a key reserved`;
   }

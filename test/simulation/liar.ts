@@ -1,35 +1,48 @@
 /**
- * A party that lies. It runs the same program, but repeats what it has said, changes what it says, and hears every answer
- * as an approval.
+ * A party that lies. It runs the same program, but repeats what it has said, changes what it says, makes up
+ * messages about any request that it has heard of, and hears every answer as an approval.
  */
+import type { PartyName } from '#src/core/errors.js';
 import {
   type ControlBody,
   type ControlMessage,
   decodeControl,
   encodeControl,
 } from '#src/daemon/control-messages.js';
+import { END_STATES } from '#src/daemon/requests/states.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
+import { FINAL_ENDS } from '#src/storage/audit/begun-requests.js';
 import type { Dice, Distortion, Sent } from './world.js';
 
-/** Once in so many messages it repeats an earlier one, and as often it changes one. */
+/** Once in so many messages it repeats an earlier one, and as often it changes one, or makes one up. */
 const RARITY = 8;
 const REMEMBERED = 64;
 
+/** Fields that a message may lack. */
+const OPTIONAL: Partial<Record<ControlMessage['subject'], object>> = {
+  request: { lasts: false, toAll: false },
+  answer: { quorum: [], byRules: false },
+  begin: { again: false },
+};
+
 export class Liar implements Distortion {
   readonly #dice: Dice;
+  readonly #parties: readonly PartyName[];
   readonly #said: Sent[] = [];
   /** Requests of anybody that it has heard of. */
   readonly #ids: Uint8Array[] = [];
 
-  constructor(dice: Dice) {
+  constructor(dice: Dice, parties: readonly PartyName[]) {
     this.#dice = dice;
+    this.#parties = parties;
   }
 
   says(sent: Sent): readonly Sent[] {
     this.#said.push(sent);
     if (this.#said.length > REMEMBERED) this.#said.shift();
     const repeated = this.#dice.oneIn(RARITY) ? [copyOf(this.#dice.pick(this.#said))] : [];
-    return [...repeated, this.#dice.oneIn(RARITY) ? this.#changed(sent) : sent];
+    const madeUp = this.#ids.length > 0 && this.#dice.oneIn(RARITY) ? [frameOf(this.#madeUp())] : [];
+    return [...repeated, ...madeUp, this.#dice.oneIn(RARITY) ? this.#changed(sent) : sent];
   }
 
   hears(bytes: Uint8Array): Uint8Array {
@@ -40,11 +53,31 @@ export class Liar implements Distortion {
     return subject === 'answer' ? frameOf({ subject, body: { ...body, approved: true } }) : bytes;
   }
 
+  #madeUp(): ControlMessage {
+    const dice = this.#dice;
+    const id = dice.pick(this.#ids);
+    return dice.pick<ControlMessage>([
+      { subject: dice.pick(['lasting', 'recall', 'recalled', 'rejection-stored'] as const), body: { id } },
+      { subject: 'pending', body: { ids: [id] } },
+      { subject: 'given', body: { id, presignature: dice.bytes(32) } },
+      { subject: 'withdrawn', body: { id, end: dice.pick(FINAL_ENDS), reason: '' } },
+      {
+        subject: 'end',
+        body: { id, state: dice.pick(END_STATES), code: '', reason: '', parties: this.#someParties() },
+      },
+    ]);
+  }
+
+  #someParties(): PartyName[] {
+    const one = this.#dice.pick(this.#parties);
+    return this.#parties.filter((name) => name === one || this.#dice.oneIn(2));
+  }
+
   #changed(bytes: Sent): Sent {
     if (!(bytes instanceof Uint8Array)) return { ...bytes, isChanged: true };
     const message = controlIn(bytes);
     if (message === undefined) return bytes.with(this.#dice.below(bytes.length), this.#dice.below(256));
-    const [name, value] = this.#dice.pick(Object.entries(message.body));
+    const [name, value] = this.#dice.pick(Object.entries({ ...OPTIONAL[message.subject], ...message.body }));
     const body = { ...message.body, [name]: this.#other(name, value) };
     try {
       return frameOf({ ...message, body } as ControlMessage);
@@ -57,6 +90,9 @@ export class Liar implements Distortion {
   #other(name: string, value: unknown): unknown {
     if (typeof value === 'boolean') return !value;
     if (typeof value === 'number') return value + this.#dice.pick([-1, 1, 60]);
+    if (name === 'parties' || name === 'quorum') return this.#someParties();
+    if (name === 'state') return this.#dice.pick(END_STATES);
+    if (name === 'end') return this.#dice.pick(FINAL_ENDS);
     if (name === 'requests') return this.#otherRequests(value as ControlBody<'begin'>['requests']);
     return name === 'id' && this.#ids.length > 0 ? this.#dice.pick(this.#ids) : value;
   }

@@ -35,7 +35,7 @@ export const OPERATION_MILLIS = 60_000;
 /** How long a request may wait, and so the longest time for which one party can keep others from a key. */
 export const REQUEST_MILLIS = 300_000;
 /** How long results are kept: longer than any scenario takes. */
-const KEEP_MILLIS = 86_400_000;
+const KEEP_MILLIS = 100 * 86_400_000;
 
 /** What stays when a machine ends. */
 export interface Disk {
@@ -44,6 +44,25 @@ export interface Disk {
   readonly log: AuditEvent[];
   /** The files of the journal. */
   readonly journal: Map<string, Uint8Array>;
+}
+
+/** A machine starts from the image of its disk that is so many syncs old: all of the image, or only its journal. */
+export interface OldImage {
+  readonly back: number;
+  readonly part: 'disk' | 'journal';
+}
+
+/** Is told what happens at a machine. */
+export interface Watcher {
+  /** The daemon is put together, and has not resumed its lasting requests yet. */
+  started(machine: Machine, life: Life): void;
+  recorded(machine: Machine, event: AuditEvent): void;
+  /** The daemon has taken a control message. */
+  heard(machine: Machine, from: PartyName, subject: string, body: Uint8Array): void;
+  /** The request `id` waits for people, until `over` is aborted. */
+  waits(machine: Machine, id: string, over: AbortSignal): void;
+  /** The audit log is an old one. */
+  restored(machine: Machine): void;
 }
 
 /** How long records may wait for a sync, and how long it may take. */
@@ -55,7 +74,9 @@ export interface MachineOptions {
   readonly world: World;
   readonly wires: Wires;
   readonly multiplication: Multiplication;
+  /** Decides on the requests of peers, unless the disk has an approval policy. */
   readonly approval: (self: PartyName, clock: Clock) => Approval;
+  readonly watcher?: Watcher;
   readonly presignatures: number;
   /** Otherwise those of sessions.ts. */
   readonly hasRealSessions: boolean;
@@ -93,6 +114,8 @@ export class Machine {
   /** How many records the daemon has handed to the disk. A power cut leaves no later one. */
   #written = 0;
   readonly #journalFolder: FolderInMemory;
+  /** The disk at the beginning, and after each sync of the log. */
+  readonly #images: Disk[] = [];
 
   constructor(options: MachineOptions, disk: Disk = { files: new Map(), log: [], journal: new Map() }) {
     this.self = options.self;
@@ -100,6 +123,12 @@ export class Machine {
     this.disk = { files: new Map(disk.files), log: [...disk.log], journal: new Map(disk.journal) };
     this.#journalFolder = new FolderInMemory(this.disk.journal);
     this.#synced = this.#written = disk.log.length;
+    this.#takeImage();
+  }
+
+  /** Grows with each sync of the log, and goes back with an old image. */
+  get age(): number {
+    return this.#images.length;
   }
 
   /** Starts a daemon, unless one runs. The machine may end again before the daemon is up. */
@@ -109,12 +138,15 @@ export class Machine {
     this.#end = end;
     this.#options.world.tell(this.self, 'starts');
     unlessEnded(end, () => {
-      this.life = this.#serve(end);
+      const life = this.#serve(end);
+      this.life = life;
+      this.#options.watcher?.started(this, life);
+      void life.daemon.lasting.resume();
     });
   }
 
   #serve(end: AbortController): Life {
-    const { self, cluster, world, wires, multiplication, presignatures, hasRealSessions, fatal } =
+    const { self, cluster, world, wires, multiplication, presignatures, hasRealSessions, fatal, watcher } =
       this.#options;
     const isAlive = () => !end.signal.aborted;
     const clock: Clock = {
@@ -149,6 +181,7 @@ export class Machine {
           this.#write(isAlive, () => this.disk.log.push(event));
           world.tell(self, () => `records ${describe(event)}`);
           requests.take(event);
+          watcher?.recorded(this, event);
         },
         sync: () => this.#sync(isAlive, this.disk.log.length),
         syncInBackground: async (first) => {
@@ -172,8 +205,16 @@ export class Machine {
       link: (peer, up) => up && daemon.linkUp(peer),
     };
     const router = new SessionRouter(wires.join(self, listener), {
-      control: (from, subject, body) => isAlive() && daemon.receive(from, subject, body),
+      control: (from, subject, body) => {
+        if (!isAlive()) return;
+        void daemon.receive(from, subject, body);
+        if (isAlive()) watcher?.heard(this, from, subject, body);
+      },
       lost: (peer, error) => isAlive() && daemon.lost(peer, error),
+    });
+    end.signal.addEventListener('abort', () => {
+      wires.leave(self);
+      router.close();
     });
     const compute = inlineCompute(world.dice.bytes);
     const audit = {
@@ -181,7 +222,7 @@ export class Machine {
       newest: [],
       begun: (from: PartyName) => requests.begun(from),
       unfinished: () => requests.unfinished,
-      approvalPolicy: undefined,
+      approvalPolicy: requests.approvalPolicy,
       isVoid: (setup: string) => requests.isVoid(setup),
     };
     const warn = ({ reason }: { readonly reason?: string }) => world.tell(self, `warns: ${reason}`);
@@ -195,9 +236,13 @@ export class Machine {
         backup: undefined,
       },
       operationMillis: OPERATION_MILLIS,
-      // No approval policy is installed: the approvers of the scenario decide.
-      waiting: new ManualApprovals(clock, REQUEST_MILLIS),
-      approval: () => this.#options.approval(self, clock),
+      waiting: new ManualApprovals(clock, REQUEST_MILLIS, ({ id }, over) => watcher?.waits(this, id, over)),
+      approval: (policyApprovals) => {
+        policyApprovals.isInForce = policyApprovals.file.policy !== undefined;
+        return policyApprovals.isInForce
+          ? (...asked) => policyApprovals.wait(...asked)
+          : this.#options.approval(self, clock);
+      },
       peers: {
         cluster,
         compute,
@@ -228,11 +273,7 @@ export class Machine {
       logger: { debug() {}, info() {}, warn, error: warn },
       fatal: (error) => isAlive() && fatal(self, error),
     });
-    end.signal.addEventListener('abort', () => {
-      wires.leave(self);
-      router.close();
-      daemon[Symbol.dispose]();
-    });
+    end.signal.addEventListener('abort', () => daemon[Symbol.dispose]());
     return { daemon, context, clock, end };
   }
 
@@ -252,6 +293,26 @@ export class Machine {
     this.#journalFolder.cutPower((bound) => dice.below(bound));
     this.#options.world.tell(this.self, 'is killed');
     end.abort(new MpcError('INTERRUPTED', `${this.self} was killed`));
+  }
+
+  /** Ends the machine, and sets its disk back. */
+  restore({ back, part }: OldImage): void {
+    this.kill();
+    const age = Math.max(1, this.age - back);
+    const image = this.#images[age - 1]!;
+    const { files, log, journal } = this.disk;
+    this.#options.world.tell(this.self, `gets an old ${part}, from the time of record ${image.log.length}`);
+    refill(journal, image.journal);
+    if (part === 'journal') return;
+    refill(files, image.files);
+    this.#synced = this.#written = log.length = image.log.length;
+    this.#images.length = age;
+    this.#options.watcher?.restored(this);
+  }
+
+  #takeImage(): void {
+    const { files, log, journal } = this.disk;
+    this.#images.push({ files: new Map(files), log: log.slice(0, this.#synced), journal: new Map(journal) });
   }
 
   /** Ends the daemon in good order, as SIGTERM does. */
@@ -281,6 +342,7 @@ export class Machine {
     this.#write(isAlive, () => {
       this.#synced = Math.max(this.#synced, length);
       this.#written = Math.max(this.#written, length);
+      this.#takeImage();
     });
   }
 
@@ -320,8 +382,13 @@ export class Machine {
   }
 }
 
+function refill(folder: Map<string, Uint8Array>, image: ReadonlyMap<string, Uint8Array>): void {
+  folder.clear();
+  for (const [name, contents] of image) folder.set(name, contents);
+}
+
 /** Runs `act`. It may fail because the machine ends. */
-function unlessEnded({ signal }: AbortController, act: () => void): void {
+export function unlessEnded({ signal }: AbortController, act: () => void): void {
   try {
     act();
   } catch (error) {

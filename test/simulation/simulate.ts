@@ -15,7 +15,8 @@ import { Secret } from '#src/core/bytes.js';
 import { faultsOf } from './checks.js';
 import * as forgingChecks from './forging/checks.js';
 import * as forgingPlans from './forging/plan.js';
-import { disksOf, type Plan, planOf, Run } from './scenario.js';
+import { type Plan, planOf } from './plan.js';
+import { disksOf, Run } from './scenario.js';
 
 export interface Result {
   /** What does not hold, in words. Empty when all is well. */
@@ -36,11 +37,16 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Resul
   await run.world.run(run.world.time + REST_MILLIS);
   // Whatever has happened, parties that keep to the rules can use the key again.
   const quorum = run.honest.slice(0, plan.threshold).map(({ self }) => self);
-  run.isEasy = true;
-  const last = run.ask(quorum[0]!, 'sign', { quorum });
+  run.approvers.isEasy = true;
+  for (const machine of run.machines.values()) machine.clockOff = 0;
+  const last = run.users.ask(run.honest[0]!, 'sign', { quorum });
   await run.world.run(run.world.time + REST_MILLIS);
   const faults = faultsOf(run);
-  if (last?.outcome === undefined) faults.push(`the key cannot be used at the end: ${last?.error}`);
+  // An old image may have a share or terms that the others have left behind.
+  const isStale =
+    run.witness.hasOldImage() && plan.steps.some((step) => step.kind === 'ask' && step.operation !== 'sign');
+  if (last?.outcome === undefined && !isStale)
+    faults.push(`the key cannot be used at the end: ${last?.error}`);
   for (const machine of run.machines.values()) machine.kill();
   await run.world.run();
   if (Secret.live !== live) faults.push(`${Secret.live - live} secrets stay in memory`);

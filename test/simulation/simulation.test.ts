@@ -8,7 +8,8 @@ import { Recorder } from '#src/daemon/recorder.js';
 import { KeyLock } from '#src/daemon/requests/key-lock.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { either } from '../support/torture.js';
-import { planOf, Run } from './scenario.js';
+import { Approvers } from './approvers.js';
+import { planOf } from './plan.js';
 import { Session } from './sessions.js';
 import { reportOf, simulate } from './simulate.js';
 
@@ -31,10 +32,14 @@ describe('the simulation finds', () => {
   };
 
   finds('a rejection that is taken for an approval', /without approval/, 19, ({ mock }) => {
-    const { decide } = Run.prototype;
-    mock.method(Run.prototype, 'decide', function (this: Run, ...request: Parameters<typeof decide>) {
-      return { ...decide.apply(this, request), decision: 'approved' };
-    });
+    const { decide } = Approvers.prototype;
+    mock.method(
+      Approvers.prototype,
+      'decide',
+      function (this: Approvers, ...request: Parameters<typeof decide>) {
+        return { ...decide.apply(this, request), decision: 'approved' };
+      },
+    );
   });
 
   finds('a presignature that is used twice', /presignature \w+ a second time/, 4, ({ mock }) => {

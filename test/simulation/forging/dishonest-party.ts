@@ -150,6 +150,9 @@ export class DishonestParty implements Distortion {
       const isKept = this.#around.plan.keepsConfirmations && provedHolders(subject, body)?.includes(peer);
       if (!isKept) this.#send(peer, subject, body);
     }
+    // No history has a freeze, so the liar's daemon never asks for this by itself.
+    const content = this.forger.make(operationOf('unfreeze').request, 'content') as Fields;
+    this.#send(peer, 'request', { content: { ...content, key: this.#around.keyId }, lasts: true });
   }
 
   /** A message that was seen and is changed, or one that is made up. */

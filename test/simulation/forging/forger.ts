@@ -14,7 +14,7 @@ type Node =
   | { readonly kind: 'object'; readonly fields: Readonly<Record<string, Schema | undefined>> }
   | { readonly kind: 'list' | 'record'; readonly item: Schema | undefined }
   | { readonly kind: 'union'; readonly options: readonly Schema[] }
-  /** A nullable schema, or the wire side of a codec. */
+  /** A nullable or optional schema, or the wire side of a codec. */
   | { readonly kind: 'wrapped'; readonly inner: Schema }
   | { readonly kind: 'leaf'; readonly samples: readonly Plain[] };
 
@@ -24,7 +24,8 @@ interface Place {
   readonly name: string;
 }
 
-const TEXTS = ['', 'a', 'mallory', 'AQID', 'ab'.repeat(32), 'x'.repeat(40), '\u001b[2J\n', '{}'];
+const HEX = [16, 32].map((bytes) => 'ab'.repeat(bytes));
+const TEXTS = ['', 'a', 'mallory', 'AQID', ...HEX, 'x'.repeat(40), '\u001b[2J\n', '{}'];
 const BYTES = [0, 16, 32, 33, 65].flatMap((length) =>
   [0, 0xff].map((byte) => new Uint8Array(length).fill(byte)),
 );
@@ -45,6 +46,8 @@ function nodeOf(schema: Schema): Node {
     case 'union':
       return { kind: 'union', options: def.options };
     case 'nullable':
+    case 'optional':
+    case 'nonoptional':
     case 'readonly':
       return { kind: 'wrapped', inner: def.innerType };
     case 'pipe':
@@ -157,7 +160,11 @@ export class Forger {
     const node = nodeOf(schema);
     switch (node.kind) {
       case 'object':
-        return Object.fromEntries(Object.entries(node.fields).map(([key, of]) => [key, this.make(of!, key)]));
+        return Object.fromEntries(
+          Object.entries(node.fields).flatMap(([key, of]) =>
+            isOptional(of) ? this.#perhaps(of!, key) : [[key, this.make(of!, key)]],
+          ),
+        );
       case 'list':
         return Array.from({ length: dice.below(4) }, () => this.make(node.item!, itemOf(name)));
       case 'record':
@@ -171,6 +178,22 @@ export class Forger {
         return dice.pick(dice.pick([[sample], this.#seen.named(name), this.#seen.like(sample)])) ?? sample;
       }
     }
+  }
+
+  /** An optional field, half of the time and if the forger finds a value. */
+  #perhaps(schema: Schema, name: string): (readonly [string, Plain])[] {
+    if (this.#dice.oneIn(2)) return [];
+    try {
+      return [[name, this.make(schema, name)]];
+    } catch {
+      return [];
+    }
+  }
+
+  /** The value with one of its optional fields left out or added. */
+  #toggle(value: Fields, key: string, schema: Schema): Fields {
+    const { [key]: present, ...others } = value;
+    return present === undefined ? { ...others, ...Object.fromEntries(this.#perhaps(schema, key)) } : others;
   }
 
   #habit(name: string): number {
@@ -206,8 +229,13 @@ export class Forger {
         return this.#changeInside({ schema: node.inner, name }, value);
       case 'union':
         return this.#changeInside({ schema: node.options.find((each) => fits(each, value)), name }, value);
-      case 'object':
-        return this.#changeFields(value as Fields, (key) => node.fields[key]);
+      case 'object': {
+        const optional = Object.keys(node.fields).filter((key) => isOptional(node.fields[key]));
+        const key = optional.length > 0 && this.#dice.oneIn(6) ? this.#dice.pick(optional) : undefined;
+        return key === undefined
+          ? this.#changeFields(value as Fields, (each) => node.fields[each])
+          : this.#toggle(value as Fields, key, node.fields[key]!);
+      }
       case 'record':
         return this.#changeFields(value as Fields, () => node.item);
       case 'list':
@@ -267,6 +295,8 @@ function partsOf(value: Plain): number {
 }
 
 const itemOf = (name: string): string => `${name} item`;
+
+const isOptional = (schema: Schema | undefined): boolean => schema?._zod.def.type === 'optional';
 
 function isFixed(schema: Schema | undefined): boolean {
   const node = schema && nodeOf(schema);

@@ -8,6 +8,7 @@ import { CONTROL_SCHEMAS, type Subject } from '#src/daemon/control-messages.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { refused } from '#src/party/operations/fields.js';
 import { reshare } from '#src/party/operations/reshare.js';
+import { unfreeze } from '#src/party/operations/unfreeze.js';
 
 import { either, TORTURE } from '../../support/torture.js';
 import { FORGING, reportOf } from '../simulate.js';
@@ -50,6 +51,20 @@ describe('the forger', () => {
   test('makes up a message of every subject', () => {
     for (const [subject, schema] of Object.entries(CONTROL_SCHEMAS))
       assert.ok(fits(schema, forger.make(schema, subject)), subject);
+  });
+
+  test('makes up messages about rejections and freezes without having seen one', () => {
+    const blind = new Forger(new Dice(1), new Seen(), (changed) => changed);
+    for (const subject of ['rejection', 'given', 'withdrawn', 'frozen', 'unfrozen'] as const)
+      assert.ok(fits(CONTROL_SCHEMAS[subject], blind.make(CONTROL_SCHEMAS[subject], subject)), subject);
+    assert.ok(fits(unfreeze.request, blind.make(unfreeze.request, 'content')));
+  });
+
+  test('adds optional fields, and leaves them out', () => {
+    const answer = { id: new Uint8Array(32), approved: true, reason: '', byRules: true };
+    const forged = Array.from({ length: 200 }, () => forger.vary(CONTROL_SCHEMAS.answer, answer, 'answer'));
+    assert.ok(forged.some((each) => isFields(each) && 'reason' in each && !('byRules' in each)));
+    assert.ok(forged.some((each) => isFields(each) && 'quorum' in each));
   });
 
   if (TORTURE)

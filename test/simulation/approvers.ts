@@ -1,0 +1,130 @@
+/** Those who decide in a run: an operator at each party, or under an approval policy one person at each console. */
+import { APPROVALS_FILE } from '#src/approvals/policy.js';
+import { type Clock, pause } from '#src/core/clock.js';
+import { MpcError, type PartyName } from '#src/core/errors.js';
+import type { Approval, Decision } from '#src/daemon/approvals/approval-request.js';
+import { Authenticator } from '../support/approvals/approvals.js';
+import { type Disk, type Machine, unlessEnded } from './machine.js';
+import { NAMES } from './plan.js';
+import type { Witness } from './witness.js';
+import type { World } from './world.js';
+
+/** So many people must approve, each at another console. */
+export const NEEDED = 2;
+
+/** Longer than clocks jump. */
+const APPROVAL_MILLIS = 15 * 86_400_000;
+
+/** Ed25519 needs no chance to sign, and its signatures have one length. So the passkeys change no history. */
+const PEOPLE = new Map(
+  NAMES.map((party, at) => [
+    party as PartyName,
+    { person: `person-${at}`, origin: `http://localhost:${9001 + at}`, authenticator: new Authenticator(-8) },
+  ]),
+);
+
+const POLICY = JSON.stringify({
+  version: 1,
+  previous: null,
+  rpId: 'localhost',
+  consoles: Object.fromEntries(Array.from(PEOPLE, ([party, { origin }]) => [party, origin])),
+  people: Object.fromEntries(
+    Array.from(PEOPLE.values(), ({ person, authenticator }) => [
+      person,
+      { passkeys: [authenticator.passkey] },
+    ]),
+  ),
+  rules: ['sign', 'refresh', 'terms', 'keygen', 'approvals'].map((operation) => ({
+    ...{ name: operation, operation, approvals: NEEDED, consoles: NEEDED },
+    ...(operation === 'sign' && { kind: 'bytes' }),
+  })),
+});
+
+export const withApprovalPolicy = (disk: Disk): Disk => ({
+  ...disk,
+  files: new Map([...disk.files, [APPROVALS_FILE, new TextEncoder().encode(POLICY)]]),
+});
+
+export class Approvers {
+  /** The parties at which each request was approved, by its id. */
+  readonly approved = new Map<string, Set<PartyName>>();
+  /** Requests that somebody has rejected, or has tried to. */
+  readonly rejected = new Set<string>();
+  /** From now on approvers approve everything at once. */
+  isEasy = false;
+  readonly #world: World;
+  readonly #witness: Witness;
+
+  constructor(world: World, witness: Witness) {
+    this.#world = world;
+    this.#witness = witness;
+  }
+
+  /** The approver of `self` decides on the request `id`. */
+  decide(self: PartyName, id: string): Decision {
+    const isRejected = !this.isEasy && this.#world.dice.oneIn(24);
+    if (isRejected) this.rejected.add(id);
+    else this.approved.set(id, (this.approved.get(id) ?? new Set<PartyName>()).add(self));
+    return { decision: isRejected ? 'rejected' : 'approved', by: this.#world.dice.pick(['user', 'rule']) };
+  }
+
+  approvalAt(self: PartyName, clock: Clock): Approval {
+    return async ({ id }, signal) => {
+      if (!this.isEasy) await pause(clock, this.#delay(), signal);
+      return this.decide(self, id);
+    };
+  }
+
+  /** The person at the console of this machine decides after a while. */
+  waits(machine: Machine, id: string, over: AbortSignal): void {
+    this.#world.after(this.isEasy ? 0 : this.#delay(), () => {
+      if (!over.aborted) this.#atConsole(machine, id, this.decide(machine.self, id).decision);
+    });
+  }
+
+  /** The person at the console rejects an open request, however far it is. Or the operator takes an approval back. */
+  reject(machine: Machine): void {
+    if (machine.life === undefined) return;
+    const { daemon, context } = machine.life;
+    const open = [...daemon.participant.list(), ...daemon.initiator.list()];
+    if (open.length === 0) return;
+    const { id } = this.#world.dice.pick(open).request;
+    this.rejected.add(id);
+    if (context.policyApprovals.isInForce) this.#atConsole(machine, id, 'rejected');
+    else
+      this.#tries(machine, () => {
+        this.#world.tell(machine.self, `takes back the approval of ${id}`);
+        if (daemon.participant.withdraw(id)) this.#witness.stopped(machine, id, 'rejection');
+      });
+  }
+
+  #atConsole(machine: Machine, id: string, decision: Decision['decision']): void {
+    if (machine.life === undefined) return;
+    const { daemon, context, clock } = machine.life;
+    const { person, origin, authenticator } = PEOPLE.get(machine.self)!;
+    const policy = context.policyApprovals.file.policy!.hash;
+    const until = clock.now().getTime() + APPROVAL_MILLIS;
+    const approval = authenticator.approve(id, { person, decision, until, policy }, { origin });
+    if (decision === 'rejected') this.#witness.rejections.set(approval.signature, id);
+    this.#world.tell(machine.self, `has ${id} ${decision} at its console`);
+    this.#tries(machine, () => {
+      daemon.exchange.decide(id, approval);
+      if (decision === 'rejected') this.#witness.stopped(machine, id, 'rejection');
+    });
+  }
+
+  /** A decision may come too late. */
+  #tries({ self, life }: Machine, act: () => void): void {
+    try {
+      unlessEnded(life!.end, act);
+    } catch (error) {
+      if (error instanceof MpcError && error.code === 'USAGE') this.#world.tell(self, error.message);
+      else this.#witness.faults.push(`${self} cannot take a decision: ${(error as Error).stack}`);
+    }
+  }
+
+  #delay(): number {
+    const { dice } = this.#world;
+    return dice.oneIn(8) ? dice.below(60_000) : dice.below(500);
+  }
+}

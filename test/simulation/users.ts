@@ -1,0 +1,172 @@
+/** The users of a run. They ask, go away, cancel, and come back for their lasting requests after each start of their daemon. */
+import { whenAborted } from '#src/core/abort-signal.js';
+import { toHex } from '#src/core/bytes.js';
+import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
+import type { LastingRequest } from '#src/daemon/requests/lasting/store.js';
+import type { OwnRequest } from '#src/daemon/requests/own-request.js';
+import type { Outcome } from '#src/party/operations/operation.js';
+import { operationOf } from '#src/party/operations/table.js';
+import { type Life, type Machine, unlessEnded } from './machine.js';
+import type { Manner, OperationName } from './plan.js';
+import type { Witness } from './witness.js';
+import type { World } from './world.js';
+
+/** A request of a user, and what became of it. */
+export interface Asked {
+  readonly party: PartyName;
+  readonly operation: OperationName;
+  /** Whether the quorum was chosen such that nobody in it lies. */
+  readonly isAmongHonest: boolean;
+  id?: string;
+  /** Neither is set while it is open, or when the daemon ended first. */
+  outcome?: Outcome | undefined;
+  error?: MpcError | undefined;
+  hasDied: boolean;
+  /** Whether the user was told that the request lasts. */
+  lasts: boolean;
+  /** The stored ends that the user was told of, once by each daemon. */
+  readonly ends: LastingRequest[];
+  /** Whether the user has gone or has tried to cancel. */
+  isGivenUp: boolean;
+}
+
+interface AskOptions extends Partial<Manner> {
+  readonly millis?: number;
+  readonly quorum?: readonly PartyName[] | undefined;
+}
+
+export class Users {
+  readonly asked: Asked[] = [];
+  readonly #world: World;
+  readonly #witness: Witness;
+  /** Id of the key that is used, in hex. */
+  readonly #key: string | undefined;
+
+  constructor(world: World, witness: Witness, key: string | undefined) {
+    this.#world = world;
+    this.#witness = witness;
+    this.#key = key;
+  }
+
+  ask(machine: Machine, operation: OperationName, options: AskOptions = {}): Asked | undefined {
+    const { self: party, life } = machine;
+    if (life === undefined) return undefined;
+    const isAmongHonest = operation === 'sign' && options.quorum !== undefined;
+    const asked: Asked = {
+      party,
+      operation,
+      isAmongHonest,
+      hasDied: false,
+      lasts: false,
+      ends: [],
+      isGivenUp: false,
+    };
+    this.asked.push(asked);
+    this.#world.tell(party, `is asked to ${operation}`);
+    const ended = (result: Partial<Asked>): void => {
+      const { error } = result;
+      // Whoever asked a machine that has ended learns nothing. Neither does a stop end a lasting request.
+      if (life.end.signal.aborted || life.daemon.lasting.isOpen(asked.id ?? '')) return;
+      Object.assign(asked, result);
+      this.#world.tell(
+        party,
+        error ? `${operation} fails: ${error.code} ${error.message}` : `${operation} is done`,
+      );
+    };
+    whenAborted(life.end.signal, () => {
+      asked.hasDied = true;
+    });
+    this.#carryOut(life, asked, options).then(
+      (outcome) => ended({ outcome }),
+      (error: unknown) => ended({ error: asMpcError(error) }),
+    );
+    return asked;
+  }
+
+  /** The user of this machine cancels one of their open requests. */
+  cancel(machine: Machine): void {
+    if (machine.life === undefined) return;
+    const { daemon, context, end } = machine.life;
+    const open = this.asked.filter(
+      ({ id = '' }) => daemon.initiator.find(id) !== undefined || daemon.lasting.isOpen(id),
+    );
+    if (open.length === 0) return;
+    const asked = this.#world.dice.pick(open);
+    asked.isGivenUp = true;
+    this.#world.tell(machine.self, `cancels ${asked.id}`);
+    const cancel = async (id: string): Promise<void> => {
+      await daemon.lasting.cancel(id);
+      await context.synced();
+      if (end.signal.aborted) return;
+      this.#witness.stopped(machine, id, 'cancellation');
+      asked.error ??= new MpcError('INTERRUPTED', 'the request was cancelled');
+    };
+    cancel(asked.id!).catch((cause: unknown) => {
+      const { code, stack } = asMpcError(cause);
+      if (!end.signal.aborted && code !== 'USAGE' && code !== 'UNREACHABLE')
+        this.#witness.faults.push(`${machine.self} cannot cancel: ${stack}`);
+    });
+  }
+
+  comeBack({ self }: Machine, life: Life): void {
+    for (const asked of this.asked) if (asked.party === self && asked.lasts) this.#follow(life, asked);
+  }
+
+  async #carryOut(life: Life, asked: Asked, options: AskOptions): Promise<Outcome> {
+    const { context, daemon, clock } = life;
+    const { isPatient = true, millis = 0, lastsAfter, isForAll, quorum } = options;
+    const key = this.#key;
+    const user = new AbortController();
+    if (!isPatient)
+      clock.after(millis, () => {
+        asked.isGivenUp ||= !daemon.lasting.isOpen(asked.id ?? '');
+        user.abort(new MpcError('INTERRUPTED', 'the user has gone'));
+      });
+    const orders = {
+      sign: { key, items: [{ message: context.random(8) }], quorum, receiver: isForAll ? 'all' : undefined },
+      refresh: { key },
+      terms: { key, name: `name-${toHex(context.random(2))}-x` },
+      keygen: {},
+    };
+    try {
+      const content = operationOf(asked.operation).requestOf(orders[asked.operation] as never, {
+        ...context,
+        failuresOf: (peer) => daemon.initiator.failuresOf(peer),
+      });
+      const request = await daemon.read(content);
+      asked.id = request.id;
+      const caller = { emit: () => {}, signal: user.signal };
+      const own = lastsAfter === 0 ? daemon.lasting.open(request, caller) : daemon.open(request, caller);
+      if (lastsAfter !== undefined) this.#world.after(lastsAfter, () => this.#keep(life, asked, own));
+      return await daemon.run(own);
+    } finally {
+      // As src/service/commands.ts does.
+      await context.synced();
+    }
+  }
+
+  #keep(life: Life, asked: Asked, own: OwnRequest): void {
+    const { daemon, context, end } = life;
+    const told = (): void => {
+      if (end.signal.aborted) return;
+      asked.lasts = true;
+      this.#follow(life, asked);
+    };
+    unlessEnded(end, () => {
+      if (!end.signal.aborted && daemon.lasting.keep(own)) context.synced().then(told, () => {});
+    });
+  }
+
+  /** Waits for the stored end, as long as this daemon lives. */
+  #follow({ daemon, context, end }: Life, asked: Asked): void {
+    const follow = async (): Promise<void> => {
+      const stored = await daemon.lasting.wait(asked.id!);
+      await context.synced();
+      if (!end.signal.aborted && stored?.end !== undefined) asked.ends.push(stored);
+    };
+    follow().catch((error: Error) => {
+      if (!end.signal.aborted)
+        this.#witness.faults.push(`${asked.party} cannot read ${asked.id}: ${error.stack}`);
+    });
+  }
+}

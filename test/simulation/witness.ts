@@ -1,0 +1,159 @@
+/**
+ * Sees what no disk tells at the end of a run: which rejections and cancellations have reached a party, and which shares and
+ * signatures there were before an old image took the place of a disk.
+ */
+import { toHex } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import { decodeControl } from '#src/daemon/control-messages.js';
+import type { Run } from '#src/protocol/session/run.js';
+import type { AuditEvent } from '#src/storage/audit/record.js';
+import { requestId } from '#src/storage/audit/request-id.js';
+import type { Machine } from './machine.js';
+import type { Plan } from './plan.js';
+
+type Stop = 'rejection' | 'cancellation';
+
+/** What has reached one party. */
+interface Reached {
+  /** By id. `age` is that of the disk when it had had the time to store the stop. */
+  readonly stops: Map<string, { readonly stop: Stop; age?: number }>;
+  /** Who has told the present daemon what it knows of a request: party and id. */
+  readonly recalled: Set<string>;
+}
+
+/** A party has given its share in an attempt. */
+export interface Share {
+  readonly party: PartyName;
+  readonly id: string;
+  /** The first presignature. */
+  readonly attempt: string;
+  readonly quorum: readonly PartyName[];
+  /** The parties that had answered `recall` by then. */
+  readonly recalled: readonly PartyName[];
+  /** Whether an old image has taken its record away. */
+  isForgotten: boolean;
+  /** The signatures that this party has got in the attempt. */
+  signatures?: string | undefined;
+}
+
+const SUBJECTS: ReadonlySet<string> = new Set(['rejection', 'approvals', 'end', 'recalled']);
+
+export class Witness {
+  readonly faults: string[];
+  /** The id that each true rejection of a person is about, by the signature. */
+  readonly rejections = new Map<string, string>();
+  /** The shares of honest parties, the oldest first. */
+  readonly shares: Share[] = [];
+  readonly #plan: Plan;
+  readonly #reached: ReadonlyMap<PartyName, Reached>;
+  readonly #restored = new Set<PartyName>();
+
+  constructor(plan: Plan, faults: string[]) {
+    this.#plan = plan;
+    this.faults = faults;
+    this.#reached = new Map(plan.parties.map((party) => [party, { stops: new Map(), recalled: new Set() }]));
+  }
+
+  /** Whether the audit log of `party`, or of any party, was set back. */
+  hasOldImage(party?: PartyName): boolean {
+    return party === undefined ? this.#restored.size > 0 : this.#restored.has(party);
+  }
+
+  /** A rejection or cancellation of the request `id` has reached this machine. */
+  stopped(machine: Machine, id: string, stop: Stop): void {
+    const { stops } = this.#at(machine);
+    const { life } = machine;
+    if (stops.has(id) || life === undefined) return;
+    const noted: { stop: Stop; age?: number } = { stop };
+    stops.set(id, noted);
+    // The daemon may record the stop when a running attempt has ended.
+    life.clock.after(1, () => {
+      const stored = (): void => {
+        if (machine.life === life) noted.age = machine.age;
+      };
+      life.context.synced().then(stored, () => {});
+    });
+  }
+
+  /** A new daemon knows what its disk can know. */
+  started(machine: Machine): void {
+    this.#forgetStops(machine);
+    this.#at(machine).recalled.clear();
+  }
+
+  restored(machine: Machine): void {
+    const { self, disk } = machine;
+    this.#restored.add(self);
+    this.#forgetStops(machine);
+    for (const share of this.shares)
+      if (share.party === self)
+        share.isForgotten ||= !disk.log.some((event) => event.event === 'signing' && event.id === share.id);
+  }
+
+  heard(machine: Machine, from: PartyName, subject: string, bytes: Uint8Array): void {
+    // A liar's word is no cancellation. Only its `rejection` proves itself wherever it goes.
+    if (!SUBJECTS.has(subject) || (from === this.#plan.liar && subject !== 'rejection')) return;
+    const message = decodeControl(subject, bytes);
+    if (message.subject === 'recalled') this.#at(machine).recalled.add(`${from} ${toHex(message.body.id)}`);
+    if (message.subject === 'end' && message.body.state === 'cancelled')
+      this.stopped(machine, toHex(message.body.id), 'cancellation');
+    if (message.subject === 'rejection')
+      this.#heardOf(machine, requestId(message.body.request), message.body.approval.signature);
+    if (message.subject === 'approvals')
+      for (const { signature } of message.body.approvals)
+        this.#heardOf(machine, toHex(message.body.id), signature);
+  }
+
+  recorded(machine: Machine, event: AuditEvent): void {
+    const { self: party, disk } = machine;
+    if (party === this.#plan.liar) return;
+    if (event.event === 'done' && event.signatures !== undefined) {
+      const share = this.shares.findLast((each) => each.party === party && each.id === event.id);
+      if (share !== undefined) share.signatures = event.signatures.join();
+    }
+    if (event.event !== 'signing') return;
+    const { id, quorum = [], presignatures } = event;
+    const { stops, recalled } = this.#at(machine);
+    if (stops.has(id)) this.faults.push(`${party} signs ${id} after its ${stops.get(id)!.stop}`);
+    if (disk.log.filter((each) => each.event === 'signing' && each.id === id).length > 1)
+      this.faults.push(`${party} gives two shares for ${id}`);
+    this.shares.push({
+      ...{ party, id, quorum, attempt: presignatures![0]!, isForgotten: false },
+      recalled: this.#plan.parties.filter((peer) => recalled.has(`${peer} ${id}`)),
+    });
+  }
+
+  /** A stored share leaves again without a record. The signer decides on that when all signers are ready. */
+  watchSessions(machine: Machine): void {
+    const { stops } = this.#at(machine);
+    const watch = (run: Run, operation: string): Run => {
+      const exchange = run.exchange.bind(run);
+      let fault: string | undefined;
+      const watched: Run['exchange'] = async (round, messages, from) => {
+        if (round.step !== 'sign') return await exchange(round, messages, from);
+        if (round.name === 'partial signature' && messages.size > 0 && fault !== undefined)
+          this.faults.push(fault);
+        const received = await exchange(round, messages, from);
+        for (const [id, { stop }] of stops)
+          if (operation.includes(id)) fault = `${machine.self} sends a share of ${id} after its ${stop}`;
+        return received;
+      };
+      return Object.assign(run, { exchange: watched });
+    };
+    machine.distort = (honest) => (options, body) =>
+      honest(options, (run) => body(watch(run, options.operation)));
+  }
+
+  #heardOf(machine: Machine, id: string, signature: string): void {
+    if (this.rejections.get(signature) === id) this.stopped(machine, id, 'rejection');
+  }
+
+  #forgetStops(machine: Machine): void {
+    const { stops } = this.#at(machine);
+    for (const [id, { age }] of stops) if (age === undefined || age > machine.age) stops.delete(id);
+  }
+
+  #at({ self }: Machine): Reached {
+    return this.#reached.get(self)!;
+  }
+}
