@@ -67,6 +67,8 @@ export interface Watcher {
 
 /** How long records may wait for a sync, and how long it may take. */
 const SYNC_MILLIS = 100;
+/** How long a daemon may take to resume its lasting requests. */
+const RESUME_MILLIS = 2_000;
 
 export interface MachineOptions {
   readonly self: PartyName;
@@ -140,8 +142,12 @@ export class Machine {
     unlessEnded(end, () => {
       const life = this.#serve(end);
       this.life = life;
-      this.#options.watcher?.started(this, life);
-      void life.daemon.lasting.resume();
+      const { watcher, world } = this.#options;
+      watcher?.started(this, life);
+      // A daemon with many lasting requests hears from its peers before it has resumed them all.
+      const isLate = life.context.audit.unfinished().size > 0 && world.dice.oneIn(3);
+      if (isLate) life.clock.after(world.dice.below(RESUME_MILLIS), () => void life.daemon.lasting.resume());
+      else void life.daemon.lasting.resume();
     });
   }
 
