@@ -6,7 +6,7 @@
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { Secret, toHex } from '#src/core/bytes.js';
-import type { Clock } from '#src/core/clock.js';
+import { type Clock, pause } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
@@ -46,10 +46,11 @@ export interface Disk {
   readonly journal: Map<string, Uint8Array>;
 }
 
-/** A machine starts from the image of its disk that is so many syncs old: all of the image, or only its journal. */
+/** A machine starts from the image of its disk of an earlier time. */
 export interface OldImage {
-  readonly back: number;
-  readonly part: 'disk' | 'journal';
+  /** So many syncs back, or to before the last record of this kind. */
+  readonly back: number | AuditEvent['event'];
+  readonly part: 'disk' | 'journal' | 'log';
 }
 
 /** Is told what happens at a machine. */
@@ -67,8 +68,6 @@ export interface Watcher {
 
 /** How long records may wait for a sync, and how long it may take. */
 const SYNC_MILLIS = 100;
-/** How long a daemon may take to resume its lasting requests. */
-const RESUME_MILLIS = 2_000;
 
 export interface MachineOptions {
   readonly self: PartyName;
@@ -79,6 +78,8 @@ export interface MachineOptions {
   /** Decides on the requests of peers, unless the disk has an approval policy. */
   readonly approval: (self: PartyName, clock: Clock) => Approval;
   readonly watcher?: Watcher;
+  /** So long after its start a daemon reads no request of its own, as one that has many to resume. */
+  readonly resumeMillis?: number;
   readonly presignatures: number;
   /** Otherwise those of sessions.ts. */
   readonly hasRealSessions: boolean;
@@ -142,12 +143,8 @@ export class Machine {
     unlessEnded(end, () => {
       const life = this.#serve(end);
       this.life = life;
-      const { watcher, world } = this.#options;
-      watcher?.started(this, life);
-      // A daemon with many lasting requests hears from its peers before it has resumed them all.
-      const isLate = life.context.audit.unfinished().size > 0 && world.dice.oneIn(3);
-      if (isLate) life.clock.after(world.dice.below(RESUME_MILLIS), () => void life.daemon.lasting.resume());
-      else void life.daemon.lasting.resume();
+      this.#options.watcher?.started(this, life);
+      void life.daemon.lasting.resume();
     });
   }
 
@@ -280,6 +277,12 @@ export class Machine {
       fatal: (error) => isAlive() && fatal(self, error),
     });
     end.signal.addEventListener('abort', () => daemon[Symbol.dispose]());
+    const read = daemon.read.bind(daemon);
+    const readsAt = world.time + (this.#options.resumeMillis ?? 0);
+    daemon.read = async (content) => {
+      if (world.time < readsAt) await pause(clock, readsAt - world.time, end.signal);
+      return await read(content);
+    };
     return { daemon, context, clock, end };
   }
 
@@ -304,13 +307,15 @@ export class Machine {
   /** Ends the machine, and sets its disk back. */
   restore({ back, part }: OldImage): void {
     this.kill();
-    const age = Math.max(1, this.age - back);
-    const image = this.#images[age - 1]!;
     const { files, log, journal } = this.disk;
+    const last = log.findLastIndex(({ event }) => event === back);
+    const earlier = this.#images.filter((each) => last < 0 || each.log.length <= last);
+    const age = Math.max(1, earlier.length - (typeof back === 'number' ? back : 0));
+    const image = this.#images[age - 1]!;
     this.#options.world.tell(this.self, `gets an old ${part}, from the time of record ${image.log.length}`);
-    refill(journal, image.journal);
+    if (part !== 'log') refill(journal, image.journal);
     if (part === 'journal') return;
-    refill(files, image.files);
+    if (part === 'disk') refill(files, image.files);
     this.#synced = this.#written = log.length = image.log.length;
     this.#images.length = age;
     this.#options.watcher?.restored(this);

@@ -23,7 +23,7 @@ const CUES = [
   'signing',
   'signing',
   'done',
-  'recall',
+  'opened', 'opened', 'recall', 'end',
 ] as const;
 
 /** How a user asks. */
@@ -76,6 +76,8 @@ export interface Plan {
   readonly hasRealSessions: boolean;
   /** Whether an approval policy decides. */
   readonly hasPeople: boolean;
+  /** How long a daemon takes until it resumes its lasting requests. */
+  readonly resumeMillis?: number;
   readonly liar?: PartyName | undefined;
   readonly steps: readonly Step[];
 }
@@ -92,7 +94,7 @@ export function planOf(seed: number): Plan {
   const busiest = dice.pick(parties);
   const image = (): OldImage | undefined =>
     hasImages && !dice.oneIn(3)
-      ? { back: 1 + dice.below(dice.pick([3, 10])), part: dice.oneIn(4) ? 'journal' : 'disk' }
+      ? { back: dice.oneIn(2) ? 1 + dice.below(6) : dice.pick(['signing', 'signing', 'failed', 'approval'] as const), part: dice.pick(['disk', 'disk', 'disk', 'journal', 'log'] as const) }
       : undefined;
   const step = (kind: Step['kind']): Step => {
     const isBusiest = kind === 'ask' || kind === 'cancel' ? !dice.oneIn(4) : dice.oneIn(3);
@@ -143,6 +145,7 @@ export function planOf(seed: number): Plan {
     presignatures: dice.pick([0, 0, 0, 2]),
     hasRealSessions: dice.oneIn(8),
     hasPeople: dice.oneIn(2),
+    resumeMillis: dice.pick([0, 0, 300, 2_000]),
     liar: lies ? dice.pick(parties) : undefined,
     steps: [
       ...steps(1 + dice.below(dice.pick([1, 2, 3])), ['ask']),

@@ -26,7 +26,7 @@ export class Run {
   #cued: readonly Step[] = [];
 
   constructor(plan: Plan, disks: ReadonlyMap<PartyName, Disk>, told = false) {
-    const { parties, threshold, presignatures, hasRealSessions, hasPeople, seed } = plan;
+    const { parties, threshold, presignatures, hasRealSessions, hasPeople, resumeMillis = 0, seed } = plan;
     this.plan = plan;
     const key = [...(disks.get(parties[0]!)?.files.keys() ?? [])]
       .find((name) => name.endsWith('.key'))
@@ -39,7 +39,7 @@ export class Run {
     this.approvers = new Approvers(world, this.witness);
     const cluster = clusterOf(parties, parsePolicy({ threshold, of: [...parties] }, parties));
     const options = {
-      ...{ cluster, world, wires, presignatures, hasRealSessions, multiplication },
+      ...{ cluster, world, wires, presignatures, hasRealSessions, resumeMillis, multiplication },
       approval: (self: PartyName, clock: Clock) => this.approvers.approvalAt(self, clock),
       watcher: this.#watcher(),
       fatal: (self: PartyName, error: Error) => this.faults.push(`${self} cannot go on: ${error.stack}`),

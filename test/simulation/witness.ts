@@ -28,7 +28,7 @@ export interface Share {
   /** The first presignature. */
   readonly attempt: string;
   readonly quorum: readonly PartyName[];
-  /** The parties that had answered `recall` by then. */
+  /** The parties that had told by then what they know of the request. */
   readonly recalled: readonly PartyName[];
   /** Whether an old image has taken its record away. */
   isForgotten: boolean;
@@ -36,7 +36,9 @@ export interface Share {
   signatures?: string | undefined;
 }
 
-const SUBJECTS: ReadonlySet<string> = new Set(['rejection', 'approvals', 'end', 'recalled']);
+const SUBJECTS: ReadonlySet<string> = new Set(['rejection', 'approvals', 'end', 'recalled', 'withdrawn']);
+
+const SIGNED: ReadonlySet<string> = new Set(['done', 'signing']);
 
 export class Witness {
   readonly faults: string[];
@@ -94,7 +96,7 @@ export class Witness {
     // A liar's word is no cancellation. Only its `rejection` proves itself wherever it goes.
     if (!SUBJECTS.has(subject) || (from === this.#plan.liar && subject !== 'rejection')) return;
     const message = decodeControl(subject, bytes);
-    if (message.subject === 'recalled') this.#at(machine).recalled.add(`${from} ${toHex(message.body.id)}`);
+    if (message.subject === 'recalled' || (message.subject === 'withdrawn' && SIGNED.has(message.body.end))) this.#at(machine).recalled.add(`${from} ${toHex(message.body.id)}`);
     if (message.subject === 'end' && message.body.state === 'cancelled')
       this.stopped(machine, toHex(message.body.id), 'cancellation');
     if (message.subject === 'rejection')

@@ -1,0 +1,70 @@
+/** Plans that need too many things at once for a seed to hit them often. In each, alice asks for one lasting signature. */
+import type { OldImage } from './machine.js';
+import type { Plan, Step } from './plan.js';
+
+type Cue = NonNullable<Step['cue']>;
+
+const ASK: Step = {
+  ...{ kind: 'ask', operation: 'sign', party: 'alice', at: 3_000, millis: 0, count: 1 },
+  ...{ isPatient: true, lastsAfter: 0, isForAll: false, avoidsLiar: false },
+};
+
+/** `party` is killed `at` so many milliseconds after `cue`, and stays away for `millis`. */
+const kill = (party: string, cue: Cue, at: number, millis: number, image?: OldImage): Step => ({
+  ...{ kind: 'kill', party, cue, at, millis, image },
+});
+
+const stop = (kind: 'cancel' | 'reject', party: string, cue: Cue, at: number): Step => ({
+  ...{ kind, party, cue, at, millis: 0 },
+});
+
+const cut = (party: string, peer: string, cue: Cue): Step => ({ kind: 'cut', party, peer, cue, at: 0, millis: 90_000 });
+
+const story = (more: Partial<Plan>, ...steps: readonly Step[]): Plan => ({
+  ...{ seed: 1, parties: ['alice', 'bob', 'carol'], threshold: 2, presignatures: 0 },
+  ...{ hasRealSessions: false, hasPeople: false, steps: [ASK, ...steps], ...more },
+});
+
+const SLOW_START = { hasPeople: true, resumeMillis: 2_000 };
+
+export const STORIES = {
+  'a holder that was never asked hears of the cancellation, which an old image forgets': story(
+    {},
+    kill('bob', 'request', 0, 90_000),
+    kill('alice', 'request', 0, 100),
+    stop('cancel', 'alice', 'opened', 1_000),
+    kill('alice', 'end', 3_000, 100, { back: 'failed', part: 'disk' }),
+  ),
+  'an old image forgets the signature, and its signer is back before another holder': story(
+    {},
+    kill('alice', 'done', 500, 100, { back: 'signing', part: 'disk' }),
+    kill('bob', 'done', 500, 20_000),
+    kill('carol', 'done', 500, 30_000),
+  ),
+  'an old image forgets the signature, and all holders are up': story(
+    {},
+    kill('alice', 'done', 500, 100, { back: 'signing', part: 'disk' }),
+  ),
+  'a rejection comes before the request is resumed, and its sender goes away': story(
+    SLOW_START,
+    cut('bob', 'carol', 'request'),
+    kill('alice', 'request', 50, 5_000),
+    stop('reject', 'bob', 'request', 2_000),
+    kill('bob', 'opened', 1_000, 90_000),
+  ),
+  'a rejection comes before the request is resumed, which only the journal has': story(
+    SLOW_START,
+    kill('alice', 'request', 50, 5_000, { back: 'requested', part: 'log' }),
+    stop('reject', 'bob', 'request', 2_000),
+  ),
+  'a rejection reaches a signer whose share has left, and not the initiator': story(
+    { hasPeople: true },
+    cut('alice', 'carol', 'begin'),
+    kill('alice', 'signing', 0, 5_000),
+    stop('reject', 'carol', 'signing', 2_000),
+    kill('carol', 'signing', 4_000, 90_000),
+  ),
+  'the initiator is killed when a share leaves': story({}, kill('alice', 'signing', 0, 1_000)),
+  'the initiator is killed when it has the signature': story({}, kill('alice', 'done', 1_000, 1_000)),
+  'a cancellation comes while the session begins': story({}, stop('cancel', 'alice', 'begin', 0)),
+} satisfies Record<string, Plan>;
