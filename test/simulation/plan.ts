@@ -23,7 +23,10 @@ const CUES = [
   'signing',
   'signing',
   'done',
-  'opened', 'opened', 'recall', 'end',
+  'opened',
+  'opened',
+  'recall',
+  'end',
 ] as const;
 
 /** How a user asks. */
@@ -94,7 +97,12 @@ export function planOf(seed: number): Plan {
   const busiest = dice.pick(parties);
   const image = (): OldImage | undefined =>
     hasImages && !dice.oneIn(3)
-      ? { back: dice.oneIn(2) ? 1 + dice.below(6) : dice.pick(['signing', 'signing', 'failed', 'approval'] as const), part: dice.pick(['disk', 'disk', 'disk', 'journal', 'log'] as const) }
+      ? {
+          back: dice.oneIn(2)
+            ? 1 + dice.below(6)
+            : dice.pick(['signing', 'signing', 'failed', 'approval'] as const),
+          part: dice.pick(['disk', 'disk', 'disk', 'journal', 'log'] as const),
+        }
       : undefined;
   const step = (kind: Step['kind']): Step => {
     const isBusiest = kind === 'ask' || kind === 'cancel' ? !dice.oneIn(4) : dice.oneIn(3);

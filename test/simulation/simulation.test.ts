@@ -3,20 +3,38 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import type { Secret } from '#src/core/bytes.js';
+import { ApprovalExchange } from '#src/daemon/approvals/exchange.js';
 import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { Recorder } from '#src/daemon/recorder.js';
+import { DormantRequests } from '#src/daemon/requests/dormant-requests.js';
 import { KeyLock } from '#src/daemon/requests/key-lock.js';
+import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
+import { Participant } from '#src/daemon/requests/participant.js';
+import { PeerAnswers } from '#src/daemon/requests/peer-answers.js';
+import { StoredShares } from '#src/daemon/requests/stored-shares.js';
 import { Presignature } from '#src/protocol/presign.js';
+import { BegunRequests } from '#src/storage/audit/begun-requests.js';
 import { either } from '../support/torture.js';
 import { Approvers } from './approvers.js';
 import { planOf } from './plan.js';
 import { Session } from './sessions.js';
 import { reportOf, simulate } from './simulate.js';
+import { STORIES } from './stories.js';
 
 const SEEDS = either(30, 200);
 
 /** Most seeds that it may take to find a fault that was put in. */
 const MOST = 500;
+/** The same for a story, whose seed decides only who takes how long. */
+const TELLINGS = 10;
+
+async function assertFound(fault: RegExp, story: keyof typeof STORIES): Promise<void> {
+  for (let seed = 1; seed <= TELLINGS; seed += 1) {
+    const { faults } = await simulate({ ...STORIES[story], seed });
+    if (faults.some((each) => fault.test(each))) return;
+  }
+  assert.fail(`${TELLINGS} seeds have not found it`);
+}
 
 describe('the simulation finds', () => {
   /** The search begins at `first`, a seed that has found the fault: that saves time as long as its history stays. */
@@ -31,7 +49,7 @@ describe('the simulation finds', () => {
     });
   };
 
-  finds('a rejection that is taken for an approval', /without approval/, 19, ({ mock }) => {
+  finds('a rejection that is taken for an approval', /without approval/, 86, ({ mock }) => {
     const { decide } = Approvers.prototype;
     mock.method(
       Approvers.prototype,
@@ -42,7 +60,7 @@ describe('the simulation finds', () => {
     );
   });
 
-  finds('a presignature that is used twice', /presignature \w+ a second time/, 4, ({ mock }) => {
+  finds('a presignature that is used twice', /presignature \w+ a second time/, 15, ({ mock }) => {
     // It stays in the pools, and its secrets stay readable.
     const { take, takeHeld } = PresignaturePool.prototype;
     mock.method(
@@ -72,17 +90,85 @@ describe('the simulation finds', () => {
     });
   });
 
-  finds('a signature that was given out and is told to have failed', /has its signature/, 21, ({ mock }) => {
-    mock.method(Session.prototype, 'onFailure', () => {});
-  });
-
-  finds('a share that leaves before its record is on the disk', /ended before \w+ signed/, 42, ({ mock }) => {
+  test('a share that leaves before its record is on the disk', async ({ mock }) => {
     mock.method(Recorder.prototype, 'synced', async () => {});
+    await assertFound(/ended before \w+ signed|log of \w+ lacks/, 'a signer is killed when its share has arrived');
   });
+});
 
-  finds('a key that stays reserved', /cannot be used at the end|never ends/, 8, ({ mock }) => {
-    mock.method(KeyLock.prototype, 'release', () => {});
-  });
+describe('a story finds', () => {
+  /** Without the `methods` of `owner`, the story has the `fault`. */
+  const finds = <T extends object>(
+    what: string,
+    fault: RegExp,
+    story: keyof typeof STORIES,
+    owner: T,
+    ...methods: readonly (keyof T)[]
+  ): void => {
+    test(what, async ({ mock }) => {
+      for (const method of methods)
+        mock.method(owner as Record<keyof T, () => void>, method as never, () => {});
+      await assertFound(fault, story);
+    });
+  };
+  const unresumed = 'a rejection comes before the request is resumed, and its sender goes away';
+  const given = 'a rejection reaches a signer whose share has left, and not the initiator';
+  const unasked = 'a holder that was never asked hears of the cancellation, which an old image forgets';
+  const forgotten = 'an old image forgets the signature, and all holders are up';
+  const leaving = 'the initiator is killed when a share leaves';
+  const signed = 'the initiator is killed when it has the signature';
+  const away = 'a cancellation comes while a signer is away';
+
+  finds(
+    'a share after a rejection',
+    /signs \w+ after its rejection/,
+    unresumed,
+    ApprovalExchange.prototype,
+    'rejected',
+  );
+  finds(
+    'a stored share that leaves again after a rejection',
+    /sends a share/,
+    given,
+    ApprovalExchange.prototype,
+    'rejected',
+  );
+  finds('a share after a cancellation', /after its cancellation/, unasked, Participant.prototype, 'end');
+  finds('a second share on one disk', /gives two shares/, forgotten, BegunRequests.prototype, 'add');
+  finds('a second signature', /has two signatures/, forgotten, PeerAnswers.prototype, 'recall');
+  finds('a signature that is told to have failed', /has its signature/, 'a link breaks when one of two receivers has the signature', Session.prototype, 'onFailure');
+  finds('a key that stays reserved', /cannot be used at the end|never ends|key reserved/, 'a refresh is cut off', KeyLock.prototype, 'release');
+  finds('an end that is not stored', /has no stored end/, leaving, LastingRequests.prototype, 'ended');
+  finds(
+    'a stored end that the log contradicts',
+    /in the journal of alice/,
+    signed,
+    LastingRequests.prototype,
+    'ended',
+  );
+  finds(
+    'a lasting signing that a kill ends',
+    /lasting request \w+ of alice is failed/,
+    leaving,
+    StoredShares.prototype,
+    'signingOf',
+  );
+  finds(
+    'a request that stays open in a log',
+    /does not tell the end/,
+    away,
+    DormantRequests.prototype,
+    'fail',
+  );
+  finds('a share that stays stored', /still has a stored share/, leaving, StoredShares.prototype, 'recorded');
+});
+
+describe('nothing is wrong when', () => {
+  for (const [name, plan] of Object.entries(STORIES))
+    test(name, async () => {
+      for (let seed = 1; seed <= either(2, 20); seed += 1)
+        assert.deepEqual((await simulate({ ...plan, seed })).faults, [], `seed ${seed}`);
+    });
 });
 
 test(`${SEEDS} seeds find nothing`, async () => {

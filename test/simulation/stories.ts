@@ -1,10 +1,10 @@
-/** Plans that need too many things at once for a seed to hit them often. In each, alice asks for one lasting signature. */
+/** Plans that need too many things at once for a seed to hit them often. In each, alice asks for one thing: mostly a lasting signature. */
 import type { OldImage } from './machine.js';
 import type { Plan, Step } from './plan.js';
 
 type Cue = NonNullable<Step['cue']>;
 
-const ASK: Step = {
+const ASK: Step & { readonly kind: 'ask' } = {
   ...{ kind: 'ask', operation: 'sign', party: 'alice', at: 3_000, millis: 0, count: 1 },
   ...{ isPatient: true, lastsAfter: 0, isForAll: false, avoidsLiar: false },
 };
@@ -18,7 +18,14 @@ const stop = (kind: 'cancel' | 'reject', party: string, cue: Cue, at: number): S
   ...{ kind, party, cue, at, millis: 0 },
 });
 
-const cut = (party: string, peer: string, cue: Cue): Step => ({ kind: 'cut', party, peer, cue, at: 0, millis: 90_000 });
+const cut = (party: string, peer: string, cue: Cue): Step => ({
+  kind: 'cut',
+  party,
+  peer,
+  cue,
+  at: 0,
+  millis: 90_000,
+});
 
 const story = (more: Partial<Plan>, ...steps: readonly Step[]): Plan => ({
   ...{ seed: 1, parties: ['alice', 'bob', 'carol'], threshold: 2, presignatures: 0 },
@@ -29,9 +36,9 @@ const SLOW_START = { hasPeople: true, resumeMillis: 2_000 };
 
 export const STORIES = {
   'a holder that was never asked hears of the cancellation, which an old image forgets': story(
-    {},
-    kill('bob', 'request', 0, 90_000),
+    { resumeMillis: 2_000 },
     kill('alice', 'request', 0, 100),
+    kill('bob', 'end', 2_000, 90_000),
     stop('cancel', 'alice', 'opened', 1_000),
     kill('alice', 'end', 3_000, 100, { back: 'failed', part: 'disk' }),
   ),
@@ -64,7 +71,18 @@ export const STORIES = {
     stop('reject', 'carol', 'signing', 2_000),
     kill('carol', 'signing', 4_000, 90_000),
   ),
-  'the initiator is killed when a share leaves': story({}, kill('alice', 'signing', 0, 1_000)),
+  'the initiator is killed when a share leaves': story({ threshold: 3 }, kill('alice', 'signing', 0, 1_000)),
   'the initiator is killed when it has the signature': story({}, kill('alice', 'done', 1_000, 1_000)),
-  'a cancellation comes while the session begins': story({}, stop('cancel', 'alice', 'begin', 0)),
+  'a cancellation comes while a signer is away': story(
+    {},
+    kill('bob', 'begin', 0, 5_000),
+    stop('cancel', 'alice', 'begin', 2_000),
+  ),
+  'a link breaks when one of two receivers has the signature': story({
+    steps: [{ ...ASK, lastsAfter: undefined, isForAll: true }, cut('alice', 'bob', 'done')],
+  }),
+  'a signer is killed when its share has arrived': story({
+    steps: [{ ...ASK, lastsAfter: undefined }, kill('bob', 'done', 0, 1_000)],
+  }),
+  'a refresh is cut off': story({ steps: [{ ...ASK, operation: 'refresh' }, kill('bob', 'begin', 0, 1_000)] }),
 } satisfies Record<string, Plan>;

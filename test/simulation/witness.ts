@@ -96,7 +96,8 @@ export class Witness {
     // A liar's word is no cancellation. Only its `rejection` proves itself wherever it goes.
     if (!SUBJECTS.has(subject) || (from === this.#plan.liar && subject !== 'rejection')) return;
     const message = decodeControl(subject, bytes);
-    if (message.subject === 'recalled' || (message.subject === 'withdrawn' && SIGNED.has(message.body.end))) this.#at(machine).recalled.add(`${from} ${toHex(message.body.id)}`);
+    if (message.subject === 'recalled' || (message.subject === 'withdrawn' && SIGNED.has(message.body.end)))
+      this.#at(machine).recalled.add(`${from} ${toHex(message.body.id)}`);
     if (message.subject === 'end' && message.body.state === 'cancelled')
       this.stopped(machine, toHex(message.body.id), 'cancellation');
     if (message.subject === 'rejection')

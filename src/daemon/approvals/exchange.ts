@@ -186,6 +186,9 @@ export class ApprovalExchange {
       own === undefined
         ? participant.find(id)?.request.from === peer
         : own.canvass.asked.has(peer) || own.caller.isResumed;
+    const rejection = approvals.find(({ decision }) => decision === 'rejected');
+    if (rejection !== undefined && (own ?? participant.find(id)) === undefined)
+      this.#takeIf(peer, () => this.rejections.storeLogged(id, rejection));
     if (!isKnown) return;
     this.#takeIf(peer, () => {
       for (const approval of approvals) this.#take(id, approval, peer);

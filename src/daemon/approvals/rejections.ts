@@ -96,33 +96,47 @@ export class Rejections {
     const made = madeOf(request.nonce);
     if (!partiesOf(cluster).includes(request.from))
       throw new MpcError('FORBIDDEN', 'a stranger has asked for the request');
-    const isLogged = audit.unfinished().has(id);
-    // A lasting request of this party is being resumed. It takes the rejection then.
-    if (isLogged && this.#dormant.find(id) === undefined) return;
     const begun = audit.begun(request.from);
-    const isNeeded = isLogged || !(begun.has(id) || made <= begun.forgotten);
-    // A suspended person cannot reject a change of the approval policy.
-    const counts =
-      request.operation !== 'approvals' || !policyApprovals.people.suspended.has(approval.person);
-    if (isNeeded && counts) {
-      if (!isLogged && (made > clock.now().getTime() + AHEAD_MILLIS || !this.#takeTurn(peer))) return;
+    if (audit.unfinished().has(id)) {
+      if (!this.storeLogged(id, approval)) return;
+    } else if (!(begun.has(id) || made <= begun.forgotten) && this.#counts(request.operation, approval)) {
+      if (made > clock.now().getTime() + AHEAD_MILLIS || !this.#takeTurn(peer)) return;
       const { policy } = policyApprovals.file;
       // Without a policy no approval of a person counts here, either.
       if (policy === undefined) return;
       checkRejection(policy, id, approval);
-      record(
-        isLogged
-          ? { event: 'approval', id, ...approval }
-          : { event: 'rejection', id, made, ...request, ...approval },
-      );
-      if (isLogged) this.#dormant.fail(id, new MpcError('REJECTED', rejectionReason(approval)), 'rejected');
+      record({ event: 'rejection', id, made, ...request, ...approval });
     }
     this.acknowledge(peer, id);
+  }
+
+  /**
+   * Stores the rejection of a lasting request that only the audit log has open. A request of this party finds the rejection there
+   * when it is resumed. Returns false when the rejection must come again. Throws as {@link store} does.
+   */
+  storeLogged(id: string, approval: PersonalApproval): boolean {
+    const { audit, record, policyApprovals } = this.#context;
+    const logged = audit.unfinished().get(id);
+    if (logged === undefined || !this.#counts(logged.request.operation, approval)) return true;
+    const { policy } = policyApprovals.file;
+    if (policy === undefined) return false;
+    checkRejection(policy, id, approval);
+    if (
+      !logged.approvals.some(({ person, decision }) => person === approval.person && decision === 'rejected')
+    )
+      record({ event: 'approval', id, ...approval });
+    this.#dormant.fail(id, new MpcError('REJECTED', rejectionReason(approval)), 'rejected');
+    return true;
   }
 
   /** Tells `peer` that this party needs the rejection of the request `id` no more. */
   acknowledge(peer: PartyName, id: string): void {
     this.#context.post(peer, 'rejection-stored', { id: fromHex(id)! });
+  }
+
+  /** A suspended person cannot reject a change of the approval policy. */
+  #counts(operation: string, { person }: PersonalApproval): boolean {
+    return operation !== 'approvals' || !this.#context.policyApprovals.people.suspended.has(person);
   }
 
   #keep(id: string, sent: z.output<typeof unacknowledged>): void {

@@ -14,7 +14,7 @@ import type { Caller, OwnRequest } from '../own-request.js';
 import { notDone, timedOut } from '../request-errors.js';
 import type { ValidRequest } from '../validate-request.js';
 import type { Entry } from './catalogue.js';
-import type { Failure } from './healing.js';
+import { type Failure, lostEnd } from './healing.js';
 import { contentOf, type LastingStore } from './store.js';
 
 /** The part of the daemon that makes requests. */
@@ -83,7 +83,7 @@ export class Resuming {
 
   /** Runs the request to its end. Calls `next` when the next request may have its turn. */
   async #resume(entry: Entry, next: () => void): Promise<void> {
-    const { daemon, store, end } = this.#options;
+    const { context, daemon, store, end } = this.#options;
     const isOpen = (): boolean => !this.#isOver && store.catalogue.get(entry.id) === entry;
     if (!isOpen()) return;
     try {
@@ -92,6 +92,10 @@ export class Resuming {
       const request = await daemon.read(content);
       if (!isOpen()) return;
       invariant(request.id === entry.id, 'a stored request has another id');
+      // A rejection may have come since the start, of a request that the audit log lacks.
+      const { self, audit } = context;
+      const ended = audit.unfinished().has(entry.id) ? undefined : audit.begun(self).endOf(entry.id);
+      if (ended !== undefined) return end(entry.id, lostEnd(entry.id, content.operation, ended));
       const own = daemon.open(request, caller);
       using _deadline = deadline?.();
       next();
