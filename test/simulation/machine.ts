@@ -239,7 +239,9 @@ export class Machine {
         backup: undefined,
       },
       operationMillis: OPERATION_MILLIS,
-      waiting: new ManualApprovals(clock, REQUEST_MILLIS, ({ id }, over) => watcher?.waits(this, id, over)),
+      waiting: new ManualApprovals(clock, REQUEST_MILLIS, ({ id }, over) =>
+        watcher?.waits(this, id, over.signal),
+      ),
       approval: (policyApprovals) => {
         policyApprovals.isInForce = policyApprovals.file.policy !== undefined;
         return policyApprovals.isInForce

@@ -9,14 +9,15 @@ import { Recorder } from '#src/daemon/recorder.js';
 import { DormantRequests } from '#src/daemon/requests/dormant-requests.js';
 import { KeyLock } from '#src/daemon/requests/key-lock.js';
 import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
-import { Participant } from '#src/daemon/requests/participant.js';
 import { PeerAnswers } from '#src/daemon/requests/peer-answers.js';
 import { StoredShares } from '#src/daemon/requests/stored-shares.js';
+import { MAX_CANCELLATIONS, UnloggedCancellations } from '#src/daemon/requests/unlogged-cancellations.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { BegunRequests } from '#src/storage/audit/begun-requests.js';
 import { either } from '../support/torture.js';
 import { Approvers } from './approvers.js';
 import { planOf } from './plan.js';
+import { disksOf, Run } from './scenario.js';
 import { Session } from './sessions.js';
 import { reportOf, simulate } from './simulate.js';
 import { STORIES } from './stories.js';
@@ -92,7 +93,10 @@ describe('the simulation finds', () => {
 
   test('a share that leaves before its record is on the disk', async ({ mock }) => {
     mock.method(Recorder.prototype, 'synced', async () => {});
-    await assertFound(/ended before \w+ signed|log of \w+ lacks/, 'a signer is killed when its share has arrived');
+    await assertFound(
+      /ended before \w+ signed|log of \w+ lacks/,
+      'a signer is killed when its share has arrived',
+    );
   });
 });
 
@@ -133,11 +137,29 @@ describe('a story finds', () => {
     ApprovalExchange.prototype,
     'rejected',
   );
-  finds('a share after a cancellation', /after its cancellation/, unasked, Participant.prototype, 'end');
+  finds(
+    'a share after a cancellation',
+    /after its cancellation/,
+    unasked,
+    UnloggedCancellations.prototype,
+    'add',
+  );
   finds('a second share on one disk', /gives two shares/, forgotten, BegunRequests.prototype, 'add');
   finds('a second signature', /has two signatures/, forgotten, PeerAnswers.prototype, 'recall');
-  finds('a signature that is told to have failed', /has its signature/, 'a link breaks when one of two receivers has the signature', Session.prototype, 'onFailure');
-  finds('a key that stays reserved', /cannot be used at the end|never ends|key reserved/, 'a refresh is cut off', KeyLock.prototype, 'release');
+  finds(
+    'a signature that is told to have failed',
+    /has its signature/,
+    'a link breaks when one of two receivers has the signature',
+    Session.prototype,
+    'onFailure',
+  );
+  finds(
+    'a key that stays reserved',
+    /cannot be used at the end|never ends|key reserved/,
+    'a refresh is cut off',
+    KeyLock.prototype,
+    'release',
+  );
   finds('an end that is not stored', /has no stored end/, leaving, LastingRequests.prototype, 'ended');
   finds(
     'a stored end that the log contradicts',
@@ -169,6 +191,29 @@ describe('nothing is wrong when', () => {
       for (let seed = 1; seed <= either(2, 20); seed += 1)
         assert.deepEqual((await simulate({ ...plan, seed })).faults, [], `seed ${seed}`);
     });
+});
+
+test('a party keeps the latest cancellations of each peer, also across a restart', async () => {
+  const plan = STORIES['a refresh is cut off'];
+  const { machines, world } = new Run(plan, await disksOf(plan));
+  const bob = machines.get('bob')!;
+  const cancellations = async (): Promise<UnloggedCancellations> => {
+    await world.run(world.time + 1_000);
+    bob.kill();
+    bob.start();
+    return new UnloggedCancellations(bob.life!.context);
+  };
+  const first = await cancellations();
+  first.add('carol', '0');
+  for (let n = 0; n < MAX_CANCELLATIONS; n += 1) first.add('alice', `${n}`);
+  const second = await cancellations();
+  second.add('alice', 'last');
+  const kept = ['0', '1', 'last'].map((id) => second.has('alice', id));
+  assert.deepEqual(
+    [...kept, second.has('carol', '0'), second.has('carol', '1')],
+    [false, true, true, true, false],
+  );
+  bob.kill();
 });
 
 test(`${SEEDS} seeds find nothing`, async () => {

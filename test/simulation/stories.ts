@@ -84,5 +84,7 @@ export const STORIES = {
   'a signer is killed when its share has arrived': story({
     steps: [{ ...ASK, lastsAfter: undefined }, kill('bob', 'done', 0, 1_000)],
   }),
-  'a refresh is cut off': story({ steps: [{ ...ASK, operation: 'refresh' }, kill('bob', 'begin', 0, 1_000)] }),
+  'a refresh is cut off': story({
+    steps: [{ ...ASK, operation: 'refresh' }, kill('bob', 'begin', 0, 1_000)],
+  }),
 } satisfies Record<string, Plan>;

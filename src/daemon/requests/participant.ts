@@ -23,6 +23,7 @@ import { PeerAttempts } from './peer-attempts.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { PeerRequests, toldEnding } from './peer-requests.js';
 import { recordFacts } from './request-records.js';
+import { UnloggedCancellations } from './unlogged-cancellations.js';
 import {
   type AnyRequest,
   approvalRequest,
@@ -47,6 +48,7 @@ export class Participant implements Disposable {
   readonly #context: ParticipantContext;
   readonly #options: ParticipantOptions;
   readonly #requests: PeerRequests;
+  readonly #cancellations: UnloggedCancellations;
   /** How often each peer was lost. */
   readonly #losses = new Map<PartyName, number>();
   #isStopping = false;
@@ -56,6 +58,7 @@ export class Participant implements Disposable {
     this.#options = options;
     this.#requests = new PeerRequests(context);
     this.attempts = new PeerAttempts(context, this.#requests, (open) => this.#takeNext(open));
+    this.#cancellations = new UnloggedCancellations(context);
     this.dormant = new DormantRequests(context);
   }
 
@@ -125,6 +128,7 @@ export class Participant implements Disposable {
   /** The initiator of `id` has ended it. Returns the key that it was about, if it was open here. */
   end(from: PartyName, id: string, told: ControlBody<'end'>): string | undefined {
     const open = this.#requests.of(from, id);
+    if (told.state === 'cancelled' && open?.lasts !== false) this.#cancellations.add(from, id);
     if (open === undefined) {
       const key = this.dormant.find(id)?.request.key;
       this.dormant.end(from, id, told);
@@ -245,7 +249,7 @@ export class Participant implements Disposable {
   #tellEnded(from: PartyName, id: string): boolean {
     const { audit, post } = this.#context;
     const begun = audit.begun(from);
-    const end = begun.endOf(id);
+    const end = begun.endOf(id) ?? (this.#cancellations.has(from, id) ? 'cancelled' : undefined);
     if (end === undefined) return false;
     const rejection = begun.rejections.get(id);
     if (rejection !== undefined) post(from, 'approvals', { id: fromHex(id)!, approvals: [rejection] });
