@@ -18,12 +18,12 @@ const stop = (kind: 'cancel' | 'reject', party: string, cue: Cue, at: number): S
   ...{ kind, party, cue, at, millis: 0 },
 });
 
-const cut = (party: string, peer: string, cue: Cue): Step => ({
+const cut = (party: string, peer: string, cue: Cue, at = 0): Step => ({
   kind: 'cut',
   party,
   peer,
   cue,
-  at: 0,
+  at,
   millis: 90_000,
 });
 
@@ -58,6 +58,14 @@ export const STORIES = {
     kill('alice', 'request', 50, 5_000),
     stop('reject', 'bob', 'request', 2_000),
     kill('bob', 'opened', 1_000, 90_000),
+  ),
+  'a holder passes a rejection on before the request is resumed, and goes away': story(
+    { ...SLOW_START, parties: ['alice', 'bob', 'carol', 'dave'] },
+    kill('alice', 'request', 50, 5_000),
+    cut('bob', 'alice', 'request', 1_000),
+    cut('bob', 'dave', 'request', 1_000),
+    stop('reject', 'bob', 'opened', 400),
+    kill('carol', 'opened', 1_800, 90_000),
   ),
   'a rejection comes before the request is resumed, which only the journal has': story(
     SLOW_START,

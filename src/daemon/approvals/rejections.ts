@@ -91,7 +91,7 @@ export class Rejections {
    * again later. Throws `FORBIDDEN` when its proof does not hold here.
    */
   store(peer: PartyName, { request, approval }: ControlBody<'rejection'>): void {
-    const { audit, record, cluster, clock, policyApprovals } = this.#context;
+    const { audit, record, cluster, clock } = this.#context;
     const id = requestId(request);
     const made = madeOf(request.nonce);
     if (!partiesOf(cluster).includes(request.from))
@@ -101,10 +101,7 @@ export class Rejections {
       if (!this.storeLogged(id, approval)) return;
     } else if (!(begun.has(id) || made <= begun.forgotten) && this.#counts(request.operation, approval)) {
       if (made > clock.now().getTime() + AHEAD_MILLIS || !this.#takeTurn(peer)) return;
-      const { policy } = policyApprovals.file;
-      // Without a policy no approval of a person counts here, either.
-      if (policy === undefined) return;
-      checkRejection(policy, id, approval);
+      if (!this.#isProved(id, approval)) return;
       record({ event: 'rejection', id, made, ...request, ...approval });
     }
     this.acknowledge(peer, id);
@@ -115,12 +112,10 @@ export class Rejections {
    * when it is resumed. Returns false when the rejection must come again. Throws as {@link store} does.
    */
   storeLogged(id: string, approval: PersonalApproval): boolean {
-    const { audit, record, policyApprovals } = this.#context;
+    const { audit, record } = this.#context;
     const logged = audit.unfinished().get(id);
     if (logged === undefined || !this.#counts(logged.request.operation, approval)) return true;
-    const { policy } = policyApprovals.file;
-    if (policy === undefined) return false;
-    checkRejection(policy, id, approval);
+    if (!this.#isProved(id, approval)) return false;
     if (
       !logged.approvals.some(({ person, decision }) => person === approval.person && decision === 'rejected')
     )
@@ -132,6 +127,14 @@ export class Rejections {
   /** Tells `peer` that this party needs the rejection of the request `id` no more. */
   acknowledge(peer: PartyName, id: string): void {
     this.#context.post(peer, 'rejection-stored', { id: fromHex(id)! });
+  }
+
+  /** Throws `FORBIDDEN` for a false proof. Without a policy nothing is proved, and no approval of a person counts here, either. */
+  #isProved(id: string, approval: PersonalApproval): boolean {
+    const { policy } = this.#context.policyApprovals.file;
+    if (policy === undefined) return false;
+    checkRejection(policy, id, approval);
+    return true;
   }
 
   /** A suspended person cannot reject a change of the approval policy. */

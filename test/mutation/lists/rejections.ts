@@ -150,7 +150,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a suspended person rejects an unknown change',
     file: 'daemon/approvals/rejections',
-    edits: [['isNeeded && counts', 'isNeeded']],
+    edits: [["operation !== 'approvals' ||", 'true ||']],
     test: 'daemon/approvals/rejections-everywhere',
     named: 'is not stored',
   },
@@ -160,6 +160,34 @@ export const mutants: readonly Mutant[] = [
     edits: [['restedAt - now > BURST * STORE_MILLIS', 'false']],
     test: 'daemon/approvals/rejections-everywhere',
     named: 'cannot fill the log',
+  },
+  {
+    name: 'a rejection that comes before its request is resumed is dropped',
+    file: 'daemon/approvals/rejections',
+    edits: [["record({ event: 'approval', id, ...approval });", ';']],
+    test: 'simulation/simulation',
+    named: 'nothing is wrong when',
+  },
+  {
+    name: 'a rejection that a holder passes on before its request is resumed is dropped',
+    file: 'daemon/approvals/exchange',
+    edits: [['this.rejections.storeLogged(id, rejection)', 'undefined']],
+    test: 'simulation/simulation',
+    named: 'nothing is wrong when',
+  },
+  {
+    name: 'a request is resumed after the rejection that the log has of it',
+    file: 'daemon/requests/lasting/resuming',
+    edits: [['ended !== undefined', 'false']],
+    test: 'simulation/simulation',
+    named: 'nothing is wrong when',
+  },
+  {
+    name: 'the cancellation of an unknown request is forgotten',
+    file: 'daemon/requests/participant',
+    edits: [['this.#cancellations.has(from, id)', 'false']],
+    test: 'simulation/simulation',
+    named: 'nothing is wrong when',
   },
   {
     name: 'the reason of a rejection is not signed',
