@@ -223,7 +223,9 @@ function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalE
   return request.operation.name === 'sign'
     ? mayBeSigned(request, peer)
     : {
-        error: new MpcError('PEER_ABORTED', `${peer} says that the request was done`, { hint }),
+        error: new MpcError('PEER_ABORTED', `${peer} says that the request was done`, {
+          hint: `the change may have been made just before ${request.from} was killed: see \`ecdsa-mpc keys\` before you ask again`,
+        }),
         state: 'failed',
       };
 }
