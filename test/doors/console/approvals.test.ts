@@ -158,6 +158,22 @@ test('one person freezes a key at all parties, and two lift the freeze', { skip:
   assert.deepEqual(faults, []);
 });
 
+test('a holder outside the proposed quorum shows a request, with its note as text', {
+  skip: NO_BROWSER,
+}, async () => {
+  const ann = people[0]!;
+  const items = [{ kind: 'text' as const, message: Buffer.from('rent') }];
+  const order = { items, note: '<b>checked</b> \u202eby ben' };
+  const result = daemons.request('alice', 'sign', order);
+  await visit(ann, 'charlie');
+  await ann.page.getByText('any quorum that has approved; proposed: alice and').waitFor();
+  const note = ann.page.getByRole('definition').filter({ hasText: 'The asker’s own word' });
+  assert.equal(await note.getByRole('blockquote').textContent(), '<b>checked</b> \\u{202e}by ben');
+  await ann.decide('Approve', /rent/);
+  assert.equal((await result).signatures?.length, 1);
+  assert.deepEqual(faults, []);
+});
+
 test('each of many requests can be reached and approved', { skip: NO_BROWSER }, async () => {
   const ann = people[0]!;
   const { page } = ann;
