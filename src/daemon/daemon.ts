@@ -90,7 +90,8 @@ export class Daemon implements Disposable {
       caller.ends?.(end);
     };
     try {
-      return this.initiator.open(request, { ...caller, ends });
+      // An object that begins with a spread gets a hidden class of its own, which each waiting request would keep.
+      return this.initiator.open(request, Object.assign({}, caller, { ends }));
     } catch (error) {
       this.#ended(request.content, false);
       throw error;

@@ -5,8 +5,9 @@ import type { ManualApprovals } from './manual-approvals.js';
 /** How often waiting requests are judged again, since rules know the time of day and what was signed in 24 hours. */
 const ROUND_MILLIS = 60_000;
 
-/** The daemon does other work after it has judged so many messages. */
-const SLICE = 128;
+/** After it has judged so many messages, the daemon does other work for so many milliseconds. */
+const SLICE = 32;
+const PAUSE_MILLIS = 10;
 
 export class Rounds implements Disposable {
   readonly #clock: Clock;
@@ -49,7 +50,7 @@ export class Rounds implements Disposable {
     let judged = 0;
     for (const id of this.#due) {
       if (judged >= SLICE) {
-        this.#nextSlice = this.#clock.after(0, () => this.#slice());
+        this.#nextSlice = this.#clock.after(PAUSE_MILLIS, () => this.#slice());
         return;
       }
       this.#due.delete(id);

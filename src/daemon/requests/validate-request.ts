@@ -104,8 +104,10 @@ export function withParties(
   const content = operation.choice?.with(request.content, parties);
   if (content === undefined) throw refused(`the request is not for ${parties.join(', ')}`);
   if (!parties.includes(from)) throw takesNoPart(from, parties);
-  const facts = { ...request.facts, ...operation.facts(content) };
-  return { ...request, content, facts, participants: operation.participants(content, party) };
+  const { id, made, bytes, messages, shownAt } = request;
+  const facts = Object.assign({}, request.facts, operation.facts(content));
+  const participants = operation.participants(content, party);
+  return { id, from, made, content, operation, facts, bytes, participants, messages, shownAt };
 }
 
 /** The parties that see a request while it waits for people. */

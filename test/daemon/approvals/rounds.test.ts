@@ -19,7 +19,7 @@ test('an approval judges its own request, and another file judges all, a few at 
   const bob = await daemons.start('bob', { policy: policyWith(TWO_PEOPLE, CHANGES), clock });
   const { policyApprovals } = bob.context;
   const messages = [{ ...itemOf(randomBytes(1)), summary: '', fields: [], facts: {}, digests: [] }];
-  const ids = Array.from({ length: 300 }, () => toHex(randomBytes(32)));
+  const ids = Array.from({ length: 90 }, () => toHex(randomBytes(32)));
   for (const id of ids) {
     policyApprovals.open(id);
     void policyApprovals.wait(
@@ -35,8 +35,8 @@ test('an approval judges its own request, and another file judges all, a few at 
     [ids[7]],
   );
   policyApprovals.install(policyWith(CHANGES));
-  assert.deepEqual(policyApprovals.waiting, ids.slice(128));
-  clock.pass(0);
-  clock.pass(0);
+  assert.deepEqual(policyApprovals.waiting, ids.slice(32));
+  clock.pass(10);
+  clock.pass(10);
   assert.ok(!ids.some((id) => policyApprovals.isWaiting(id)));
 });

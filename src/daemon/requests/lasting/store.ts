@@ -108,8 +108,8 @@ export class LastingStore {
     const bytes = stored.content.length;
     catalogue.checkRoom(asked.owner, bytes);
     const entry: Entry = {
-      ...asked,
       number: catalogue.nextNumber,
+      ...asked,
       state: 'waiting',
       bytes,
       until: undefined,
