@@ -116,7 +116,7 @@ describe('the liar finds', () => {
   finds(
     'a record in a request that is known by its shid alone',
     /the chain code has changed/,
-    30,
+    37,
     (step) => step.kind === 'ask' && step.operation === 'reshare' && step.isForged && !step.conduct.cuts,
     ({ mock }) =>
       mock.method(reshare, 'participants', (...[asked, party]: Parameters<typeof participants>) => {
