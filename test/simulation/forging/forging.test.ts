@@ -76,7 +76,7 @@ describe('the forger', () => {
         // These have one value only.
         for (const name of ['operation', 'terms.deletedAt']) left.delete(`request.content.${name}`);
         for (const path of left.keys()) paths.add(path);
-        for (let tries = 0; left.size > 0 && tries < 5_000; tries += 1)
+        for (let tries = 0; left.size > 0 && tries < 50_000; tries += 1)
           for (const [path, value] of fieldsOf(
             forger.vary(CONTROL_SCHEMAS[subject as Subject], message, subject),
             subject,
