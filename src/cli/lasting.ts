@@ -11,7 +11,7 @@ import type { OperationName, OrderOf } from '../party/operations/table.js';
 import type { OperationResult } from '../service/schemas.js';
 import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';
-import { printJson, printLine, tellResult } from './ui.js';
+import { printJson, printLine, tellResult, voidBackups } from './ui.js';
 
 /** An order for an operation, and the daemon that gets it. */
 export interface Ordered<N extends OperationName> {
@@ -109,7 +109,8 @@ export async function follow(
 }
 
 /** The result of an operation other than `sign`, for somebody who has not seen its progress. */
-export const doneLines = ({ command, keyId, epoch, publicKey }: OperationResult): string[] => [
+export const doneLines = ({ command, keyId, epoch, publicKey, backup }: OperationResult): string[] => [
   `✓ Request done: ${command}`,
   ...(keyId === undefined ? [] : [`  Public Key: ${publicKey}`, `  Key ID: ${keyId}`, `  Epoch: ${epoch}`]),
+  ...(command === 'refresh' || command === 'reshare' ? [voidBackups(backup !== undefined)] : []),
 ];

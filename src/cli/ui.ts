@@ -239,7 +239,7 @@ export class Narrator {
   }
 }
 
-const voidBackups = (backedUp: boolean): string =>
+export const voidBackups = (backedUp: boolean): string =>
   `! Every earlier backup is void now${backedUp ? '' : ': make a new one with `ecdsa-mpc backup create`'}`;
 
 /** Who asks for a request: a party, and its client if it asks in the name of one. */

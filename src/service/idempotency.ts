@@ -1,9 +1,10 @@
 /** Tells whether an order with an idempotency key repeats an earlier one. */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { plainMessage } from '../content/content.js';
 import { MpcError } from '../core/errors.js';
 import { chooseKey } from '../party/choose-key.js';
-import { defaultKind } from '../party/operations/sign.js';
+import { defaultKind, itemOrder } from '../party/operations/sign.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import { printId } from '../protocol/key-share.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
@@ -16,7 +17,7 @@ export type Recognised = { readonly id: string } | { readonly orders: readonly s
 
 /**
  * `content` is the order without the fields that say how to wait for it. Two orders are the same if they are so as they were sent,
- * whatever has become of their key since, or if they name the same key and kinds in other words. Throws `DISAGREEMENT` when the
+ * whatever has become of their key since, or if they name the same key, kinds and messages in other words. Throws `DISAGREEMENT` when the
  * idempotency key belongs to another order, and what makes the order faulty.
  */
 export function recognise(
@@ -41,12 +42,18 @@ export function recognise(
   );
 }
 
-/** The order with the whole id of its key, and a kind for each message. */
+/** The order with the whole id of its key, and with the kind and the plain bytes of each message. */
 function spelledOut(name: OperationName, order: Order, store: Keystore): Order {
   const schema = operationOf(name).order;
   if (!(schema instanceof z.ZodObject && 'key' in schema.shape)) return order;
   const { keyId, terms } = chooseKey(store, order.key);
-  const items = order.items?.map((item) => ({ ...item, kind: item.kind ?? defaultKind(terms.kinds) }));
+  const items = order.items?.map((item) => {
+    // A faulty item is refused later.
+    const { data } = itemOrder.safeParse(item);
+    if (data === undefined) return item;
+    const kind = data.kind ?? defaultKind(terms.kinds);
+    return { ...item, kind, message: Buffer.from(plainMessage(kind, data.message)).toString('base64') };
+  });
   return { ...order, key: printId(keyId), items };
 }
 

@@ -58,6 +58,7 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, parties, () => ({
     presignatures: 0,
     notify: ['../../notify'],
+    audit: { facts: true },
   }));
 });
 after(() => daemons.stopAll());
@@ -93,6 +94,7 @@ test('faulty flags are refused before anybody is asked', async () => {
     [[...signing('x'), '--idempotency-key='], /--idempotency-key cannot be used/],
     [[...signing('x'), '--detach', '--out=sig'], /--detach ends before .*\nhint: .*--wait --out FILE/],
     [[...signing('x'), '--detach', '--format=signed'], /has no signed form/],
+    [['requests', '--state=open'], /names no state of requests/],
     [['requests', '--wait'], /--wait needs the id/],
     [['requests', id, '--out=sig'], /hint: add --wait/],
     [['requests', id, '--state=done'], /leave out the id/],
@@ -106,16 +108,19 @@ test('faulty flags are refused before anybody is asked', async () => {
 
 test('the waiting outlasts a kill of the daemon, and gives the signed transaction', async () => {
   const note = 'rent for "March"\n\u001b[2K';
-  const id = await detached(
+  const paying = [
     'sign',
     '--key=treasury',
     '--derive=0/5',
     `--message=${PAYMENT}`,
     `--note=${note}`,
-  );
+    '--idempotency-key=rent',
+  ];
+  const id = await detached(...paying);
   await daemons.waiting('bob');
   const shown = /\n {2}the asker's own note: "rent for 'March'\\u\{a\}\\u\{1b\}\[2K"\n/;
   for (const args of [[], [id]]) assert.match((await daemons.run('bob', 'requests', ...args)).stdout, shown);
+  await daemons.at('bob').prints(/"event":"request".*"note":"rent for/);
   const notified = (): string => readFileSync(join(daemons.cwd, 'notified'), 'utf8');
   await until(() => notified().includes(`"note":${JSON.stringify(note)}`), 'notify has got the note');
   assert.equal(await stateOf(id), 'waiting');
@@ -147,6 +152,8 @@ test('the waiting outlasts a kill of the daemon, and gives the signed transactio
   const { ethereum } = await daemons.order('alice', 'public-key', { key: 'treasury', path: '0/5' });
   const { from, unsignedSerialized } = Transaction.from(stdout.trim());
   assert.deepEqual([from, unsignedSerialized], [ethereum, PAYMENT]);
+  // The format is no content, though it has the command send the message in another form.
+  assert.equal((await alice(...paying, '--format=signed')).stdout, stdout);
   // The result stays.
   const again = await alice('requests', id, '--wait', '--format=signed', '--out=payment', '--json');
   assert.equal(resultIn(again).out, 'payment');
@@ -213,4 +220,10 @@ test('a refusal has the exit status of sign, and lists filter by state and key',
     stdout,
     /^\w{64}\n {2}alice has asked to sign .*\n {2}idempotency key: "left"\n {2}cancelled at .*\n$/,
   );
+});
+
+test('a refresh that is fetched later says that backups are void', async () => {
+  const id = await detached('refresh', '--key=notes');
+  await decide(id, 'approve');
+  assert.match((await alice('requests', id, '--wait')).stdout, /Epoch: 1\n.*Every earlier backup is void/);
 });

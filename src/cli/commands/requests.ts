@@ -1,5 +1,6 @@
 /** Flags and help of `ecdsa-mpc requests`, `approve` and `reject`. */
 
+import { existsSync } from 'node:fs';
 import { Command } from 'commander';
 import { MpcError } from '../../core/errors.js';
 import { addExamples } from '../help.js';
@@ -22,6 +23,8 @@ const EXAMPLES = `  $ ecdsa-mpc requests --self bob
   $ ecdsa-mpc approve ID --self bob
   $ ecdsa-mpc requests --state waiting --self alice
   $ ecdsa-mpc requests ID --wait --format signed --out payment.signed --self alice`;
+
+const STATES = 'waiting, running, done, rejected, cancelled, expired, failed or undecided';
 
 interface RequestsOptions extends SharedOptions {
   readonly from?: string;
@@ -50,11 +53,7 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
       'list the lasting requests of this party and its clients, also those that have ended',
     )
     .option('--key <key>', 'list the lasting requests for this key');
-  const stateOf = stateFilter(
-    program,
-    command,
-    'list the lasting requests that are waiting, running, done, rejected, cancelled, expired, failed or undecided',
-  );
+  const stateOf = stateFilter(program, command, `list the lasting requests that are ${STATES}`);
   command
     .option('--wait', 'wait for the result of a lasting request, also while the daemon restarts')
     .addOption(formatOption())
@@ -77,8 +76,12 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
 function checkFlags(
   id: string | undefined,
   isLasting: boolean,
-  { from, wait, format, out }: RequestsOptions,
+  { from, wait, format, out, state }: RequestsOptions,
 ): void {
+  if (state !== undefined && /^[a-z]+$/i.test(state) && !existsSync(state))
+    throw new MpcError('USAGE', `--state ${state} names no state of requests, and no folder`, {
+      hint: `use one of ${STATES}; without a flag, \`requests\` lists the open requests`,
+    });
   if (wait && id === undefined)
     throw new MpcError('USAGE', '--wait needs the id of a request', {
       hint: 'list the ids: ecdsa-mpc requests --lasting',
