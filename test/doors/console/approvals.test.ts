@@ -9,6 +9,7 @@ import type { PersonalApproval } from '#src/approvals/assertion.js';
 import { nextDraft } from '#src/approvals/draft.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
+import { requestOperation } from '#src/doors/control/operations.js';
 import { freePort, HOST } from '../../network/node.js';
 import { Approver } from '../../support/approvals/approvers.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
@@ -163,12 +164,12 @@ test('a holder outside the proposed quorum shows a request, with its note as tex
 }, async () => {
   const ann = people[0]!;
   const items = [{ kind: 'text' as const, message: Buffer.from('rent') }];
-  const order = { items, note: '<b>checked</b> \u202eby ben' };
-  const result = daemons.request('alice', 'sign', order);
+  const note = '<b>checked</b> \u202eby ben';
+  const result = requestOperation({ socket: daemons.socketOf('alice') }, 'sign', { items }, { note });
   await visit(ann, 'charlie');
   await ann.page.getByText('any quorum that has approved; proposed: alice and').waitFor();
-  const note = ann.page.getByRole('definition').filter({ hasText: 'The asker’s own word' });
-  assert.equal(await note.getByRole('blockquote').textContent(), '<b>checked</b> \\u{202e}by ben');
+  const shown = ann.page.getByRole('definition').filter({ hasText: 'The asker’s own word' });
+  assert.equal(await shown.getByRole('blockquote').textContent(), '<b>checked</b> \\u{202e}by ben');
   await ann.decide('Approve', /rent/);
   assert.equal((await result).signatures?.length, 1);
   assert.deepEqual(faults, []);
