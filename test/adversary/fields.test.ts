@@ -93,6 +93,8 @@ test('every file that declares rounds has its place in the table', () => {
     );
   assert.deepEqual(declaring.sort(), [
     'cli/ceremony/ceremony.ts',
+    // Its round has no secret and no proof: test/daemon/freezes/resharing.test.ts falsifies it.
+    'party/freezes/carry.ts',
     'party/operations/terms.ts',
     'protocol/agree-on-sharing.ts',
     'protocol/dealing.ts',

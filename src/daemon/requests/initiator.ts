@@ -90,10 +90,11 @@ export class Initiator {
   /** Reads a request of this party as its peers will. Throws `USAGE` for too long a request, and as {@link validateRequest} does. */
   async read(content: Request): Promise<ValidRequest> {
     if (this.#stopping) throw this.#stopping;
-    const { self, policyApprovals } = this.#context;
+    const { self, audit, policyApprovals } = this.#context;
     const asked = describeRequest(self, content);
     if (asked.bytes > MAX_REQUEST_BYTES) throw tooLong();
-    return await validateRequest(this.#context, asked, policyApprovals.decides(content.operation));
+    const party = audit.unfinished().has(asked.id) ? { ...this.#context, isOpen: true } : this.#context;
+    return await validateRequest(party, asked, policyApprovals.decides(content.operation));
   }
 
   /** Records the request, and asks the participants for approval. The caller must pass the result to {@link run}. */

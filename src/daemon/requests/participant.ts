@@ -333,9 +333,14 @@ export class Participant implements Disposable {
     using _place = await this.#requests.pacing.turnOf(request, over.signal);
     // The request may have ended since it got its place.
     over.signal.throwIfAborted();
+    const isOpen = this.#context.audit.unfinished().has(request.id);
     this.#requests.record(open);
     if (open.attempts > MAX_ATTEMPTS) throw new MpcError('DISAGREEMENT', 'too many quorums were proposed');
-    return await validateRequest(this.#context, request, open.isToAll);
+    return await validateRequest(
+      isOpen ? { ...this.#context, isOpen } : this.#context,
+      request,
+      open.isToAll,
+    );
   }
 
   /**

@@ -106,7 +106,7 @@ export function withParties(
   if (!parties.includes(from)) throw takesNoPart(from, parties);
   const { id, made, bytes, messages, shownAt } = request;
   const facts = Object.assign({}, request.facts, operation.facts(content));
-  const participants = operation.participants(content, party);
+  const participants = operation.participants(content, { ...party, isOpen: true });
   return { id, from, made, content, operation, facts, bytes, participants, messages, shownAt };
 }
 

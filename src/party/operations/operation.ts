@@ -109,6 +109,8 @@ export interface KeyHolder {
   readonly cluster: ClusterConfig;
   readonly store: Keystore;
   readonly clock?: Pick<Clock, 'now'> | undefined;
+  /** Whether the request is open already. A freeze ends no such request before its attempt begins. */
+  readonly isOpen?: boolean | undefined;
   /** Only a daemon has an approval policy. */
   readonly policyApprovals?: ChangeablePolicy | undefined;
   /** SHA-256 of the certificate of a party, if its link is up. Only a daemon has this function. */

@@ -150,7 +150,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
 
   participants({ key: keyId, quorum, receivers, receiver, items }, party) {
     const signers = signersOf({ keyId, quorum }, party);
-    if (quorum.includes(party.store.party)) checkUnfrozen(party.store, keyId);
+    if (quorum.includes(party.store.party) && !party.isOpen) checkUnfrozen(party.store, keyId);
     if (quorum.filter((name) => receivers.includes(name)).join() !== receivers.join())
       throw refused('the receivers are not members of the quorum, or are named out of order');
     if (receiver !== undefined && receivers.join() !== receiversOf(quorum, receiver).join())

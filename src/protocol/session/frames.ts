@@ -25,8 +25,11 @@ export const MAX_SHARINGS = 64;
 /** Maximum number of participants in a session. */
 export const MAX_PARTIES = 64;
 
-/** Maximum length of a name in a frame: operation, step, round, party, place or descriptor field. */
-export const MAX_LABEL = 80;
+/**
+ * Maximum length of a name in a frame: operation, step, round, party, place or descriptor field. The name of an operation has the
+ * id of a request, the number of an attempt with up to 16 digits, and some words.
+ */
+export const MAX_LABEL = 128;
 
 /** Maximum length of the reason in an abort, in characters. */
 export const MAX_REASON = 500;

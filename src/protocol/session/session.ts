@@ -15,7 +15,7 @@ export type DescriptorValue = string | number;
 export type Descriptor = Readonly<Record<string, DescriptorValue>>;
 
 export interface SessionOptions {
-  /** Tells concurrent operations apart. Unique in the life of a process; printable ASCII, at most 80 characters. */
+  /** Tells concurrent operations apart. Unique in the life of a process; printable ASCII, at most 128 characters. */
   readonly operation: string;
   /** Participants, this party included. The session takes them in the order of their names. */
   readonly parties: readonly PartyName[];

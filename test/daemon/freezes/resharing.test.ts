@@ -2,10 +2,12 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { encode } from '#src/core/codec.js';
 import { checkResharing } from '#src/party/freezes/check.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
 import { reshare } from '#src/party/operations/reshare.js';
 import { printId } from '#src/protocol/key-share.js';
+import { encodeFrame } from '#src/protocol/session/frames.js';
 import { CONSOLES } from '../../support/approvals/approvals.js';
 import { isFrozen, signedFreeze } from '../../support/approvals/freezes.js';
 import { assertAgreement, failure } from '../../support/daemons/daemons.js';
@@ -49,6 +51,22 @@ test('a new holder has the freezes of people before its share, and knows which w
     /frozen at \w+ by ann/,
   );
   await assertAgreement(holders.daemons);
+});
+
+test('a new holder names a holder that tells of freezes of another key, or in no schema, and takes no share', async () => {
+  const holders = await shared.start({}, ALL);
+  const other = signedFreeze('ann', { key: '00'.repeat(16), policy: 'ab'.repeat(32) }, CONSOLES.alice);
+  for (const told of [{ standing: [other], lifted: [] }, { standing: [] }]) {
+    holders.rule = (from, _to, frame) =>
+      from === 'bob' && frame.kind === 'round' && frame.round === 'freezes'
+        ? [encodeFrame({ ...frame, direct: encode(told as never) })]
+        : undefined;
+    const { message } = await failure(
+      holders.order('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } }),
+    );
+    assert.match(message, /bob broke the protocol/);
+    assert.equal(holders.key('dave'), undefined);
+  }
 });
 
 test("an operator's frozen share does not help to make holders that sign without it", async () => {

@@ -2,12 +2,14 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { fromHex } from '#src/core/bytes.js';
+import { fromHex, randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { newNonce } from '#src/party/operations/fields.js';
 import type { Request } from '#src/party/operations/table.js';
+import { freezeByOperator } from '#src/service/freezes.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
@@ -18,6 +20,7 @@ import {
   hasRequests,
   nobody,
   recordsOf,
+  refreshContent,
   settled,
   signContent,
   type TestDaemon,
@@ -29,6 +32,7 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
 const policy = policyWith(TWO_PEOPLE);
+const DAY = 24 * 3_600_000;
 const ANY = { receiver: 'alice' };
 const byOperator: Approval = async () => ({ decision: 'approved', by: 'user' });
 
@@ -203,4 +207,34 @@ test('an initiator with an old folder does not call expired what a holder has si
   await daemons.start('charlie');
   assert.deepEqual([(await known).code, (await unknown).code], ['UNDECIDED', 'TIMEOUT']);
   assert.deepEqual(recordsOf(daemons, 'bob', 'signing'), []);
+});
+
+test('a request that is resumed after weeks is signed', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ requestTimeoutMillis: 30 * DAY });
+  const nonce = newNonce({ clock: { now: () => new Date(Date.now() - 20 * DAY) }, random: randomBytes });
+  assert.equal((await resumed(daemons.at('alice'), signContent(sharing, { nonce }))).signatures?.length, 1);
+  // A refresh has the longest names of sessions.
+  await resumed(daemons.at('alice'), { ...refreshContent(sharing), nonce });
+});
+
+test('a request waits through a freeze and restarts, and is signed after the lifting', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy });
+  const content = signContent(sharing);
+  const cutOff = failure(lasting(daemons.at('alice'), content));
+  const id = await waitingAt(daemons.at('bob'));
+  const freeze = (on: boolean): void => {
+    for (const self of ['alice', 'bob']) freezeByOperator(daemons.at(self).context.keys, { on }, new Date());
+  };
+  freeze(true);
+  for (const self of ['alice', 'bob']) daemons.kill(self);
+  await cutOff;
+  const [bob, alice] = [await daemons.start('bob'), await daemons.start('alice')];
+  const asked = resumed(alice, content);
+  await waitingAt(bob);
+  freeze(false);
+  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
+  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  assert.equal((await asked).signatures?.length, 1);
 });

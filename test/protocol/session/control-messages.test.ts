@@ -123,7 +123,7 @@ test('a peer cannot fill the memory with control messages that take long to hand
 
 test('a control message that cannot be one is refused here, and one that cannot be sent there', async () => {
   const { cluster, bob, router } = aliceAmong();
-  for (const subject of ['', 'line\nbreak', 'x'.repeat(81)])
+  for (const subject of ['', 'line\nbreak', 'x'.repeat(129)])
     await assert.rejects(router.sendControlMessage('bob', subject, new Uint8Array()), /subject/);
   const tooLong = router.sendControlMessage('bob', 'propose', new Uint8Array(MAX_CONTROL + 1));
   await assert.rejects(tooLong, { code: 'BUG' });

@@ -113,7 +113,7 @@ test('a header has exactly the fields of its kind', () => {
     { kind: 'hello echo', operation: 'a' },
     { ...good, digest: new Uint8Array(31) },
     { ...good, operation: '' },
-    { ...good, operation: 'x'.repeat(81) },
+    { ...good, operation: 'x'.repeat(129) },
     { ...good, operation: 'line\nbreak' },
     { ...good, kind: 'hello' },
     { kind: 'abort', operation: 'a', code: 'BUG', culprits: [], reason: 'x'.repeat(501) },

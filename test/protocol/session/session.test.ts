@@ -475,10 +475,10 @@ test('at most 64 participants, and names of at most 80 characters', async () => 
     const rounds = [confirmRound('test', 'x'.repeat(nameLength - 'test round '.length))];
     return alone.session({ operation, parties: names.slice(0, count), rounds, signal }, sidOf);
   };
-  await assert.rejects(open(64, 80, 'o'.repeat(80)), { code: 'INTERRUPTED' });
+  await assert.rejects(open(64, 80, 'o'.repeat(128)), { code: 'INTERRUPTED' });
   await assert.rejects(open(65, 80, 'a'), { code: 'BUG', message: /too many participants/ });
   await assert.rejects(open(2, 81, 'b'), { code: 'BUG', message: /is too long/ });
-  await assert.rejects(open(2, 80, 'o'.repeat(81)), { message: /operation/ });
+  await assert.rejects(open(2, 80, 'o'.repeat(129)), { message: /operation/ });
 });
 
 test('a bug: an operation opened twice, or used after its end', async () => {
@@ -503,7 +503,7 @@ test('a bug: a round declared twice, a name too long, a descriptor with the sess
   await assert.rejects(party.session({ rounds: [last, last] }, sidOf), {
     message: 'a round is declared twice',
   });
-  const long = confirmRound('test', 'x'.repeat(80));
+  const long = confirmRound('test', 'x'.repeat(128));
   await assert.rejects(party.session({ rounds: [long] }, sidOf), { code: 'BUG', message: /is too long/ });
   await assert.rejects(party.session({ descriptor: { parties: '' } }, sidOf), { code: 'BUG' });
   await assert.rejects(party.session({ descriptor: { policy: 'x'.repeat(70000) } }, sidOf), { code: 'BUG' });
