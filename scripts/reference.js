@@ -174,6 +174,7 @@ const exitStatus = () =>
 
 /** The fields of an object's schema. */
 function fieldNames(schema, io) {
+  if (schema instanceof z.ZodUnion) return schema.options.map((each) => fieldNames(each, io)).join('; or ');
   const { properties = {}, required = [] } = z.toJSONSchema(schema, { io, unrepresentable: 'any' });
   return Object.keys(properties)
     .filter((name) => name !== 'event' && name !== 'party')

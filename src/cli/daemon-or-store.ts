@@ -10,7 +10,7 @@ import { type OperationName, type OrderOf, operationOf } from '../party/operatio
 import { idempotencyKeyField } from '../service/lasting-schemas.js';
 import type { OperationResult } from '../service/schemas.js';
 import { askingFlagOf } from './asking.js';
-import { findDaemon, noDaemon } from './daemon.js';
+import { findDaemon, whenDaemonIsUp } from './daemon.js';
 import { detach, requestLasting } from './lasting.js';
 import type { SharedOptions } from './options.js';
 import type { FindKey, PartyAccess, PartyKeys } from './party-keys.js';
@@ -24,8 +24,11 @@ export async function withDaemonOrStore<T>(
   if (socket !== undefined) return await body(keysAt(socket, access));
   const flag = askingFlagOf(access.options);
   if (flag !== undefined) {
-    const { code, message, hint } = noDaemon(access.self);
-    throw new MpcError(code, `${message}, and ${flag} needs one`, { hint });
+    const later = await whenDaemonIsUp(access, (found) => found).catch((error) => {
+      if (!(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
+      throw new MpcError(error.code, `${error.message}, and ${flag} needs one`, { hint: error.hint });
+    });
+    return await body(keysAt(later, access));
   }
   // A command that has found a daemon does not load the keystore.
   const { withStoredKeys } = await import('./stored-keys.js');

@@ -1,10 +1,12 @@
 /** How commands reach the daemon of `--self`. */
-import { MpcError, type PartyName } from '../core/errors.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
 import { isDaemonUp, runCommand } from '../doors/control/client.js';
 import type { CommandName, CommandOrder, CommandResult } from '../service/schemas.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { requireSelf } from './party-command.js';
 import { readFiles } from './party-files.js';
+import type { PartyAccess } from './party-keys.js';
 
 /** The control socket of the daemon of `self`; undefined when none is up. */
 export async function findDaemon(options: SharedOptions, self: PartyName): Promise<string | undefined> {
@@ -23,6 +25,39 @@ export const noDaemon = (self: PartyName): MpcError =>
   new MpcError('UNREACHABLE', `no daemon of ${self} is up`, {
     hint: `start the daemon: ecdsa-mpc serve --self ${self}`,
   });
+
+const PAUSE_MILLIS = 250;
+
+/**
+ * The result of a first question to the daemon, which must be safe to repeat. With `--connect-timeout`, a daemon that is down has
+ * so long to come up, within `--timeout`. Without the flag it has no time: the daemon may never have run.
+ */
+export async function whenDaemonIsUp<T>(
+  { self, options, context: { signal } }: PartyAccess,
+  ask: (socket: string) => T | Promise<T>,
+): Promise<T> {
+  const { connectTimeout = 0, timeout = connectTimeout } = options;
+  const end = performance.now() + Math.min(connectTimeout, timeout);
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return await ask(await requireDaemon(options, self));
+    } catch (error) {
+      const left = end - performance.now();
+      if (!(error instanceof MpcError && error.code === 'UNREACHABLE') || left <= 0) throw error;
+      if (isFirst) process.stderr.write(`[${self}] Waiting for the daemon to come up\n`);
+      await sleep(Math.min(left, PAUSE_MILLIS), undefined, { signal }).catch(() => throwIfAborted(signal));
+    }
+  }
+}
+
+/** The whole id of the open or lasting request whose id begins with `digits`. Throws `USAGE` unless there is exactly one. */
+export async function wholeId(
+  digits: string,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<string> {
+  return digits.length === 64 ? digits : (await askDaemon('request-id', { digits }, options, context)).id;
+}
 
 /** Has the daemon of `--self` run a command. Throws `UNREACHABLE` when none is up. */
 export async function askDaemon<N extends CommandName>(

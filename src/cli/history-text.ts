@@ -15,6 +15,8 @@ const valueText = (value: unknown): string => (Array.isArray(value) ? value.join
 const indented = (text: string, indent = '  '): string[] => folded(text, indent, `${indent}  > `, WIDTH);
 
 function messageText({ kind, hash, bytes, facts = {} }: Message): string {
+  if (kind === 'unfreeze' && facts.freeze !== undefined)
+    return printable(`the freeze ${facts.freeze} by ${facts.person}`);
   const { function: action, amount, asset, to } = facts;
   if (action !== undefined && Array.isArray(to) && to.length > 0)
     return printable(`${action} of ${amount} ${asset} to ${valueText(to)}`);
@@ -39,7 +41,7 @@ function decisionsText({ people = [], rule }: Entry): string {
 export function listedLines(entry: Entry): string[] {
   const { time, id, state, operation, key, keyName = key, messages = [], note, code, reason } = entry;
   const what =
-    keyName === undefined ? operation : `${operation} ${messages.length > 0 ? 'with ' : ''}${keyName}`;
+    keyName === undefined ? operation : `${operation} ${operation === 'sign' ? 'with ' : ''}${keyName}`;
   const details = [
     ...messages.slice(0, LISTED).map(messageText),
     messages.length > LISTED && `and ${messages.length - LISTED} more messages`,

@@ -158,7 +158,9 @@ export const withBackupOptions = (command: Command): Command =>
 export function requestOption(text: string): string {
   const id = text.toLowerCase();
   if (!/^[0-9a-f]{64}$/.test(id))
-    throw new InvalidArgumentError('the id needs all of its 64 hex digits, as `requests` shows them');
+    throw new InvalidArgumentError(
+      'the id needs all of its 64 hex digits, since a peer can make two ids that begin alike; `requests ID` shows them',
+    );
   return id;
 }
 

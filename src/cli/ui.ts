@@ -335,14 +335,19 @@ const because = (reason: string | undefined): string => (reason === undefined ? 
 
 const parties = (count: number): string => `${count} ${count === 1 ? 'party' : 'parties'}`;
 
+/** These operations use no share: curve and policy of their events are stand-ins. */
+const WITHOUT_SHARES = ['approvals', 'unfreeze'];
+
 const commandLines = (
-  { summary, contents = [], parties: all, curve, epoch, policy }: CommandEvent,
+  { command, summary, contents = [], parties: all, curve, epoch, policy }: CommandEvent,
   fold: (line: string) => string[],
 ): string[] => [
   `${summary.charAt(0).toUpperCase()}${summary.slice(1)}`,
   ...contents.flatMap((content) => fold(`  Content: ${content}`)),
   `  Participants: ${all.join(' + ')}`,
-  `  Key: ${curve}${epoch === undefined ? '' : `, epoch ${epoch}`}, ${policy}`,
+  ...(WITHOUT_SHARES.includes(command)
+    ? []
+    : [`  Key: ${curve}${epoch === undefined ? '' : `, epoch ${epoch}`}, ${policy}`]),
 ];
 
 /** `bob (connection refused)` */

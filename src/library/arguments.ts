@@ -1,6 +1,7 @@
 /** Checks what programs hand to the package. A program in JavaScript has no compiler that does so. */
 import { isAnyArrayBuffer, isUint8Array } from 'node:util/types';
 import { MpcError } from '../core/errors.js';
+import { optionMeantBy } from '../core/misspelling.js';
 import { quoted } from '../core/untrusted.js';
 
 /** Throws `USAGE` unless `condition` holds. */
@@ -20,6 +21,37 @@ export function checkOptions(options: unknown, known: readonly string[]): void {
       `there is no option ${quoted(name, 40)}`,
       hint,
     );
+}
+
+const SIGN_OPTIONS = ['signal', 'note', 'idempotencyKey', 'detach'];
+
+const givenNames = (fields: unknown): string[] =>
+  isObject(fields)
+    ? Object.entries(fields).flatMap(([name, value]) => (value === undefined ? [] : [name]))
+    : [];
+
+/**
+ * Throws `USAGE` for an unknown option of a lasting request. Other calls may have more fields, as in released programs, but none
+ * that looks like an option: the caller would believe that a second try is safe.
+ */
+export function checkSignOptions(options: unknown, messages: readonly unknown[]): void {
+  checkArgument(
+    typeof options !== 'string',
+    'the options are not an object',
+    'give { idempotencyKey, note }',
+  );
+  const names = givenNames(options);
+  for (const name of names) {
+    const meant = optionMeantBy(name) ?? name;
+    checkArgument(meant === name, `there is no option ${quoted(name, 40)}`, `write ${meant}`);
+  }
+  if (names.includes('idempotencyKey') || names.includes('detach')) checkOptions(options, SIGN_OPTIONS);
+  checkArgument(
+    names.includes('idempotencyKey') ||
+      !messages.flatMap(givenNames).some((name) => optionMeantBy(name) === 'idempotencyKey'),
+    'a message cannot have an idempotency key',
+    'give { idempotencyKey } as the second argument',
+  );
 }
 
 /** The `signal` of the options, if they have one. Throws `USAGE` if it is something else. */

@@ -2,7 +2,8 @@
 import { type Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { concatBytes, equalBytes } from '../core/bytes.js';
 import { invariant } from '../core/errors.js';
-import type { Key } from './connect.js';
+import { checkOptions } from './arguments.js';
+import type { Key, OrderOptions } from './connect.js';
 
 const SIGHASH_ALL = Uint8Array.of(1);
 
@@ -10,8 +11,9 @@ const SIGHASH_ALL = Uint8Array.of(1);
  * Adds the signatures of `key`, and of keys derived from it, to all inputs. Each input spends an output of P2WPKH, plain or in
  * P2SH, and has its whole previous transaction; that of a derived key names it by `bip32Derivation`.
  */
-export async function signPsbt(psbt: Psbt, key: Key): Promise<void> {
-  const signatures = await key.signAll([{ kind: 'bitcoin', message: psbt.toBuffer() }]);
+export async function signPsbt(psbt: Psbt, key: Key, options: OrderOptions = {}): Promise<void> {
+  checkOptions(options, ['note', 'idempotencyKey']);
+  const signatures = await key.signAll([{ kind: 'bitcoin', message: psbt.toBuffer() }], options);
   const { point } = key;
   const own = concatBytes(Uint8Array.of(2 + (point[64]! & 1)), point.subarray(1, 33));
   for (const [index, { der }] of signatures.entries()) {

@@ -11,7 +11,16 @@
 import { fromHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { Signature } from '../crypto/curve/ecdsa.js';
-import { bytesOf, checkArgument, checkId, checkOptions, checkText, isObject, signalOf } from './arguments.js';
+import {
+  bytesOf,
+  checkArgument,
+  checkId,
+  checkOptions,
+  checkSignOptions,
+  checkText,
+  isObject,
+  signalOf,
+} from './arguments.js';
 import type {
   DetachedRequest,
   Door,
@@ -55,6 +64,9 @@ export interface SignOptions extends WaitOptions {
   readonly idempotencyKey?: string | undefined;
   readonly detach?: false | undefined;
 }
+
+/** What the signers for other libraries pass on with each message. */
+export type OrderOptions = Pick<SignOptions, 'note' | 'idempotencyKey'>;
 
 export interface DetachOptions extends Omit<SignOptions, 'detach'> {
   readonly detach: true;
@@ -205,7 +217,7 @@ export class Key {
     options: SignOptions | DetachOptions,
   ): Promise<Signature[] | DetachedRequest> {
     checkArgument(Array.isArray(messages), 'the messages are not a list', 'give [{ kind, message }]');
-    // Other options are passed over: released programs may hand on objects with more fields.
+    checkSignOptions(options, messages);
     const { note, idempotencyKey, detach = false } = options ?? {};
     const signal = signalOf(options);
     checkText(note, 'the note');

@@ -1,8 +1,9 @@
 /** What the adapters for ethers and viem share. */
 import { MpcError } from '../core/errors.js';
-import type { Key, Signature } from './connect.js';
+import type { Key, OrderOptions, Signature } from './connect.js';
 
-export interface EthereumOptions {
+/** A signer with an `idempotencyKey` is for one payment: it refuses any other message with `DISAGREEMENT`. */
+export interface EthereumOptions extends OrderOptions {
   /**
    * Sends only hashes, to a key that signs `digest`. Such a key can create and call any contract, and approvers cannot read
    * what they approve. Default: the whole message is sent.
@@ -19,9 +20,10 @@ export interface Signable {
 
 export const signWith = (
   key: Key,
-  { blind }: EthereumOptions,
+  { blind, note, idempotencyKey }: EthereumOptions,
   { kind, message, hash }: Signable,
-): Promise<Signature> => key.sign(blind === true ? { kind: 'digest', message: hash } : { kind, message });
+): Promise<Signature> =>
+  key.sign(blind === true ? { kind: 'digest', message: hash } : { kind, message }, { note, idempotencyKey });
 
 /** The account that signs with `key`. Throws `USAGE` for a key on another curve. */
 export function ethereumAddressOf({ ethereumAddress, curve }: Key): `0x${string}` {

@@ -35,7 +35,7 @@ export class KeySigner extends AbstractSigner {
 
   constructor(key: Key, provider: Provider | null = null, options: EthereumOptions = {}) {
     super(provider);
-    checkOptions(options, ['blind']);
+    checkOptions(options, ['blind', 'note', 'idempotencyKey']);
     this.#key = key;
     this.#options = options;
   }

@@ -34,7 +34,7 @@ export interface AccountOptions extends EthereumOptions {
 
 /** Throws `USAGE` for a key that is not on secp256k1. */
 export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount {
-  checkOptions(options, ['blind', 'nonceManager']);
+  checkOptions(options, ['blind', 'nonceManager', 'note', 'idempotencyKey']);
   const signInHex = async (signable: Signable): Promise<Hex> =>
     bytesToHex((await signWith(key, options, signable)).ethereum);
   const account = toAccount({

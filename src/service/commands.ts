@@ -25,7 +25,7 @@ import {
 import { freezeByOperator, giveFreeze } from './freezes.js';
 import { keptRequest, searchHistory } from './history.js';
 import { cancel, listAllLasting, requestState } from './lasting.js';
-import { findRequest, listRequests } from './open-requests.js';
+import { findRequest, idBeginningWith, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { ServiceParts, User } from './parts.js';
 import { COMMANDS, type CommandName, type CommandOrder, type CommandResult } from './schemas.js';
@@ -64,6 +64,11 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
       .map((listed) => describeForApprovers(context, listed)),
   }),
   request: ({ context, daemon }, { id }) => describeWholeRequest(daemon, context, id),
+  'request-id': ({ context, daemon }, { digits }) => ({
+    event: 'request-id',
+    party: context.self,
+    id: idBeginningWith(daemon, digits),
+  }),
   'request-state': requestState,
   cancel,
   'lasting-requests': listAllLasting,

@@ -9,7 +9,6 @@ import { type OperationName, operationOf } from '../party/operations/table.js';
 import { printId } from '../protocol/key-share.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { Order } from './clients/clients.js';
-import { ORDER_HINT } from './parse.js';
 import type { Asker, ServiceParts } from './parts.js';
 
 /** The request that has the idempotency key already, or else the hashes by which repetitions will know the new request. */
@@ -68,7 +67,8 @@ const hashOf = (name: OperationName, order: Order): string =>
 
 function sorted(value: unknown, depth: number): unknown {
   if (typeof value !== 'object' || value === null) return value;
-  if (depth > MAX_DEPTH) throw new MpcError('USAGE', 'the order is nested too deeply', { hint: ORDER_HINT });
+  if (depth > MAX_DEPTH)
+    throw new MpcError('USAGE', 'the order is nested too deeply', { hint: 'see docs/api.md' });
   if (Array.isArray(value)) return value.map((each) => sorted(each, depth + 1));
   const fields = Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1));
   return Object.fromEntries(fields.map(([field, each]) => [field, sorted(each, depth + 1)]));

@@ -96,6 +96,11 @@ export const LASTING_COMMANDS = {
         .optional(),
     }),
   },
+  /** The whole id of the one open or lasting request whose id begins with `digits`. */
+  'request-id': {
+    order: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
+    result: z.strictObject({ event: z.literal('request-id'), party, id }),
+  },
   /** Withdraws an open request that this party has made. */
   cancel: {
     order: z.strictObject({ id, reason: z.string().max(200).optional() }),

@@ -79,10 +79,18 @@ function toldResult(
   return isForClient ? { ...result, voided: undefined } : result;
 }
 
-function toldError({ end }: LastingRequest, isForClient: boolean): MpcError | undefined {
+function toldError({ end, facts, state }: LastingRequest, isForClient: boolean): MpcError | undefined {
   const error = end && errorOf(end);
-  if (error === undefined || !isForClient) return error;
-  return error.code === 'BUG' ? new MpcError('BUG', INTERNAL) : withoutOtherKeys(error);
+  if (error === undefined) return undefined;
+  if (isForClient && error.code === 'BUG') return new MpcError('BUG', INTERNAL);
+  const told = isForClient ? withoutOtherKeys(error) : error;
+  // An undecided request may be signed: nothing must suggest a second one.
+  return facts.idempotencyKey === undefined || state === 'undecided' ? told : withNewKeyHint(told);
+}
+
+function withNewKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
+  const advice = 'to ask again, take a new idempotency key: the same key gives this end';
+  return new MpcError(code, message, { culprits, hint: hint === undefined ? advice : `${hint}; ${advice}` });
 }
 
 /**

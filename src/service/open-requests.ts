@@ -36,6 +36,24 @@ export function findRequest(
   return other && ofPeer(other, self);
 }
 
+/** The id of the open or lasting request that begins with `digits`. Throws `USAGE` unless there is exactly one. */
+export function idBeginningWith({ initiator, participant, lasting }: Daemon, digits: string): string {
+  const open = [...initiator.list(), ...participant.list()].map(({ request }) => request);
+  const ids = new Set<string>();
+  for (const requests of [open, lasting.after()])
+    for (const { id } of requests) if (id.startsWith(digits)) ids.add(id);
+  const [id, another] = ids;
+  if (id === undefined)
+    throw new MpcError('USAGE', `no open or lasting request has an id that begins with ${digits}`, {
+      hint: `see what became of the request: ecdsa-mpc history ${digits}`,
+    });
+  if (another !== undefined)
+    throw new MpcError('USAGE', `the ids of several requests begin with ${digits}`, {
+      hint: 'give more digits',
+    });
+  return id;
+}
+
 export const notOpen = (): MpcError =>
   new MpcError('USAGE', 'there is no open request of that id', {
     hint: 'list the open requests: ecdsa-mpc requests',

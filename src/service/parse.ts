@@ -1,14 +1,44 @@
 /** Reads the orders of users by their schemas. */
 import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
-import { printable } from '../core/untrusted.js';
+import { printable, quoted } from '../core/untrusted.js';
 
 /** Throws `USAGE` that names the first faulty field. */
 export function parse<T>(schema: z.ZodType<T>, order: unknown): T {
   const parsed = safeParse(schema, order);
   if (parsed.success) return parsed.data;
-  const [issue] = parsed.error.issues;
-  throw faulty(issue?.path.join('.') ?? '', printable(issue?.message ?? 'does not fit'));
+  const issue = parsed.error.issues[0]!;
+  const field = printable(issue.path.join('.'));
+  if (issue.code !== 'unrecognized_keys')
+    throw faulty(field ? `the field ${field}` : 'the order', faultOf(issue));
+  // Only an unknown name may come from another version.
+  const what = `${field && `${field} `}has no field ${quoted(issue.keys[0] ?? '', 80)}`;
+  throw notUnderstood(field ? what : `it ${what}`);
+}
+
+const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: ' entries' };
+
+/** What is wrong with a field. Zod's own messages begin with a capital, and those of our schemas do not. */
+function faultOf(issue: z.core.$ZodIssue): string {
+  if (!/^[A-Z]/.test(issue.message)) return printable(issue.message);
+  const amount = (origin: string, than: string): string =>
+    origin in UNITS ? `has ${than}${UNITS[origin]}` : `is ${than}`;
+  switch (issue.code) {
+    case 'too_big':
+      return amount(issue.origin, `more than ${issue.maximum}`);
+    case 'too_small':
+      return issue.origin in UNITS && issue.minimum === 1
+        ? 'is empty'
+        : amount(issue.origin, `less than ${issue.minimum}`);
+    case 'invalid_value':
+      return `is none of ${issue.values.join(', ')}`;
+    case 'invalid_type':
+      return issue.message.endsWith('undefined') ? 'is missing' : `is not of the type ${issue.expected}`;
+    case 'invalid_union':
+      return 'has none of the possible forms';
+    default:
+      return `does not fit: ${printable(issue.message)}`;
+  }
 }
 
 /** The result of zod, which throws at a length that cannot be compared, such as {"length": {"toString": 1}} for a text. */
@@ -20,9 +50,13 @@ function safeParse<T>(schema: z.ZodType<T>, order: unknown): z.ZodSafeParseResul
   }
 }
 
-export const ORDER_HINT = 'see docs/api.md; an ecdsa-mpc must be of the same version as its daemon';
-
 const faulty = (field: string, what: string): MpcError =>
-  new MpcError('USAGE', `the daemon does not understand this command: ${field} ${what}`, {
-    hint: ORDER_HINT,
+  new MpcError('USAGE', `${field} ${what}`, {
+    hint: 'correct it, and ask again; docs/api.md lists the fields',
+  });
+
+/** The error for a command or a field that this daemon does not have. */
+export const notUnderstood = (what: string): MpcError =>
+  new MpcError('USAGE', `the daemon does not understand this command: ${what}`, {
+    hint: 'see docs/api.md; an ecdsa-mpc must be of the same version as its daemon',
   });

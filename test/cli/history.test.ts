@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
 import { before, test } from 'node:test';
 import { csvRows, numberCell, textCell } from '#src/cli/history-csv.js';
+import { listedLines } from '#src/cli/history-text.js';
+import { Ends } from '#src/storage/history/ends.js';
 import { command, startCommand } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { requestId, sessionId } from '../support/storage/audit-logs.js';
@@ -169,4 +171,33 @@ test('a spreadsheet neither computes nor rounds a cell', () => {
     assert.equal(numberCell(amount), amount);
   for (const amount of ['1.000000000000000001', '1234567890123456', '123456789012'])
     assert.equal(numberCell(amount), `'${amount}`);
+});
+
+test('a request that only a filter hides is not called unknown', async () => {
+  const { stderr } = await run(2, '9ab2e058', '--state', folder, '--state', 'done');
+  assert.match(stderr, /whose state is rejected, does not match/);
+});
+
+test('an unfreeze names its key and its freeze', () => {
+  const [id, key, freeze] = [ID, 'ab'.repeat(16), 'cd'.repeat(16)];
+  const items = [`unfreeze ${'0'.repeat(64)} 69`];
+  const ends = new Ends();
+  const lines = [
+    {
+      event: 'requested',
+      id,
+      from: 'alice',
+      operation: 'unfreeze',
+      nonce: freeze,
+      key,
+      keyName: 'treasury',
+      items,
+    },
+    { event: 'unfreeze', by: 'people', request: id, key, person: 'ann', freeze },
+    { event: 'done', id },
+  ].map((event, n) => ends.take({ ...event, n, time: '2026-06-02T10:00:00.000Z', hash: ID } as never));
+  assert.deepEqual(listedLines(lines[2]!), [
+    '2026-06-02T10:00:00Z  9ab2e05800000000  done  unfreeze treasury, asked by alice',
+    `  the freeze ${freeze} by ann`,
+  ]);
 });

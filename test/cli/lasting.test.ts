@@ -71,6 +71,13 @@ test('without a daemon the flags are an error, and nothing is signed', async () 
       /no daemon of alice is up, and --[a-z-]+ needs one\nhint: /,
     );
   assertFails(await alice('requests', 'a'.repeat(64), '--wait'), 3, /no daemon of alice is up/);
+  for (const state of ['canceled', 'in-progress'])
+    assertFails(await alice('requests', '--state', state), 2, /names no state of requests/);
+  assertFails(
+    await alice('requests', 'aaaa', '--wait', '--connect-timeout=1ms'),
+    3,
+    /no daemon of alice is up/,
+  );
 });
 
 test('a key is made detached, and a repeated keygen tells of the same key', async () => {
@@ -141,13 +148,18 @@ test('the waiting outlasts a kill of the daemon, and gives the signed transactio
   await impatient.prints(/ lasts\n/);
   await daemons.kill('alice');
   assertFails(await impatient.ended, 3, /may still be signed: .*\nhint: the request goes on/);
+  // With --connect-timeout, commands also wait for a daemon that is down when they begin.
+  const patient = [['requests', id.slice(0, 16), '--wait'], paying].map((args) =>
+    daemons.command('alice', ...args, '--format=signed', '--connect-timeout=5m'),
+  );
+  for (const each of patient) await until(() => each.stderr().includes('to come up'), 'the command waits');
   await daemons.start('alice');
-  const waiting = alice('requests', id, '--wait', '--format=signed');
   await decide(id, 'approve');
   await decide(/"lasting".*"id":"(\w+)"/.exec(keyed.stdout())![1]!, 'approve');
   assertSigned(resultIn(await keyed.ended), 'keyed');
 
-  const { stdout, stderr } = await waiting;
+  const { stdout, stderr } = await patient[0]!.ended;
+  assert.equal((await patient[1]!.ended).stdout, stdout);
   assert.match(stdout, /^0x[0-9a-f]+\n$/, stderr);
   const { ethereum } = await daemons.order('alice', 'public-key', { key: 'treasury', path: '0/5' });
   const { from, unsignedSerialized } = Transaction.from(stdout.trim());
@@ -196,10 +208,17 @@ test('Ctrl-C leaves a lasting request open, and says how it is cancelled', async
   const ended = await running.ended;
   assertFails(ended, 130, /interrupted\nhint: the request goes on: /);
   const [, id = ''] = /`ecdsa-mpc requests cancel (\w+) --self alice`/.exec(ended.stderr) ?? [];
-  assert.equal(await stateOf(id), 'waiting');
-  assert.equal((await alice('requests', 'cancel', id, '--reason=wrong amount')).stdout, `cancelled ${id}\n`);
+  const digits = id.slice(0, 16);
+  assert.match(
+    (await alice('requests', digits)).stdout,
+    new RegExp(`^${id}\\n.*\\n {2}to be signed by alice, bob`),
+  );
+  assert.equal(
+    (await alice('requests', 'cancel', digits, '--reason=wrong amount')).stdout,
+    `cancelled ${id}\n`,
+  );
   assert.equal(await stateOf(id), 'cancelled');
-  assert.match(errorIn(await alice('requests', id, '--wait', '--json')).message, /wrong amount/);
+  assertFails(await alice('requests', id, '--wait'), 130, /wrong amount\nhint: .*take a new idempotency key/);
   await daemons.atRest();
 });
 

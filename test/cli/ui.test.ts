@@ -497,3 +497,11 @@ test('on a terminal a long step shows its progress in a line that is erased afte
   assert.equal(shown(true), `${step}[alice]   safe primes 1/2${wipe}[alice]   proofs\\u{1b}${wipe}${result}`);
   assert.equal(shown(false), step + result);
 });
+
+test('an operation that uses no share shows no stand-in for a key', () => {
+  const hasKey = (command: string): boolean =>
+    new Narrator('alice')
+      .lines({ ...START, event: 'command', command, summary: command } as PartyEvent)
+      .some((line) => line.includes('Key: '));
+  assert.deepEqual(['keygen', 'approvals', 'unfreeze'].map(hasKey), [true, false, false]);
+});

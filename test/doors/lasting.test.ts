@@ -84,6 +84,14 @@ test('a request that was answered with 202 is there after a restart, for its cli
       await as(bank)(`POST /v1/${command}`, { id: 'f'.repeat(64) }),
     );
   assert.equal((await as(bank)(`GET /v1/requests?after=${id}`)).status, 400);
+  for (const query of ['status=done', 'state=done&state=failed'])
+    assert.equal((await as(shop)(`GET /v1/requests?${query}`)).status, 400, query);
+  assert.equal((await as(shop)(`DELETE /v1/requests/${id}?reason=a`)).status, 400);
+  assert.equal(
+    (await as(shop)('POST /v1/sign?idempotency_key=a', orderOf('pay', { detach: true }))).status,
+    400,
+  );
+  assert.equal(brief(await as(shop)(`GET /v1/requests/${id}?wait=abc`)), '202 waiting');
   pair.decide(APPROVED);
   const { status, ...result } = await as(shop)(`GET /v1/requests/${id}?wait=30`);
   assert.deepEqual([status, result.event], [200, 'result']);

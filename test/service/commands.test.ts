@@ -208,13 +208,31 @@ test('an order that no command understands is refused', async () => {
   ])
     await assert.rejects(
       handleLine(alice, line, { emit: () => assert.fail('it has begun'), signal }),
-      {
-        code: 'USAGE',
-        message: /^the daemon does not understand this command: /,
-        hint: 'see docs/api.md; an ecdsa-mpc must be of the same version as its daemon',
-      },
+      { code: 'USAGE', hint: /docs\/api\.md/ },
       JSON.stringify(line),
     );
+});
+
+test('only an unknown command or field is blamed on versions', async () => {
+  const id = 'ab'.repeat(32);
+  const refusal = (line: object) =>
+    failure(handleLine(alice, line, { emit: () => {}, signal: new AbortController().signal }));
+  for (const line of [{ do: 'stop' }, { do: 'status', json: true }])
+    assert.match((await refusal(line)).hint!, /same version/);
+  for (const [line, text] of [
+    [{ do: 'cancel', id, reason: 'x'.repeat(900) }, 'reason has more than 200 characters'],
+    [{ do: 'reject', id, reason: 'x'.repeat(301) }, 'reason has more than 300 characters'],
+    [{ do: 'sign', items: [HELLO], note: 'x'.repeat(501) }, 'note has more than 500 characters'],
+    [{ do: 'sign', items: [HELLO], timeout: 0 }, 'timeout is less than 1'],
+    [{ do: 'sign', items: [] }, 'items is empty'],
+    [{ do: 'cancel' }, 'id is missing'],
+    [{ do: 'cancel', id: 5 }, 'id is not of the type string'],
+    [{ do: 'lasting-requests', state: 'open' }, 'state is none of waiting, running'],
+  ] as const) {
+    const { message, hint } = await refusal(line);
+    assert.ok(message.startsWith(`the field ${text}`), message);
+    assert.doesNotMatch(hint!, /version/);
+  }
 });
 
 test('requests: what waits, with its content', async () => {

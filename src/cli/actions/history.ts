@@ -65,7 +65,13 @@ export async function history(
   const filter = filterOf({ id, since, until, key, person, payee, state }, new Date());
   const folder = folderOf(options);
   const found = search(filter, { folder, signal, warn: tell });
-  if (filter.id !== undefined) return await showOne(await onlyOne(found, filter.id), folder, options, signal);
+  if (filter.id !== undefined) {
+    const entry = await onlyOne(found, filter.id);
+    if (entry !== undefined) return await showOne(entry, folder, options, signal);
+    const isFiltered = [since, until, key, person, payee, state].some((each) => each !== undefined);
+    const all = search({ id: filter.id }, { folder, signal, warn: () => {} });
+    throw notFound(filter.id, isFiltered ? await onlyOne(all, filter.id) : undefined);
+  }
   const { limit = json || csv ? Number.POSITIVE_INFINITY : LISTED_ENDS } = options;
   const format = csv ? csvRows : json ? jsonOf : (entry: Entry) => textOf(listedLines(entry));
   if (csv) await write(CSV_HEAD);
@@ -81,7 +87,7 @@ export async function history(
   if (count === 0 && !json && !csv) await write('no requests\n');
 }
 
-async function onlyOne(found: AsyncIterable<Entry>, id: string): Promise<Entry> {
+async function onlyOne(found: AsyncIterable<Entry>, id: string): Promise<Entry | undefined> {
   let first: Entry | undefined;
   for await (const entry of found) {
     if (entry.id === id) return entry;
@@ -91,8 +97,20 @@ async function onlyOne(found: AsyncIterable<Entry>, id: string): Promise<Entry> 
         hint: 'give more digits',
       });
   }
-  if (first !== undefined) return first;
-  throw new MpcError('USAGE', `the history has no request ${id}`, {
+  return first;
+}
+
+/** `hidden` is the request of that id, if only the filters hide it. */
+function notFound(id: string, hidden: Entry | undefined): MpcError {
+  if (hidden !== undefined)
+    return new MpcError(
+      'USAGE',
+      `the request ${id}, whose state is ${hidden.state}, does not match the filters`,
+      {
+        hint: 'give the id alone',
+      },
+    );
+  return new MpcError('USAGE', `the history has no request ${id}`, {
     hint: 'a request comes into the history when it ends; list the open requests: ecdsa-mpc requests',
   });
 }

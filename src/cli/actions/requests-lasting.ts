@@ -4,7 +4,7 @@ import { folded, printable, quoted } from '../../core/untrusted.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { LastingDescription } from '../../service/lasting-schemas.js';
 import type { CommandResult } from '../../service/schemas.js';
-import { askDaemon } from '../daemon.js';
+import { askDaemon, wholeId } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { askerOf, noteLines, printJson, printLine } from '../ui.js';
 
@@ -33,7 +33,8 @@ export async function listLasting(
   for (const request of requests) lastingLines(page.party, request).forEach(printLine);
 }
 
-export async function cancel(id: string, options: CancelOptions, context: CommandContext): Promise<void> {
+export async function cancel(digits: string, options: CancelOptions, context: CommandContext): Promise<void> {
+  const id = await wholeId(digits, options, context);
   const cancelled = await askDaemon('cancel', { id, reason: options.reason }, options, context);
   if (options.json) printJson(cancelled);
   else printLine(`cancelled ${id}`);

@@ -4,7 +4,7 @@ import { MpcError } from '../../core/errors.js';
 import { runCommand } from '../../doors/control/client.js';
 import { type RequestFacts, resultOfEnded } from '../../doors/control/lasting.js';
 import { signatureEvent } from '../../party/one-message.js';
-import { requireDaemon } from '../daemon.js';
+import { whenDaemonIsUp, wholeId } from '../daemon.js';
 import { findKeyAt } from '../daemon-or-store.js';
 import { doneLines, follow } from '../lasting.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -20,7 +20,7 @@ interface WaitOptions extends SharedOptions {
   readonly out?: string;
 }
 
-export async function wait(id: string, given: WaitOptions, context: CommandContext): Promise<void> {
+export async function wait(digits: string, given: WaitOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(given);
   const options = { ...given, format: given.format ?? 'der' };
   const { format, out } = options;
@@ -28,12 +28,14 @@ export async function wait(id: string, given: WaitOptions, context: CommandConte
     self,
     options,
     async (emit) => {
-      const client = { socket: await requireDaemon(options, self), signal: context.signal };
-      const request = await runCommand(client, 'request-state', { id, messages: true });
+      const access = { self, options, context };
+      const { client, request } = await whenDaemonIsUp(access, async (socket) => {
+        const client = { socket, signal: context.signal };
+        const id = await wholeId(digits, options, context);
+        return { client, request: await runCommand(client, 'request-state', { id, messages: true }) };
+      });
       const end = async (): Promise<RequestFacts> =>
-        request.ended === undefined
-          ? await follow(client.socket, id, { self, options, context }, options)
-          : request;
+        request.ended === undefined ? await follow(client.socket, request.id, access, options) : request;
       if (request.operation !== 'sign') {
         if (given.format !== undefined || out !== undefined)
           throw new MpcError('USAGE', `a request for ${request.operation} has no signature`, {

@@ -5,7 +5,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { asciiJson, folded } from '../../core/untrusted.js';
 import type { CommandResult, RequestDescription } from '../../service/schemas.js';
 import { Answers } from '../answers.js';
-import { askDaemon } from '../daemon.js';
+import { askDaemon, wholeId } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
 import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
 import { askerOf, noteLines, printJson, printLine } from '../ui.js';
@@ -61,7 +61,8 @@ async function printWhole(
   process.stdout.write(']}\n');
 }
 
-export async function show(id: string, options: SharedOptions, context: CommandContext): Promise<void> {
+export async function show(digits: string, options: SharedOptions, context: CommandContext): Promise<void> {
+  const id = await wholeId(digits, options, context);
   const found = await askDaemon('request', { id }, options, context).catch((error) => {
     if (error instanceof MpcError && error.code === 'USAGE') return undefined;
     throw error;
@@ -143,7 +144,7 @@ const requestLines = (request: RequestDescription): string[] => [
 
 const askedLines = ({ summary, quorum, receivers, ...asker }: RequestDescription): string[] => [
   `  ${askerOf(asker)} asks to ${summary}`,
-  ...(quorum === undefined ? [] : [`  signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
+  ...(quorum === undefined ? [] : [`  to be signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
   ...noteLines(asker).flatMap((line) => folded(line, '', '    > ')),
 ];
 

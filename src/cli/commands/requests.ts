@@ -1,7 +1,7 @@
 /** Flags and help of `ecdsa-mpc requests`, `approve` and `reject`. */
 
 import { existsSync } from 'node:fs';
-import { Command } from 'commander';
+import { Command, InvalidArgumentError } from 'commander';
 import { MpcError } from '../../core/errors.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, LISTED_REQUESTS, requestOption, type SharedOptions } from '../options.js';
@@ -15,7 +15,7 @@ const lastingActions = () => import('../actions/requests-lasting.js');
 const EXAMPLES = `  $ ecdsa-mpc requests --self bob
   9c41…e07b
     alice asks to sign a message (text) with the key 1f6c…
-    signed by alice, bob, for alice
+    to be signed by alice, bob, for alice
     waits for bob, since 2026-11-22T10:02:03.456Z
     - 14 characters: "first of March"
   123 more of dave: ecdsa-mpc requests --from dave --self bob
@@ -35,6 +35,12 @@ interface RequestsOptions extends SharedOptions {
   readonly out?: string;
 }
 
+function digitsOption(text: string): string {
+  if (!/^[0-9a-f]{4,64}$/i.test(text))
+    throw new InvalidArgumentError('give the id of a request, or at least 4 of its first hex digits');
+  return text.toLowerCase();
+}
+
 export function requestsCommand(program: Command, context: CommandContext): Command {
   const command = new Command('requests')
     .summary('list requests, show one, or wait for its result')
@@ -44,9 +50,9 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
         'each party, or with --from all requests of one party. With an id, show the whole request, as this party has ' +
         'read it, or how a lasting request has ended. --wait gives the result and the exit status of the command that ' +
         'has made the request. --timeout then ends the waiting, and not the request; --connect-timeout is how long the ' +
-        'daemon may be away.',
+        'daemon may be away. Without that flag the daemon must be up at first, and may then be away for 5 minutes.',
     )
-    .argument('[id]', 'the whole id of a request', requestOption)
+    .argument('[id]', 'the id of a request, or its first digits', digitsOption)
     .option('--from <name>', 'only the requests of the named party')
     .option(
       '--lasting',
@@ -78,7 +84,7 @@ function checkFlags(
   isLasting: boolean,
   { from, wait, format, out, state }: RequestsOptions,
 ): void {
-  if (state !== undefined && /^[a-z]+$/i.test(state) && !existsSync(state))
+  if (state !== undefined && !/[/.]/.test(state) && !existsSync(state))
     throw new MpcError('USAGE', `--state ${state} names no state of requests, and no folder`, {
       hint: `use one of ${STATES}; without a flag, \`requests\` lists the open requests`,
     });
@@ -101,7 +107,7 @@ function cancelCommand(context: CommandContext): Command {
       'Withdraw an open request that this party or one of its clients has made. The request ends at all parties. It is ' +
         'too late once a share of the signature may have left.',
     )
-    .argument('<id>', 'the whole id of the request', requestOption)
+    .argument('<id>', 'the id of the request, or its first digits', digitsOption)
     .option('--reason <text>', 'the reason, which the other parties see')
     .action(async (id: string, _options, self: Command) =>
       (await lastingActions()).cancel(id, self.optsWithGlobals(), context),
@@ -114,7 +120,8 @@ export function approveCommand(context: CommandContext): Command {
     .summary('approve a request of a peer')
     .description(
       'Approve a request of a peer: this party then takes part in the operation. The id stands for the whole ' +
-        'content that `requests` shows: message, key, quorum, receivers and asking party. Without an id, the ' +
+        'content that `requests` shows: message, key, quorum, receivers and asking party. The first digits are not enough: ' +
+        'a peer can make two requests whose ids begin alike. Without an id, the ' +
         'command shows the one request that waits for this party, and asks for a decision.',
     )
     .argument('[id]', 'the whole id of the request', requestOption)

@@ -2,7 +2,6 @@
  * Carries out the orders of the control socket, and adds the short fields of party/one-message.ts. Clients do not come this way:
  * their rights are checked on `items`, and their lists have no whole messages.
  */
-import { MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
 import type { AnyRequest } from '../../daemon/requests/validate-request.js';
@@ -11,7 +10,7 @@ import { isOperation, type OperationName } from '../../party/operations/table.js
 import { isCommand } from '../../service/commands.js';
 import type { Detached } from '../../service/lasting-schemas.js';
 import { findRequest, listRequests } from '../../service/open-requests.js';
-import { ORDER_HINT } from '../../service/parse.js';
+import { notUnderstood } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
 import type { CommandName, OperationResult, RequestDescription } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
@@ -34,7 +33,7 @@ export async function handleOrder(service: Service, line: unknown, user: User): 
   if (typeof name === 'string' && isOperation(name)) return await operate(service, name, order, user);
   if (typeof name === 'string' && isCommand(name)) return await run(service, name, order, user);
   const what = typeof name === 'string' ? `there is no command ${quoted(name)}` : 'do names no command';
-  throw new MpcError('USAGE', `the daemon does not understand this command: ${what}`, { hint: ORDER_HINT });
+  throw notUnderstood(what);
 }
 
 async function operate<N extends OperationName>(

@@ -13,7 +13,8 @@ import type { ApiAddress } from '../../config/settings.js';
 import { CollectedBytes } from '../../core/collected-bytes.js';
 import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
-import { asciiJson } from '../../core/untrusted.js';
+import { optionMeantBy } from '../../core/misspelling.js';
+import { asciiJson, quoted } from '../../core/untrusted.js';
 import { type EndState, isEnd } from '../../daemon/requests/states.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { isOperation } from '../../party/operations/table.js';
@@ -207,8 +208,7 @@ function appOf(
     return call.json(await call.get('session').run('public-key', order));
   });
   app.get('/v1/requests', async (call) => {
-    // A form sends an empty value for a field that is not filled in.
-    const [state, key, after] = ['state', 'key', 'after'].map((name) => call.req.query(name) || undefined);
+    const [state, key, after] = queryOf(call, ['state', 'key', 'after']);
     return call.json(await call.get('session').run('lasting-requests', { state, key, after }));
   });
   app.get('/v1/requests/:id', async (call) => {
@@ -216,7 +216,10 @@ function appOf(
     const request = requestOf(call, call.req.param('id'));
     return await answer(call, request, Math.min(Math.max(0, 1000 * seconds), MAX_WAIT_MILLIS));
   });
-  app.delete('/v1/requests/:id', (call) => cancel(call, requestOf(call, call.req.param('id'))));
+  app.delete('/v1/requests/:id', (call) => {
+    queryOf(call, []);
+    return cancel(call, requestOf(call, call.req.param('id')));
+  });
   app.post('/v1/messages', async (call) =>
     call.json({ digests: await call.get('session').announce(orderIn(call)) }),
   );
@@ -224,6 +227,7 @@ function appOf(
     const session = call.get('session');
     const command = call.req.param('command');
     const order = orderIn(call);
+    checkNoOptionInQuery(call);
     const guard = replays.of(session, call.get('signed'));
     if (command !== 'sign' && !REPEATABLE.includes(command)) guard.use();
     if (!isOperation(command)) return call.json(await session.run(command, order));
@@ -313,6 +317,30 @@ function orderIn(call: Call): Order {
   // The path names the command, also where the body is a line of the control socket.
   const { do: _, ...order } = parse(orderSchema, value);
   return order;
+}
+
+/** The values of the query's fields `names`. Refuses any other field, and a second value: neither would have an effect. */
+function queryOf(call: Call, names: readonly string[]): (string | undefined)[] {
+  const query = call.req.queries();
+  for (const [name, values] of Object.entries(query)) {
+    if (!names.includes(name))
+      fail(
+        400,
+        `the query cannot have ${quoted(name, 40)}: this route takes ${names.join(', ') || 'no field'}`,
+      );
+    if (values.length > 1) fail(400, `the query has ${name} twice`);
+  }
+  // A form sends an empty value for a field that is not filled in.
+  return names.map((name) => query[name]?.[0] || undefined);
+}
+
+/** The query of a command is passed over. An option there would let the client believe that a second try is safe. */
+function checkNoOptionInQuery(call: Call): void {
+  for (const name of Object.keys(call.req.query())) {
+    const meant = optionMeantBy(name);
+    if (meant !== undefined)
+      fail(400, `the query cannot have ${quoted(name, 40)}: give ${meant} in the body`);
+  }
 }
 
 /** The order with the key of the header, which may stand in quotes, as the IETF's draft has it. */

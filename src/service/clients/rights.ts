@@ -85,6 +85,7 @@ const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NE
   'kept-request': NEVER,
   'remove-client': NEVER,
   request: NEVER,
+  'request-id': NEVER,
   suspend: NEVER,
 };
 

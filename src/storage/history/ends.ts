@@ -65,6 +65,7 @@ export class Ends {
   take(record: AuditRecord): NewLine | undefined {
     if (record.event === 'opened' || record.event === 'settings') this.#recordsFacts = record.facts === true;
     if (record.event === 'holders') this.#newKeys.set(record.key, record.name);
+    if (record.event === 'unfreeze') this.#lifted(record);
     if (!('id' in record)) return undefined;
     const { id } = record;
     if (record.event === 'rejection') return this.#rejected(record);
@@ -106,6 +107,13 @@ export class Ends {
       messages,
       lacksFacts: (asked.operation === 'sign' && !this.#recordsFacts) || undefined,
     };
+  }
+
+  /** A request names its freeze by a hash only. The record of the lifting tells which freeze that is. */
+  #lifted({ request, person, freeze }: RecordOf<'unfreeze'>): void {
+    const draft = request === undefined ? undefined : this.#open.get(request);
+    if (draft !== undefined)
+      draft.messages = draft.messages?.map((message) => ({ ...message, facts: { person, freeze } }));
   }
 
   /** A person has rejected a request that is not open here. */

@@ -27,6 +27,7 @@ export interface Running {
   readonly ended: Promise<Ended>;
   /** All of standard output so far. */
   readonly stdout: () => string;
+  readonly stderr: () => string;
   /** Settles when standard output matches. Rejects when the process ends before, or takes too long. */
   readonly prints: (pattern: RegExp) => Promise<void>;
 }
@@ -75,7 +76,7 @@ export function start(
       setTimeout(() => fail(`has run for ${PRINTING_MILLIS} ms`), PRINTING_MILLIS).unref();
       void ended.then(() => fail('ended'));
     });
-  return { child, ended, stdout: () => text.stdout, prints };
+  return { child, ended, stdout: () => text.stdout, stderr: () => text.stderr, prints };
 }
 
 export interface CommandOptions extends StartOptions {

@@ -57,7 +57,7 @@ const earlierRejections = (request: Request): Part =>
 function signers({ quorum, receivers = [], isAnyQuorum }: Request): Part {
   if (quorum === undefined) return undefined;
   const named = `${list(quorum)}, for ${list(receivers)}`;
-  return fact('signed by', isAnyQuorum ? `any quorum that has approved; proposed: ${named}` : named);
+  return fact('to be signed by', isAnyQuorum ? `any quorum that has approved; proposed: ${named}` : named);
 }
 
 const messageFacts = ({ kind, path, fields }: Messages[number]): Part => [

@@ -1,0 +1,14 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Daemon } from '#src/daemon/daemon.js';
+import { idBeginningWith } from '#src/service/open-requests.js';
+
+test('the first digits of an id name a request only if no other begins so', () => {
+  const open = (id: string) => ({ list: () => [{ request: { id } }] });
+  const lasting = { after: () => [{ id: 'aaaa01' }, { id: 'bbbb02' }] };
+  const daemon = { initiator: open('aaaa01'), participant: open('bbbb01'), lasting } as unknown as Daemon;
+  for (const id of ['aaaa01', 'bbbb01', 'bbbb02']) assert.equal(idBeginningWith(daemon, id), id);
+  assert.equal(idBeginningWith(daemon, 'aaaa'), 'aaaa01');
+  assert.throws(() => idBeginningWith(daemon, 'bbbb'), { code: 'USAGE', message: /several requests/ });
+  assert.throws(() => idBeginningWith(daemon, 'aaa0'), { code: 'USAGE', message: /no open or lasting/ });
+});
