@@ -63,8 +63,6 @@ export class Host implements Disposable {
       signal: end.signal,
     });
     this.waiting = new ManualApprovals(
-      systemClock,
-      settings.requestTimeoutMillis,
       (request, over) => this.#notifier.program && this.#notifier.tell(request, over.signal),
     );
     this.history = new HistoryWriter({
@@ -127,7 +125,6 @@ export class Host implements Disposable {
     this.#settings = settings;
     this.#useApproval(this.context.policyApprovals);
     this.#notifier.program = settings.notify;
-    this.waiting.timeoutMillis = settings.requestTimeoutMillis;
     this.context.settings = settings;
     this.context.backups = backups;
     // The new settings may allow what the old ones have refused, also to the clients of peers.

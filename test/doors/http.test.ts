@@ -61,7 +61,7 @@ async function serve(limits: Partial<ApiLimits> = {}): Promise<number> {
     context: {
       service: new Service({
         ...alice,
-        approvals: new ManualApprovals(systemClock, 60_000),
+        approvals: new ManualApprovals(),
         status: async () => ({ event: 'status', party: 'alice' }) as Status,
       }),
       requests: new ClientRequests(systemClock),

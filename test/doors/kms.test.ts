@@ -39,7 +39,7 @@ let began: number;
 /** While `isHeld`, requests wait at bob. While `isHurried`, the door tells a client at once that it should ask again. */
 let isHeld = false;
 let isHurried = false;
-const bob = new ManualApprovals(systemClock, 60_000);
+const bob = new ManualApprovals();
 const approval: Approval = (...asked) => (isHeld ? bob.wait(...asked) : always(...asked));
 const clock: Clock = {
   ...systemClock,

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CONTENT_CONDITIONS, ContentConditions } from '#src/approvals/conditions.js';
 import { GRAVE, type Grave, OPERATION_NAMES, type OperationName } from '#src/config/operations.js';
-import { systemClock } from '#src/core/clock.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import type { PartyEvent } from '#src/party/events.js';
@@ -52,7 +51,7 @@ resultOf(sharingFields, () => ({ keyId: '' }));
 
 /** The operations that "auto" rejects when `approveAlso` names `also`. */
 async function rejectedByAuto(also: readonly Grave[]): Promise<readonly OperationName[]> {
-  const approve = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals(systemClock, 1), also });
+  const approve = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals(), also });
   const rejected: OperationName[] = [];
   for (const operation of OPERATION_NAMES) {
     const request = { id: '00', from: 'bob', operation, summary: '', messages: [] };

@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { z } from 'zod';
 import { randomBytes, toHex } from '#src/core/bytes.js';
-import { systemClock } from '#src/core/clock.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
@@ -41,7 +40,7 @@ import { until } from '../support/until.js';
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());
 
-const approvals = new ManualApprovals(systemClock, 3_600_000);
+const approvals = new ManualApprovals();
 const { signal } = new AbortController();
 const status = async () => ({ event: 'status', party: 'alice' }) as Status;
 
@@ -303,7 +302,7 @@ test('what a user hears of a request is in the log on the disk', async () => {
 });
 
 test('requests, reject: a flood of one peer is short to read, and rejected at once', async () => {
-  const manual = new ManualApprovals(systemClock, 3_600_000);
+  const manual = new ManualApprovals();
   const approval: Approval = (request, given) => manual.wait(request, given);
   const flooded = await (await shared.make()).daemons.start('alice', { approval });
   const command = { ...flooded, approvals: manual, status };

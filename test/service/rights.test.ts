@@ -68,10 +68,10 @@ before(async () => {
   folder = join(daemons.homes.folderOf('bob'), '..', 'backups');
   writeFileSync(to, RECOVERY_KEY);
   mkdirSync(folder);
-  const approvals = new ManualApprovals(systemClock, 60_000);
+  const approvals = new ManualApprovals();
   await daemons.start('alice', { backup: { to } });
   await daemons.start('bob', { backup: { to, folder }, approval: (...asked) => approvals.wait(...asked) });
-  alice = commandsOf('alice', new ManualApprovals(systemClock, 60_000));
+  alice = commandsOf('alice', new ManualApprovals());
   bob = commandsOf('bob', approvals);
   const make = async (name: string) =>
     (await order(bob, { do: 'keygen', name, kinds: ['text', 'jwt'] })).keyId!;

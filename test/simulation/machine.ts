@@ -239,9 +239,7 @@ export class Machine {
         backup: undefined,
       },
       operationMillis: OPERATION_MILLIS,
-      waiting: new ManualApprovals(clock, REQUEST_MILLIS, ({ id }, over) =>
-        watcher?.waits(this, id, over.signal),
-      ),
+      waiting: new ManualApprovals(({ id }, over) => watcher?.waits(this, id, over.signal)),
       approval: (policyApprovals) => {
         policyApprovals.isInForce = policyApprovals.file.policy !== undefined;
         return policyApprovals.isInForce

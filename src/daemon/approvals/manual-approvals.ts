@@ -1,12 +1,10 @@
 /**
  * Requests that wait for people: until the user of this party approves or rejects them, or enough people have approved them
- * as the approval policy demands, or their time is over. Whoever decides names a request by its id, the hash of its whole
+ * as the approval policy demands, or the request ends. Whoever decides names a request by its id, the hash of its whole
  * content.
  */
 
 import { whenAborted } from '../../core/abort-signal.js';
-import type { Clock } from '../../core/clock.js';
-import { formatDuration } from '../../core/duration.js';
 import { MpcError, throwIfAborted } from '../../core/errors.js';
 import { printable, quoted } from '../../core/untrusted.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
@@ -24,15 +22,10 @@ interface Waiting {
 export type WaitListener = (request: ApprovalRequest, over: Pick<AbortController, 'signal'>) => void;
 
 export class ManualApprovals {
-  readonly #clock: Clock;
-  /** A request is rejected after so long. A change is for those that come later. */
-  timeoutMillis: number;
   readonly #begins: WaitListener;
   readonly #waiting = new Map<string, Waiting>();
 
-  constructor(clock: Clock, timeoutMillis: number, begins: WaitListener = () => {}) {
-    this.#clock = clock;
-    this.timeoutMillis = timeoutMillis;
+  constructor(begins: WaitListener = () => {}) {
     this.#begins = begins;
   }
 
@@ -50,23 +43,16 @@ export class ManualApprovals {
     const { id } = request;
     throwIfAborted(signal);
     if (this.#waiting.has(id)) return byRule('this request waits already');
-    const { timeoutMillis } = this;
     const over = new AbortController();
-    let ended = () => {};
+    let stopListening = (): void => {};
     try {
       return await new Promise<Decision>((resolve, reject) => {
-        const late = () => resolve(byRule(`nobody has decided within ${formatDuration(timeoutMillis)}`));
-        const timer = this.#clock.after(timeoutMillis, late);
-        const stopListening = whenAborted(signal, reject);
-        ended = () => {
-          timer[Symbol.dispose]();
-          stopListening();
-        };
+        stopListening = whenAborted(signal, reject);
         this.#waiting.set(id, { by, decide: resolve });
         this.#begins(request, over);
       });
     } finally {
-      ended();
+      stopListening();
       over.abort(OVER);
       this.#waiting.delete(id);
     }

@@ -1,5 +1,6 @@
 /** The open requests of peers, from their first record to their last. */
 import { Condition } from '../../core/condition.js';
+import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
@@ -180,7 +181,7 @@ export class PeerRequests {
     const { post } = this.#context;
     const reason = open.isApproved
       ? 'its approval has expired'
-      : 'nobody has decided before the request expired there';
+      : `nobody has decided within ${formatDuration(this.#context.settings.requestTimeoutMillis)}`;
     if (!open.isRunning && open.ending === undefined)
       post(from, 'withdrawn', { id: open.id, end: 'expired', reason });
     const error = open.isApproved

@@ -16,7 +16,6 @@ import { text as textOf } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import type { Grave } from '#src/config/operations.js';
 import type { ApprovalCommand } from '#src/config/settings.js';
-import { systemClock } from '#src/core/clock.js';
 import { MpcError } from '#src/core/errors.js';
 import { type ApprovalOptions, approvalOf } from '#src/daemon/approvals/approval.js';
 import type { ApprovalRequest, Decision } from '#src/daemon/approvals/approval-request.js';
@@ -30,7 +29,7 @@ const folder = mkdtempSync(join(tmpdir(), 'mpc-approval-'));
 after(() => rmSync(folder, { recursive: true }));
 
 const quiet = new AbortController().signal;
-const manualApprovals = () => new ManualApprovals(systemClock, 3_600_000);
+const manualApprovals = () => new ManualApprovals();
 /** A message as its reader has understood it. */
 const readingOf = (message: Uint8Array, kind = 'text'): ReadMessage => ({
   ...{ kind, path: [0, 5], message },

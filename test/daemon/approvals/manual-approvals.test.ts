@@ -3,9 +3,7 @@ import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { TestClock } from '../../support/daemons/clock.js';
 
-const HOUR = 3_600_000;
 const quiet = new AbortController().signal;
 
 const A: ApprovalRequest = {
@@ -20,7 +18,7 @@ const A: ApprovalRequest = {
 const B: ApprovalRequest = { ...A, id: 'b'.repeat(64), operation: 'refresh' };
 
 test('requests wait until the user decides on each', async () => {
-  const manualApprovals = new ManualApprovals(new TestClock(), HOUR);
+  const manualApprovals = new ManualApprovals();
   const [first, second] = [manualApprovals.wait(A, quiet), manualApprovals.wait(B, quiet)];
   assert.deepEqual(manualApprovals.waiting, [A.id, B.id]);
   manualApprovals.reject(B.id, 'not on a\nSunday ü');
@@ -41,7 +39,7 @@ test('requests wait until the user decides on each', async () => {
 });
 
 test('a decision on a request that does not wait is an error', async () => {
-  const manualApprovals = new ManualApprovals(new TestClock(), HOUR);
+  const manualApprovals = new ManualApprovals();
   const decided = manualApprovals.wait(A, quiet);
   manualApprovals.approve(A.id);
   for (const decide of [
@@ -62,21 +60,8 @@ test('a decision on a request that does not wait is an error', async () => {
   assert.equal((await decided).decision, 'approved');
 });
 
-test('a request whose time is over is rejected', async () => {
-  const clock = new TestClock();
-  const manualApprovals = new ManualApprovals(clock, HOUR);
-  const decided = manualApprovals.wait(A, quiet);
-  clock.pass(HOUR);
-  assert.deepEqual(await decided, {
-    decision: 'rejected',
-    by: 'rule',
-    reason: 'nobody has decided within 60m',
-  });
-  assert.deepEqual(manualApprovals.waiting, []);
-});
-
 test('a request that is withdrawn does not wait any more', async () => {
-  const manualApprovals = new ManualApprovals(new TestClock(), HOUR);
+  const manualApprovals = new ManualApprovals();
   const controller = new AbortController();
   const gone = new MpcError('PEER_LEFT', 'bob has gone');
   const waiting = manualApprovals.wait(A, controller.signal);
@@ -88,7 +73,7 @@ test('a request that is withdrawn does not wait any more', async () => {
 });
 
 test('a request that waits already is rejected', async () => {
-  const manualApprovals = new ManualApprovals(new TestClock(), HOUR);
+  const manualApprovals = new ManualApprovals();
   const waiting = manualApprovals.wait(A, quiet);
   assert.equal((await manualApprovals.wait({ ...A }, quiet)).reason, 'this request waits already');
   manualApprovals.approve(A.id);

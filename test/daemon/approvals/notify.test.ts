@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { UserProgram } from '#src/config/settings.js';
-import { systemClock } from '#src/core/clock.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { Notifier } from '#src/daemon/approvals/notify.js';
 import type { ReadMessage } from '#src/party/operations/operation.js';
@@ -36,7 +35,7 @@ test('a program gets each request that begins to wait; its failures hold up noth
   const end = new AbortController();
   const options = { failed: (reason: string) => failures.push(reason), signal: end.signal };
   const notifier = new Notifier(program('cat > "$1" && mv "$1" told'), options);
-  const waiting = new ManualApprovals(systemClock, 60_000, (request) => notifier.tell(request));
+  const waiting = new ManualApprovals((request) => notifier.tell(request));
   const decided = waiting.wait(REQUEST, end.signal);
   await until(() => existsSync(join(folder, 'told')), 'the program has run');
   assert.deepEqual(JSON.parse(readFileSync(join(folder, 'told'), 'utf8')), REQUEST);
@@ -66,9 +65,7 @@ test('a request that has ended does not stay in the queue of a slow program', as
   const end = new AbortController();
   context.after(() => end.abort());
   const notifier = new Notifier(program('sleep 10'), { failed: assert.fail, signal: end.signal });
-  const waiting = new ManualApprovals(systemClock, 60_000, (request, over) =>
-    notifier.tell(request, over.signal),
-  );
+  const waiting = new ManualApprovals((request, over) => notifier.tell(request, over.signal));
   const decide = async (id: string): Promise<WeakRef<object>> => {
     const request = requestOf(id);
     const decided = waiting.wait(request, end.signal);

@@ -2,7 +2,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { type Clock, systemClock } from '#src/core/clock.js';
+import type { Clock } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
@@ -30,7 +30,7 @@ const rejecting: Approval = async () => ({ decision: 'rejected', by: 'user', rea
 
 /** A user of alice asks for a signature. Returns who made it. */
 async function signers(daemons: Daemons, quorum?: readonly PartyName[]): Promise<readonly string[]> {
-  const approvals = new ManualApprovals(systemClock, 1_000);
+  const approvals = new ManualApprovals();
   const context = { ...daemons.at('alice'), approvals, status: async () => ({}) as Status };
   const order = { do: 'sign', items: [{ message: 'aGVsbG8=' }], quorum, receiver: 'all' };
   const { signal } = new AbortController();

@@ -267,7 +267,7 @@ describe('a request that was approved', () => {
 
   /** The user of bob rejects a request. */
   const reject = (bob: TestDaemon, id: Uint8Array) => {
-    const approvals = new ManualApprovals(systemClock, 1_000);
+    const approvals = new ManualApprovals();
     const command = { ...bob, approvals, status: async () => ({}) as Status };
     const order = { do: 'reject', id: toHex(id), reason: 'a mistake' };
     return handleLine(command, order, nobody());

@@ -467,7 +467,7 @@ test('a bug: participants that are no list of this cluster', async () => {
   valuesOf(outcomes);
 });
 
-test('at most 64 participants, and names of at most 80 characters', async () => {
+test('at most 64 participants, and names of at most 128 characters', async () => {
   const names = Array.from({ length: 65 }, (_, index) => `party-${index}`);
   const alone = testParty(new MemoryCluster(names), 'party-0');
   const signal = AbortSignal.abort(new MpcError('INTERRUPTED', 'interrupted'));
@@ -475,10 +475,10 @@ test('at most 64 participants, and names of at most 80 characters', async () => 
     const rounds = [confirmRound('test', 'x'.repeat(nameLength - 'test round '.length))];
     return alone.session({ operation, parties: names.slice(0, count), rounds, signal }, sidOf);
   };
-  await assert.rejects(open(64, 80, 'o'.repeat(128)), { code: 'INTERRUPTED' });
-  await assert.rejects(open(65, 80, 'a'), { code: 'BUG', message: /too many participants/ });
-  await assert.rejects(open(2, 81, 'b'), { code: 'BUG', message: /is too long/ });
-  await assert.rejects(open(2, 80, 'o'.repeat(129)), { message: /operation/ });
+  await assert.rejects(open(64, 128, 'o'.repeat(128)), { code: 'INTERRUPTED' });
+  await assert.rejects(open(65, 128, 'a'), { code: 'BUG', message: /too many participants/ });
+  await assert.rejects(open(2, 129, 'b'), { code: 'BUG', message: /is too long/ });
+  await assert.rejects(open(2, 128, 'o'.repeat(129)), { message: /operation/ });
 });
 
 test('a bug: an operation opened twice, or used after its end', async () => {

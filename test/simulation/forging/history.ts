@@ -12,7 +12,7 @@ import { type OrderOf, operationOf, type Request } from '#src/party/operations/t
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import type { StoredKey } from '#src/storage/keystore/keystore.js';
 import { shareFile } from '#src/storage/keystore/manifest.js';
-import { type Disk, Machine, OPERATION_MILLIS, REQUEST_MILLIS } from '../machine.js';
+import { type Disk, Machine, OPERATION_MILLIS } from '../machine.js';
 import { clusterOf, multiplication } from '../scenario.js';
 import { Dice, type Sent, Wires, World } from '../world.js';
 import { DishonestParty } from './dishonest-party.js';
@@ -124,8 +124,8 @@ export class Cluster {
   }
 
   /** Approves as `auto` does, and what people would approve. */
-  #approval(self: PartyName, clock: Clock): Approval {
-    const auto = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals(clock, REQUEST_MILLIS) });
+  #approval(self: PartyName, _clock: Clock): Approval {
+    const auto = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals() });
     return async (request, signal) => {
       const open = this.machines.get(self)!.life!.daemon.participant.list();
       const { content } = open.find((each) => each.request.id === request.id)!.request;

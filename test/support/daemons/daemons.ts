@@ -140,7 +140,7 @@ export class Daemons {
     const fatal = (error: MpcError): void => {
       if (!end.signal.aborted) faults.push(error);
     };
-    const waiting = new ManualApprovals(clock, requestTimeoutMillis);
+    const waiting = new ManualApprovals();
     const assembled = assemble({
       ...{ self, audit, journal, waiting, fatal, clock },
       store: keystore,
