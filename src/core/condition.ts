@@ -16,6 +16,17 @@ export class Condition {
     }
   }
 
+  /** Resolves at the next {@link changed}. This takes little memory, for waits of which there may be thousands. */
+  next(): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.#waiting.delete(wake);
+        resolve();
+      };
+      this.#waiting.add(wake);
+    });
+  }
+
   /** Makes all waiters check their condition again. */
   changed(): void {
     for (const wake of [...this.#waiting]) wake();

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { ruleSchema } from '#src/approvals/policy.js';
+import { ruleOperationOf } from '#src/config/operations.js';
 import { requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, PEOPLE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
@@ -55,7 +56,10 @@ test('rules can be made for every operation that a party knows', () => {
   const { oneOf = [] } = z.toJSONSchema(requestSchema, { unrepresentable: 'any' });
   const operations = oneOf.map(({ properties = {} }) => (properties.operation as { const: string }).const);
   assert.ok(operations.includes('sign'));
-  assert.deepEqual(operations.sort(), ruleSchema.shape.operation.options.toSorted());
+  assert.deepEqual(
+    [...new Set(operations.map(ruleOperationOf))].sort(),
+    ruleSchema.shape.operation.options.toSorted(),
+  );
 });
 
 test('text that has two meanings, or hides something, is refused', () => {

@@ -5,7 +5,7 @@
  */
 
 import { whenAborted } from '../../core/abort-signal.js';
-import { MpcError, throwIfAborted } from '../../core/errors.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
 import { printable, quoted } from '../../core/untrusted.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
 
@@ -39,23 +39,28 @@ export class ManualApprovals {
   }
 
   /** Waits for the decision of the user, or of the approval policy; see `Approval`. */
-  async wait(request: ApprovalRequest, signal: AbortSignal, by: Waiting['by'] = 'user'): Promise<Decision> {
+  wait(request: ApprovalRequest, signal: AbortSignal, by: Waiting['by'] = 'user'): Promise<Decision> {
     const { id } = request;
-    throwIfAborted(signal);
-    if (this.#waiting.has(id)) return byRule('this request waits already');
+    if (signal.aborted) return Promise.reject(asMpcError(signal.reason));
+    if (this.#waiting.has(id)) return Promise.resolve(byRule('this request waits already'));
     const over = new AbortController();
-    let stopListening = (): void => {};
-    try {
-      return await new Promise<Decision>((resolve, reject) => {
-        stopListening = whenAborted(signal, reject);
-        this.#waiting.set(id, { by, decide: resolve });
-        this.#begins(request, over);
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        stopListening();
+        this.#waiting.delete(id);
+        over.abort(OVER);
+      };
+      const stopListening = whenAborted(signal, (reason) => {
+        leave();
+        reject(reason);
       });
-    } finally {
-      stopListening();
-      over.abort(OVER);
-      this.#waiting.delete(id);
-    }
+      const decide = (decision: Decision): void => {
+        leave();
+        resolve(decision);
+      };
+      this.#waiting.set(id, { by, decide });
+      this.#begins(request, over);
+    });
   }
 
   /** Throws `USAGE` when no request of that id waits for the user. `client` decides in the place of the user. */
@@ -81,8 +86,6 @@ export class ManualApprovals {
   decide(id: string, decision: Decision): void {
     const waiting = this.#waiting.get(id);
     if (waiting === undefined) throw notWaiting(id);
-    // At once, so that a second decision is an error and the first one holds.
-    this.#waiting.delete(id);
     waiting.decide(decision);
   }
 }

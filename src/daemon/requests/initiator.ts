@@ -144,6 +144,8 @@ export class Initiator {
    */
   async run(own: OwnRequest): Promise<Outcome> {
     try {
+      // Thousands of requests may wait here for days. The calls below would hold some kilobytes for each.
+      while (!own.isApproved && !own.over.signal.aborted) await own.condition.next();
       const outcome = await this.#carryOut(own);
       this.#chooser.succeeded(own);
       this.#tellEnd(own);

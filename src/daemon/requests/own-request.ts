@@ -126,6 +126,7 @@ export class OwnRequest extends OpenRequest {
     if (ending.state === 'expired' && this.timers.recall !== undefined) this.ending ??= ending;
     else {
       super.end(ending);
+      this.condition.changed();
       this.queue?.leave(this);
     }
   }
