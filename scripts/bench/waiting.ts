@@ -41,6 +41,7 @@ export async function benchWaiting(): Promise<void> {
     await Promise.all(Array.from({ length: 32 }, client));
     while ((await daemons.ask({ do: 'status' }, 'bob')).waitingHere !== count) await pause(200);
     const [row, rush] = [await daemons.signFor(MILLIS, 1), await daemons.signFor(MILLIS, 64)];
+    const memory = daemons.sizes.memory.slice(0, 2);
     const lists: number[] = [];
     for (let turn = 0; turn < 3; turn += 1) {
       const began = performance.now();
@@ -49,7 +50,7 @@ export async function benchWaiting(): Promise<void> {
     }
     rows.push([
       count.toLocaleString('en-US'),
-      ...daemons.sizes.memory.slice(0, 2).map((memory) => `${memory} MB`),
+      ...memory.map((megabytes) => `${megabytes} MB`),
       ...[row, rush].map(({ perSecond }) => `${rounded(perSecond)} a second`),
       duration(row.cpu),
       duration(middle(lists)),

@@ -11,7 +11,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 const MOST_PERCENT = 200;
 
 /** Thousands of waiting requests make the heap large. Beyond so many bytes it grows by a tenth only. */
-const LARGE_BYTES = 128 * 1024 * 1024;
+const LARGE_BYTES = 192 * 1024 * 1024;
 const LEAST_PERCENT = 10;
 
 /** The growth, in percent, of a heap in which so many bytes are in use. */

@@ -23,9 +23,9 @@ export interface Open {
   /** Approvals, by person and console. */
   readonly given: Map<string, CheckedApproval>;
   /** By person. They stand apart, so that no approval takes their place. */
-  readonly rejections: Map<string, CheckedApproval>;
+  rejections?: Map<string, CheckedApproval>;
   /** How many approvals each person has given, also those that have expired. */
-  readonly counts: Map<string, number>;
+  counts?: Map<string, number>;
   /** Whether the request changes the approval policy. */
   readonly isChange: boolean;
   /** The file that was in force when it came. */
@@ -50,8 +50,6 @@ export class OpenDecisions {
   open(id: string, operation: string | undefined, tokens: Open['tokens']): Disposable {
     const open: Open = {
       given: new Map(),
-      rejections: new Map(),
-      counts: new Map(),
       isChange: operation === 'approvals',
       policy: this.#state.file.policy,
       tokens,
@@ -93,7 +91,9 @@ export class OpenDecisions {
   /** A rejection of a request that was checked here, and counts. */
   rejection(id: string): CheckedApproval | undefined {
     const open = this.#open.get(id);
-    return open && [...open.rejections.values()].find(({ approval }) => this.#mayReject(open, approval));
+    return (
+      open && [...(open.rejections?.values() ?? [])].find(({ approval }) => this.#mayReject(open, approval))
+    );
   }
 
   /** Takes a person's decision on an open request. Returns whether it is new. Throws `FORBIDDEN` for one that does not count. */
@@ -115,6 +115,7 @@ export class OpenDecisions {
     if (open.given.size >= MAX_APPROVALS && !open.given.has(name))
       throw uncounted(approval, `the request has ${MAX_APPROVALS} approvals already`);
     // A peer with one passkey could fill the log with approvals that expire at once.
+    open.counts ??= new Map();
     const count = open.counts.get(person) ?? 0;
     if (count >= MAX_APPROVALS) throw uncounted(approval, `they have approved the request ${count} times`);
     open.counts.set(person, count + 1);
@@ -143,6 +144,7 @@ export class OpenDecisions {
         'FORBIDDEN',
         `${person} is suspended, and cannot reject a change of the approval policy`,
       );
+    open.rejections ??= new Map();
     if (open.rejections.has(person)) return false;
     open.rejections.set(person, checked);
     emit({ event: 'approval', party: self, id, person, console: checked.console, decision });

@@ -105,7 +105,8 @@ export function withParties(
   if (content === undefined) throw refused(`the request is not for ${parties.join(', ')}`);
   if (!parties.includes(from)) throw takesNoPart(from, parties);
   const { id, made, bytes, messages, shownAt } = request;
-  const facts = Object.assign({}, request.facts, operation.facts(content));
+  const { quorum, receivers } = operation.facts(content);
+  const facts = Object.assign({}, request.facts, { quorum, receivers });
   const participants = operation.participants(content, { ...party, isOpen: true });
   return { id, from, made, content, operation, facts, bytes, participants, messages, shownAt };
 }
