@@ -106,13 +106,11 @@ export const mutants: readonly Mutant[] = [
     named: 'cannot approve it in their place',
   },
   {
-    name: 'what nobody decides is approved',
-    file: 'daemon/approvals/manual-approvals',
-    edits: [
-      ["({ decision: 'rejected', by: 'rule', reason })", "({ decision: 'approved', by: 'rule', reason })"],
-    ],
-    test: 'daemon/approvals/manual-approvals',
-    named: 'whose time is over is rejected',
+    name: 'an approval outlasts its request',
+    file: 'daemon/requests/peer-requests',
+    edits: [['() => this.#expire(open)', '() => {}']],
+    test: 'daemon/requests/request-times',
+    named: 'a time in the future',
   },
   {
     name: 'programs and "auto" approve grave things',
