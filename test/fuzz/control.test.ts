@@ -12,6 +12,7 @@ import {
   type Subject,
 } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { newNonce } from '#src/party/operations/fields.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { BODIES, MESSAGES, SUBJECTS } from '../support/daemons/control-messages.js';
 import { DaemonsWithKey, nobody, refreshContent, signContent } from '../support/daemons/daemons.js';
@@ -58,11 +59,16 @@ test('whatever a party sends, and in whatever order, the daemon lives, and forge
     millis: fc.constantFrom(0, 0, 0, 100, 200_000),
   });
   const property = fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
-    const contents = [signContent(sharing), signContent(sharing), refreshContent(sharing)];
+    const made = () => ({ nonce: newNonce({ clock, random: randomBytes }) });
+    const contents = [
+      signContent(sharing, made()),
+      signContent(sharing, { ...made(), receiver: 'alice' }),
+      { ...refreshContent(sharing), ...made() },
+    ];
     const ids = contents.map((content) => fromHex(describeRequest('alice', content).id)!);
     // The last one is a request of bob's own.
     const caller = new AbortController();
-    const own = signContent(sharing, { receivers: ['bob'] });
+    const own = signContent(sharing, { ...made(), receivers: ['bob'] });
     const asked = bob.daemon.ask(own, nobody(caller.signal)).catch(() => {});
     ids.push(fromHex(describeRequest('bob', own).id)!);
     for (const { subject, about, number, flag, millis } of steps) {
@@ -77,10 +83,16 @@ test('whatever a party sends, and in whatever order, the daemon lives, and forge
         approved: flag,
         exclusive: flag,
         on: flag,
-        done: flag,
+        lasts: flag,
+        state: flag ? 'done' : 'cancelled',
+        requests: [{ id: ids[about]!, attempt: number }],
       };
       const body = Object.fromEntries(
-        Object.entries(BODIES[subject]).map(([name, value]) => [name, { ...changes }[name] ?? value]),
+        Object.entries(BODIES[subject]).map(([name, value]) => {
+          // Freezes have their key and their id as text.
+          const change = { ...changes }[name];
+          return [name, typeof change === typeof value ? change : value];
+        }),
       );
       void bob.daemon.receive('alice', subject, encodeControl(subject, body as ControlBody<Subject>));
       clock.pass(millis);
@@ -89,6 +101,8 @@ test('whatever a party sends, and in whatever order, the daemon lives, and forge
     caller.abort(new Error('enough'));
     await daemons.lose('alice');
     await asked;
+    // A lasting request outlives its party until it expires.
+    clock.pass(60_000);
     for (let tick = 0; tick < 50 && bob.context.running.list().length > 0; tick += 1)
       await new Promise(setImmediate);
     assert.deepEqual(bob.faults, []);

@@ -154,7 +154,8 @@ test('one person freezes a key at all parties, and two lift the freeze', { skip:
     await person.decide('Approve', /^The lifting of cleo's freeze of the key treasury/);
   }
   assert.match((await lifted).stdout, /✓ Unfrozen/);
-  await cleo.page.getByText('frozen by').waitFor({ state: 'detached' });
+  // The key has these words, and so has the request until it ends.
+  await cleo.page.getByText('frozen by').first().waitFor({ state: 'detached' });
   await cleo.page.getByText(/the freeze of the key \w+ by cleo is lifted/).waitFor();
   assert.deepEqual(faults, []);
 });
