@@ -32,8 +32,12 @@ import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 const four = new DaemonsWithKey(['alice', 'bob', 'charlie', 'dave'], 3);
-after(() => {
-  for (const each of [shared, four]) each[Symbol.dispose]();
+after(async () => {
+  for (const each of [shared, four]) {
+    // A run of one test may end before the other key is made.
+    await each.make();
+    each[Symbol.dispose]();
+  }
 });
 
 const policy = policyWith(TWO_PEOPLE);
