@@ -1,11 +1,12 @@
 /** What the schema of the approval policy cannot say: names that must lead somewhere, and conditions that need others. */
 import { createPublicKey, type KeyObject } from 'node:crypto';
+import { catalogFaults } from '../config/catalog.js';
 import { type Fault, show } from '../config/json-file.js';
 import { OPERATION_NAMES, OPERATION_ROWS } from '../config/operations.js';
 import { checksumFault, tokenFaults } from '../config/token-list.js';
 import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
-import { coinOf } from '../content/ethereum-assets.js';
+import { coinOf } from '../content/ethereum/assets.js';
 import { memoized } from '../core/memoized.js';
 import { expand, itemsOf } from './comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './conditions.js';
@@ -34,6 +35,7 @@ export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
   yield* consoleFaults(policy);
   yield* passkeyFaults(policy);
   yield* nameFaults(policy);
+  yield* catalogFaults(policy);
   const names = new Set<string>();
   for (const [index, rule] of policy.rules.entries()) {
     const field = `rules[${index}]`;

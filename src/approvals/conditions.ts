@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { sumOf, unitsOf } from '../content/amount.js';
+import { GRAVE_READING_NAMES, type GraveReading } from '../content/grave.js';
 import type { Facts } from '../content/kind.js';
 import { TLS_PURPOSES } from '../content/purposes.js';
 import type { PartyName } from '../core/errors.js';
@@ -48,6 +49,7 @@ export interface ReadRequest {
 interface Message {
   readonly kind: string;
   readonly facts: Facts;
+  readonly grave?: readonly GraveReading[] | undefined;
 }
 
 /** The fields of a rule that change the meaning of another field. */
@@ -204,11 +206,14 @@ const functionName = z.enum(['transfer', 'transferFrom', 'approve', 'permit']);
  * `days` judges it. Three conditions are about no single fact.
  */
 export type ContentConditions = {
-  readonly [K in Exclude<keyof Facts, 'expires'>]: Condition<unknown> & {
+  readonly [K in Exclude<
+    keyof Facts,
+    'expires' | 'account' | 'value' | 'arguments' | 'codeHash' | 'domain'
+  >]: Condition<unknown> & {
     readonly fact: K;
     readonly example: z.ZodType<Facts[K]>;
   };
-} & Record<'kind' | 'perDay' | 'wildcards', Condition<unknown>>;
+} & Record<'kind' | 'allow' | 'perDay' | 'wildcards', Condition<unknown>>;
 
 /** What is signed. These conditions are of use in rules for `sign` only. */
 export const CONTENT_CONDITIONS = {
@@ -223,6 +228,14 @@ export const CONTENT_CONDITIONS = {
           : mustBeOne('kind', kind, wanted),
       ),
     covers: (wide, narrow) => (wide === undefined ? !narrow?.includes('digest') : isSubset(narrow, wide)),
+  }),
+  allow: condition({
+    schema: z.array(z.enum(GRAVE_READING_NAMES)).optional().describe('what may be grave about a message'),
+    refusals: (allowed, judged) =>
+      ofEach(judged, ({ grave = [] }) =>
+        grave.filter((name) => !allowed?.includes(name)).map((name) => `the rule does not allow ${name}`),
+      ),
+    covers: (wide, narrow) => narrow === undefined || (wide !== undefined && isSubset(narrow, wide)),
   }),
   chain: {
     fact: 'chain',

@@ -1,6 +1,6 @@
 /** A draft of the next approval policy: the one in force, or an example, with the people who have enrolled since. */
 import { OPERATION_NAMES, OPERATION_ROWS, type OperationName } from '../config/operations.js';
-import type { Token } from '../content/kind.js';
+import type { Token } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { asciiOnly } from '../core/untrusted.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';

@@ -1,6 +1,8 @@
 /** Reads the text of an approval policy: first by its schema, then by the checks that a schema cannot make. */
+
+import { catalogFieldsAt } from '../config/catalog.js';
 import { type FileWords, faultyFile, parseFields, parseJson, within } from '../config/json-file.js';
-import { tokenSchema } from '../config/token-list.js';
+import { catalogOf } from '../content/catalog.js';
 import { readObject } from '../content/json.js';
 import { toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
@@ -8,6 +10,7 @@ import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
 import { checksumFaults, faultsOf } from './checks.js';
 import { hoursSchema } from './fields.js';
+import { namesIn } from './lists.js';
 import {
   type ApprovalPolicy,
   approvalPolicySchema,
@@ -20,12 +23,12 @@ import {
 } from './policy.js';
 
 const words: FileWords = {
-  fieldsAt: ([field, , part, passkey]) => {
+  fieldsAt: (path) => {
+    const [field, , part, passkey] = path;
     if (field === undefined) return Object.keys(approvalPolicySchema.shape);
     if (field === 'people') return Object.keys((passkey === undefined ? personSchema : passkeySchema).shape);
-    if (field === 'tokens') return Object.keys(tokenSchema.shape);
     if (field === 'tests') return Object.keys((part === undefined ? testSchema : testRequestSchema).shape);
-    return Object.keys((part === undefined ? ruleSchema : hoursSchema).shape);
+    return catalogFieldsAt(path) ?? Object.keys((part === undefined ? ruleSchema : hoursSchema).shape);
   },
   size: (field, issue) =>
     issue.code === 'too_small'
@@ -59,7 +62,8 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
     people: new Map(Object.entries(file.people)),
     groups: new Map(Object.entries(file.groups)),
     lists: new Map(Object.entries(file.lists)),
-    tokens: file.tokens,
+    names: namesIn(file.lists),
+    ...catalogOf(file),
     rules: file.rules,
     tests: file.tests,
   };

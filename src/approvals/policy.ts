@@ -4,10 +4,10 @@
  * describes the file; rules.ts judges requests by it.
  */
 import { z } from 'zod';
+import { catalogShape } from '../config/catalog.js';
 import { rule } from '../config/json-file.js';
 import { RULE_OPERATIONS } from '../config/operations.js';
-import { tokenList } from '../config/token-list.js';
-import type { Token } from '../content/kind.js';
+import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 import {
@@ -134,9 +134,7 @@ export const approvalPolicySchema = z.strictObject({
     .record(personName, z.array(text).max(5000))
     .default({})
     .describe('addresses or other texts by the name of their list, which rules call `@name`'),
-  tokens: tokenList
-    .default([])
-    .describe('ERC-20 tokens that can be read; those of cluster.json do not count'),
+  ...catalogShape('; those of cluster.json do not count'),
   rules: z.array(ruleSchema).max(MAX_RULES).describe('permissions'),
   tests: z
     .array(testSchema)
@@ -153,7 +151,7 @@ export type Rule = Readonly<z.output<typeof ruleSchema>>;
 export type PolicyTest = Readonly<z.output<typeof testSchema>>;
 
 /** A read and checked file. */
-export interface ApprovalPolicy {
+export interface ApprovalPolicy extends Catalog {
   /** The file, byte for byte: ASCII. */
   readonly text: string;
   /** H("approval policy"; text), 64 hex digits. */
@@ -166,7 +164,8 @@ export interface ApprovalPolicy {
   readonly people: ReadonlyMap<string, Person>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: ReadonlyMap<string, readonly string[]>;
-  readonly tokens: readonly Token[];
+  /** What approvers read beside each address of the lists, by `plainAddress`. */
+  readonly names: ReadonlyMap<string, string>;
   readonly rules: readonly Rule[];
   readonly tests: readonly PolicyTest[];
 }

@@ -4,7 +4,7 @@
  */
 import { dirname, normalize, resolve } from 'node:path';
 import { z } from 'zod';
-import type { Token } from '../content/kind.js';
+import { type Catalog, catalogOf } from '../content/catalog.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { allOf, isPartyName, MAX_PARTIES, type Policy, parsePolicy } from '../crypto/access/policy.js';
 import type { CurveName } from '../crypto/curve/curve.js';
@@ -14,6 +14,7 @@ import { plainFingerprint } from '../network/certificate.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
 import { displayPath, readText } from '../storage/files/files.js';
 import { checkUnalterable } from '../storage/files/private.js';
+import { catalogFaults, catalogFieldsAt, catalogShape } from './catalog.js';
 import {
   type Fault,
   type FileWords,
@@ -25,7 +26,7 @@ import {
   within,
 } from './json-file.js';
 import { parseKnownHosts } from './known-hosts.js';
-import { tokenFaults, tokenList, tokenSchema } from './token-list.js';
+import { tokenFaults } from './token-list.js';
 
 export interface ClusterParty {
   readonly name: PartyName;
@@ -42,7 +43,7 @@ export interface ClusterParty {
 }
 
 /** A cluster file, read and checked. Its parties are in the order of the file. */
-export interface ClusterConfig {
+export interface ClusterConfig extends Catalog {
   /** Absolute path of the cluster file. */
   readonly path: string;
   readonly caCertPath: string;
@@ -54,8 +55,8 @@ export interface ClusterConfig {
   readonly policy: Policy;
   /** Whether the file gave a policy. */
   readonly policyGiven: boolean;
-  /** The tokens that readers of Ethereum transactions know. */
-  readonly tokens: readonly Token[];
+  /** What the lists of the approval policy call addresses, where that policy decides. */
+  readonly names?: ReadonlyMap<string, string> | undefined;
   /** Absolute path of the list of SSH servers, and their names by fingerprint. */
   readonly knownHostsPath?: string | undefined;
   readonly hosts: ReadonlyMap<string, string>;
@@ -180,17 +181,15 @@ export const clusterSchema = z.strictObject({
         'safe primes, and does not depend on `security`. `init` writes `"ot"`',
     ),
   policy: z.unknown().optional().describe('who can sign; by default all parties together'),
-  tokens: tokenList
-    .default([])
-    .describe('ERC-20 tokens that approvers can read about; calls of other contracts are refused'),
+  ...catalogShape(),
   known_hosts: pathField
     .optional()
     .describe('SSH servers that approvers know by name, in the form of `~/.ssh/known_hosts`'),
 });
 
 const words: FileWords = {
-  fieldsAt: ([field]) =>
-    Object.keys((field === undefined ? clusterSchema : field === 'tokens' ? tokenSchema : partySchema).shape),
+  fieldsAt: (path) =>
+    catalogFieldsAt(path) ?? Object.keys((path.length === 0 ? clusterSchema : partySchema).shape),
   size: (field, { origin, input }) =>
     origin === 'array'
       ? {
@@ -268,7 +267,7 @@ export function parseCluster(text: string, path: string, overrides: ClusterOverr
   const absolute = resolve(path);
   const shown = displayPath(absolute);
   const file = parseFields(clusterSchema, parseJson(text, shown), shown, words);
-  const [fault = crossCheck(file)] = tokenFaults(file.tokens);
+  const [fault = crossCheck(file)] = [...tokenFaults(file.tokens), ...catalogFaults(file)];
   if (fault !== undefined) throw faultyFile(shown, fault);
   const fromFile = (name: string): string => resolve(dirname(absolute), name);
   // Each party's file may list the parties in its own order.
@@ -293,7 +292,7 @@ export function parseCluster(text: string, path: string, overrides: ClusterOverr
       shown,
     ),
     policyGiven: file.policy !== undefined,
-    tokens: file.tokens,
+    ...catalogOf(file),
     knownHostsPath,
     hosts: knownHostsPath === undefined ? new Map() : parseKnownHosts(readText(knownHostsPath)),
   };

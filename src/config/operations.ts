@@ -2,6 +2,7 @@
  * The operations, as settings.json and approvals.json know them. Both files are read without the code in party/operations, so
  * the names stand here. The compiler holds each operation to its row.
  */
+import { GRAVE_READING_NAMES, type GraveReading } from '../content/grave.js';
 
 interface Row {
   /** Whether `"auto"` and programs reject the operation unless `approveAlso` names it. */
@@ -121,12 +122,14 @@ export const RULE_OPERATIONS = OPERATION_NAMES.filter(
   (name): name is RuleOperation => !isForPeopleOnly(name),
 );
 
-/** A value of `approveAlso`: bare digests, or an operation that needs a person. */
+/** A value of `approveAlso`: bare digests, a grave reading, or an operation that needs a person. */
 export type Grave =
   | 'digests'
+  | GraveReading
   | { [N in RuleOperation]: RowOf<N>['needsPerson'] extends true ? N : never }[RuleOperation];
 
 export const GRAVE = [
   'digests',
+  ...GRAVE_READING_NAMES,
   ...RULE_OPERATIONS.filter((name) => ROWS[name].needsPerson),
 ] as readonly Grave[];

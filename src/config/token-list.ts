@@ -3,9 +3,9 @@
  * unique, and no symbol is that of the chain's own coin, because a rule or an approver would mistake the token for the coin.
  */
 import { z } from 'zod';
+import type { Token } from '../content/catalog.js';
 import { hasWrongChecksum } from '../content/checksums.js';
-import { coinOf } from '../content/ethereum-assets.js';
-import type { Token } from '../content/kind.js';
+import { coinOf } from '../content/ethereum/assets.js';
 import { type Fault, rule, show } from './json-file.js';
 
 const address = z

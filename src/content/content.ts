@@ -14,21 +14,22 @@
 import { MpcError } from '../core/errors.js';
 import { block, folded, WIDTH } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
-import { bitcoin } from './bitcoin.js';
+import { bitcoin } from './bitcoin/psbt.js';
 import { bytes } from './bytes.js';
 import { certificate } from './certificate.js';
 import { certificateRequest } from './certificate-request.js';
 import { digest } from './digest.js';
-import { ethereum } from './ethereum.js';
-import { ethereumMessage } from './ethereum-message.js';
-import { ethereumTypedData } from './ethereum-typed-data.js';
+import { ethereumMessage } from './ethereum/message.js';
+import { ethereum } from './ethereum/transaction.js';
+import { ethereumTypedData } from './ethereum/typed-data.js';
 import { decoded, faultOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
 import { type Context, type Forms, type Kind, type Reading, refusal } from './kind.js';
 import { ssh } from './ssh.js';
 import { text } from './text.js';
 
-export type { Context, Digest, Facts, Field, Kind, Reading, SigningKey, Token } from './kind.js';
+export type { Token } from './catalog.js';
+export type { Context, Digest, Facts, Field, Kind, Reading, SigningKey } from './kind.js';
 
 export const KINDS = {
   bytes,

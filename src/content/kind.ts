@@ -6,6 +6,8 @@ import { quoted } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import type { Path } from '../crypto/curve/derivation.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
+import type { Catalog } from './catalog.js';
+import type { GraveReading } from './grave.js';
 
 /** The key that is asked to sign, as far as readers need it; `signingKeyOf` makes it of the key of a sharing. */
 export interface SigningKey {
@@ -17,23 +19,13 @@ export interface SigningKey {
   readonly publicKey: (path: Path) => Uint8Array | undefined;
 }
 
-/** A token that the organisation knows. Names and decimals come from here, never from what is to be signed. */
-export interface Token {
-  /** Chain id (EIP-155). */
-  readonly chain: number;
-  /** Of its contract: `0x` and 40 hex digits. */
-  readonly address: string;
-  readonly symbol: string;
-  /** How many digits of an amount stand behind the point. */
-  readonly decimals: number;
-}
-
 /** What a reader is given beside the message. */
-export interface Context {
+export interface Context extends Partial<Catalog> {
   readonly key: SigningKey;
   /** Of the derived key that the request names. Default: the key itself. */
   readonly path?: Path | undefined;
-  readonly tokens?: readonly Token[] | undefined;
+  /** What the lists of the approval policy call addresses, by `plainAddress`. `undefined`: no such policy decides. */
+  readonly names?: ReadonlyMap<string, string> | undefined;
   /** Names of SSH servers by the fingerprints of their keys (`SHA256:…`, as `ssh-keygen -l` prints them). */
   readonly hosts?: ReadonlyMap<string, string> | undefined;
 }
@@ -53,7 +45,7 @@ export interface Facts {
   readonly chain?: number | undefined;
   /** What moves: `BTC`, the coin of the chain (`ETH`), or the symbol of a listed token. */
   readonly asset?: string | undefined;
-  /** What happens to the asset: `transfer`, `transferFrom`, `approve` or `permit`. */
+  /** What happens to the asset (`transfer`, `transferFrom`, `approve`, `permit`), or the name of the function that is called. */
   readonly function?: string | undefined;
   /** Everybody who receives or may take the asset; not the key itself, to which change returns. */
   readonly to?: readonly string[] | undefined;
@@ -61,8 +53,18 @@ export interface Facts {
   readonly amount?: string | undefined;
   /** The most that it costs, in the coin of the chain. */
   readonly fee?: string | undefined;
-  /** The contract for which typed data is meant. */
+  /** The contract that is called, to which an account delegates, or for which typed data is meant. */
   readonly contract?: string | undefined;
+  /** Who pays, where that is not the key itself: a Safe, for one. */
+  readonly account?: string | undefined;
+  /** The coin of the chain that is attached to a call or to a new contract. */
+  readonly value?: string | undefined;
+  /** The arguments of a call, or the values of typed data. */
+  readonly arguments?: Arguments | undefined;
+  /** Keccak-256 of the code that makes a new contract: `0x` and 64 hex digits. */
+  readonly codeHash?: string | undefined;
+  /** The site at which somebody logs in (EIP-4361). */
+  readonly domain?: string | undefined;
   /** The type of typed data. */
   readonly type?: string | undefined;
   /** Every name that a certificate gives its holder, wherever it stands. */
@@ -87,6 +89,23 @@ export interface Facts {
   readonly expires?: number | undefined;
 }
 
+/**
+ * Values by their names. A member of a structure is `order.receiver`. Names have no indices: one name has all values of a list, so
+ * `orders.receiver` has the receiver of each order. Addresses have a checksum, integers are decimal and in the smallest unit, bytes
+ * are `0x` and hex in lower case.
+ */
+export type Arguments = Readonly<Record<string, readonly string[]>>;
+
+/** One of the calls that a message has inside. Wrappers, such as a batch, are none: their calls inherit from them. */
+export interface InnerCall {
+  /** With the `chain`, `fee` and `type` of the message. */
+  readonly facts: Facts;
+  /** What is grave about the call, and about the wrappers around it. */
+  readonly grave: readonly GraveReading[];
+  /** Calls of a message with the same number share one `value`, which any of them can spend. */
+  readonly purse?: number | undefined;
+}
+
 /** One signature that is wanted. */
 export interface Digest {
   /** 32 bytes, which ECDSA signs as they are. */
@@ -102,6 +121,16 @@ export interface Reading {
   /** All that the message says, in the order in which it should be read. */
   readonly fields: readonly Field[];
   readonly facts: Facts;
+  /** What rules without `allow` see in the place of `facts`, if that is less. They were written for payments and permits. */
+  readonly basicFacts?: Facts | undefined;
+  /** All that is grave about the message, with its calls. Default: nothing. */
+  readonly grave?: readonly GraveReading[] | undefined;
+  /** What rules with `allow` judge in the place of `facts`, each call by itself. Never empty. */
+  readonly calls?: readonly InnerCall[] | undefined;
+  /** The Ethereum address of the key that signs. */
+  readonly signer?: string | undefined;
+  /** The derived keys to which change returns. */
+  readonly change?: readonly Path[] | undefined;
   readonly digests: readonly Digest[];
 }
 

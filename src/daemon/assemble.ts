@@ -99,7 +99,7 @@ export function assemble(parts: DaemonParts): Assembled {
     ...{ self, store, settings, policyApprovals, signal, clock, random },
     get cluster(): ClusterConfig {
       const { cluster } = peers;
-      return { ...cluster, tokens: policyApprovals.tokens ?? cluster.tokens };
+      return { ...cluster, ...policyApprovals.catalog, names: policyApprovals.names };
     },
     journal: parts.journal,
     keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),

@@ -21,7 +21,7 @@ test('every condition refuses a request whose fact is not known', () => {
   assert.equal(decisionBy({}), 'approved');
   for (const { field, schema } of [...REQUEST_ROWS, ...CONTENT_ROWS]) {
     // A switch allows more, and has a test of its own.
-    if (schema.safeParse(true).success) continue;
+    if (schema.safeParse(true).success || field === 'allow') continue;
     const values = ['wanted', '1', 1, 'jwt', 'permit', 'codeSigning', HOURS];
     const decisions = values.flatMap((value) => decisionBy({ [field]: value }) ?? []);
     assert.deepEqual([...new Set(decisions)], ['rejected'], field);

@@ -19,7 +19,7 @@ import { privateKeyToAddress } from 'viem/accounts';
 import * as chains from 'viem/chains';
 import { tokenList } from '#src/config/token-list.js';
 import { describe, readContent } from '#src/content/content.js';
-import { chainText, coinOf } from '#src/content/ethereum-assets.js';
+import { chainText, coinOf } from '#src/content/ethereum/assets.js';
 import { toHex } from '#src/core/bytes.js';
 import { keyOn, refused } from '../support/input/content.js';
 

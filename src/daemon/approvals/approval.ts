@@ -50,6 +50,7 @@ export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approv
 /** The parts of a request that need a person, as `approveAlso` names them. */
 const graveIn = ({ operation, messages }: ApprovalRequest): readonly string[] => [
   ...(messages.some(({ kind }) => kind === 'digest') ? ['digests'] : []),
+  ...messages.flatMap(({ grave = [] }) => grave),
   ...(operationOf(operation).autoMayApprove ? [] : [operation]),
 ];
 

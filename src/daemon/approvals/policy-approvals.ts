@@ -12,9 +12,11 @@ import { type Judgement, judge } from '../../approvals/rules.js';
 import { type Counted, NOTHING_COUNTED, Spending } from '../../approvals/spending.js';
 import type { Followed } from '../../approvals/suspensions.js';
 import { isForPeopleOnly } from '../../config/operations.js';
-import type { Field, Token } from '../../content/kind.js';
+import { type Catalog, catalogOf } from '../../content/catalog.js';
+import type { Field } from '../../content/kind.js';
 import { fromHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
 import { quoted } from '../../core/untrusted.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
@@ -68,9 +70,15 @@ export class PolicyApprovals {
     return this.isInForce || isForPeopleOnly(operation);
   }
 
-  /** The tokens that the approval policy lists, where it decides. */
-  get tokens(): readonly Token[] | undefined {
-    return this.isInForce ? this.file.policy?.tokens : undefined;
+  /** What the approval policy lists for readers, where it decides. */
+  get catalog(): Catalog | undefined {
+    const { policy } = this.file;
+    return this.isInForce && policy !== undefined ? catalogIn(policy) : undefined;
+  }
+
+  /** What its lists call addresses. */
+  get names(): ApprovalPolicy['names'] | undefined {
+    return this.isInForce ? this.file.policy?.names : undefined;
   }
 
   /** Reads the file again. Throws `CONFIG` or `FILE`, and then the last one stays in force. */
@@ -113,7 +121,7 @@ export class PolicyApprovals {
 
   /** From now on decisions of people on this request are taken, until the result is disposed. */
   open(id: string, operation?: string): Disposable {
-    return this.#decisions.open(id, operation, this.tokens);
+    return this.#decisions.open(id, operation, this.catalog);
   }
 
   /** Ids of the requests that wait for people. */
@@ -281,8 +289,8 @@ export class PolicyApprovals {
   }
 
   /** Whether the facts of a request may be others by now. */
-  #isMisread({ tokens }: Open): boolean {
-    return tokens !== this.tokens && JSON.stringify(tokens) !== JSON.stringify(this.tokens);
+  #isMisread({ catalog }: Open): boolean {
+    return catalog !== this.catalog && JSON.stringify(catalog) !== JSON.stringify(this.catalog);
   }
 
   /** Judges the request `id` if it waits. Returns the number of its messages. */
@@ -295,7 +303,11 @@ export class PolicyApprovals {
   }
 }
 
-const MISREAD = 'the list of tokens has changed since the request was read: ask again';
+/** One object for each file, so that most comparisons take no time. */
+const catalogIn = memoized((policy: ApprovalPolicy) => catalogOf(policy));
+
+const MISREAD =
+  'the list of tokens, chains, contracts or wallets has changed since the request was read: ask again';
 
 const notAnyMore = (why: string): MpcError =>
   new MpcError('DISAGREEMENT', `the approval policy does not allow the request any more: ${why}`, {

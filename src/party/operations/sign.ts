@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
+import { catalogOf } from '../../content/catalog.js';
 import { type KindName, kindByLooks, plainMessage, readContent } from '../../content/content.js';
 import { refusal } from '../../content/kind.js';
 import { signingKeyOf } from '../../content/signing-key.js';
@@ -260,16 +261,13 @@ async function readItems(
   });
 }
 
-async function readItem(
-  item: Item,
-  sharing: Sharing,
-  { tokens, hosts }: ClusterConfig,
-): Promise<ReadMessage> {
+async function readItem(item: Item, sharing: Sharing, cluster: ClusterConfig): Promise<ReadMessage> {
   const { kind, path, message } = item;
   const { publicKey, history, curve } = sharing;
   const derived = path.length === 0 ? undefined : deriveKey(rootKeyOf(sharing), path).publicKey;
   const key = signingKeyOf(publicKey, history?.chainCode);
-  const reading = await readContent(kind, message, { key, path, tokens, hosts });
+  const { hosts, names } = cluster;
+  const reading = await readContent(kind, message, { ...catalogOf(cluster), key, path, hosts, names });
   if (reading.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))
     throw refusal(
       'the digest is 0 modulo the order of the curve',

@@ -207,7 +207,8 @@ test('a request that was read with another list of tokens is read anew', async (
   const request = { id, from: 'alice', operation: 'sign' as const, summary: '', messages };
   policyApprovals.confirm([request]);
   policyApprovals.install(JSON.stringify({ ...policyFile(), rules, tokens: [] }));
-  const message = 'the list of tokens has changed since the request was read: ask again';
+  const message =
+    'the list of tokens, chains, contracts or wallets has changed since the request was read: ask again';
   assert.throws(() => policyApprovals.confirm([request]), { code: 'DISAGREEMENT', message });
   assert.equal((await policyApprovals.wait(request, new AbortController().signal)).reason, message);
 });

@@ -191,7 +191,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ethereum-message signs 32 bytes',
-    file: 'content/ethereum-message',
+    file: 'content/ethereum/message',
     edits: [['message.length === 32', 'false']],
     test: 'content/ethereum-message',
     named: 'any 32 bytes are refused',

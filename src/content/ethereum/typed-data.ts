@@ -2,15 +2,15 @@
  * `ethereum-typed-data`: the JSON that wallets get for `eth_signTypedData_v4` (EIP-712). Each value is hashed and shown in
  * the same step, so that nothing is signed that is not shown, nor shown that is not signed.
  */
-import { bigintToBytes, concatBytes, fromHex, toHex } from '../core/bytes.js';
-import type { MpcError } from '../core/errors.js';
-import { visible } from '../core/untrusted.js';
-import { decimal } from './amount.js';
-import { chainName, tokenAt, tokens } from './ethereum-assets.js';
-import { walletSignature } from './ethereum-message.js';
-import { matches, TEXT } from './forms.js';
-import { isObject, type Json, type JsonObject, readObject } from './json.js';
-import { type Context, excerpt, type Field, type Kind, one, refusal, utf8 } from './kind.js';
+import { bigintToBytes, concatBytes, fromHex, toHex } from '../../core/bytes.js';
+import type { MpcError } from '../../core/errors.js';
+import { visible } from '../../core/untrusted.js';
+import { decimal } from '../amount.js';
+import { matches, TEXT } from '../forms.js';
+import { isObject, type Json, type JsonObject, readObject } from '../json.js';
+import { type Context, excerpt, type Field, type Kind, one, refusal, utf8 } from '../kind.js';
+import { chainName, tokenAt, tokens } from './assets.js';
+import { walletSignature } from './message.js';
 
 export const ethereumTypedData: Kind = {
   about: 'typed data (EIP-712), as the JSON that wallets are given',

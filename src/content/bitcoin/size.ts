@@ -2,7 +2,7 @@
  * Measures a PSBT (BIP-174) before the library reads it. The library makes objects of all its parts, and a megabyte can have a
  * million of them. Whether the PSBT is well-formed is left to the library.
  */
-import { refusal } from './kind.js';
+import { refusal } from '../kind.js';
 
 /** The most entries of all maps: the library needs up to half a millisecond for each. */
 const MAX_ENTRIES = 2500;

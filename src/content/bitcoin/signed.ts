@@ -2,8 +2,8 @@
  * Puts signatures into a PSBT, as the signer of BIP-174 and BIP-370 does. The entries are copied as bytes: a library would
  * write some of them anew, and drop others.
  */
-import { concatBytes, equalBytes } from '../core/bytes.js';
-import { Cursor } from './bitcoin-size.js';
+import { concatBytes, equalBytes } from '../../core/bytes.js';
+import { Cursor } from './size.js';
 
 export const PSBT_MAGIC = Uint8Array.of(0x70, 0x73, 0x62, 0x74, 0xff);
 

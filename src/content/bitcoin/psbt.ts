@@ -3,12 +3,10 @@
  * or in P2SH. Each input gets a digest (BIP-143) that covers the whole transaction (SIGHASH_ALL).
  */
 import type { Transaction } from '@scure/btc-signer';
-import { concatBytes, equalBytes, toHex } from '../core/bytes.js';
-import type { Path } from '../crypto/curve/derivation.js';
-import { decimal } from './amount.js';
-import { PSBT_MAGIC, type SignedInput, withSignatures } from './bitcoin-signed.js';
-import { checkSize } from './bitcoin-size.js';
-import { BASE64, HEX } from './forms.js';
+import { concatBytes, equalBytes, toHex } from '../../core/bytes.js';
+import type { Path } from '../../crypto/curve/derivation.js';
+import { decimal } from '../amount.js';
+import { BASE64, HEX } from '../forms.js';
 import {
   countOf,
   type Digest,
@@ -19,7 +17,9 @@ import {
   type SigningKey,
   sha256,
   timeText,
-} from './kind.js';
+} from '../kind.js';
+import { PSBT_MAGIC, type SignedInput, withSignatures } from './signed.js';
+import { checkSize } from './size.js';
 
 export const bitcoin: Kind = {
   about: 'a Bitcoin transaction as a PSBT with all previous transactions',

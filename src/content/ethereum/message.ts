@@ -1,8 +1,8 @@
 /** `ethereum-message`: a text for people, signed as wallets do it on `personal_sign` (EIP-191, version 0x45). */
-import { concatBytes, toHex } from '../core/bytes.js';
-import { visible } from '../core/untrusted.js';
-import { excerpt, type Kind, one, refusal, type SignedForm } from './kind.js';
-import { readText } from './text.js';
+import { concatBytes, toHex } from '../../core/bytes.js';
+import { visible } from '../../core/untrusted.js';
+import { excerpt, type Kind, one, refusal, type SignedForm } from '../kind.js';
+import { readText } from '../text.js';
 
 /** What wallets return: r, s and v in hex. */
 export const walletSignature: SignedForm = { write: (_message, { next }) => `0x${toHex(next().ethereum)}` };

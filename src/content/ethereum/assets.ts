@@ -1,6 +1,6 @@
 /** What moves on chains like Ethereum: their own coins, and the tokens that the organisation has listed. */
-import { decimal } from './amount.js';
-import type { Token } from './kind.js';
+import { decimal } from '../amount.js';
+import type { Token } from '../catalog.js';
 
 /** Chains whose names people know, by chain id (EIP-155), with their coins. All have 18 decimals. */
 const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = {

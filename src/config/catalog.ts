@@ -1,0 +1,28 @@
+/** The fields by which cluster.json and the approval policy list what readers know. */
+import type { z } from 'zod';
+import type { Catalog } from '../content/catalog.js';
+import { chainList, chainSchema } from './chain-list.js';
+import { contractList, contractSchema, functionSchema } from './contract-list.js';
+import type { Fault } from './json-file.js';
+import { tokenList, tokenSchema } from './token-list.js';
+import { walletList, walletSchema } from './wallet-list.js';
+
+/** The fields, for the schema of a file. `remark` ends each description. */
+export const catalogShape = (remark = '') =>
+  ({
+    tokens: tokenList.default([]).describe(`[ERC-20 tokens](content.md#tokens) that can be read${remark}`),
+    chains: chainList.default([]).describe(`chains beside those that are built in${remark}`),
+    contracts: contractList.default([]).describe(`contracts whose calls can be read${remark}`),
+    wallets: walletList.default([]).describe(`Bitcoin wallets of several keys${remark}`),
+  }) satisfies Record<keyof Catalog, z.ZodType>;
+
+const ITEMS = { tokens: tokenSchema, chains: chainSchema, contracts: contractSchema, wallets: walletSchema };
+
+/** The fields of the object at `path` of a file, if that object belongs to the catalog. */
+export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string[] | undefined {
+  if (typeof field !== 'string' || !Object.hasOwn(ITEMS, field)) return undefined;
+  return Object.keys((part === 'functions' ? functionSchema : ITEMS[field as keyof Catalog]).shape);
+}
+
+/** What the schemas cannot say. Checksums of tokens are apart: an approval policy in force may have wrong ones. */
+export function* catalogFaults(_catalog: Catalog): Generator<Fault> {}

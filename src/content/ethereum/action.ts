@@ -1,0 +1,34 @@
+/** What the readers of calls and of typed data are given, and what they find. */
+import type { GraveReading } from '../grave.js';
+import type { Context, Facts, Field, InnerCall } from '../kind.js';
+
+export type Library = typeof import('micro-eth-signer');
+
+export interface Call {
+  /** Contract or receiver, with checksum. */
+  readonly to: string;
+  /** In wei. */
+  readonly value: bigint;
+  readonly data: Uint8Array;
+}
+
+/** Where a call is made, and by whom. Addresses have a checksum. */
+export interface Scene {
+  readonly chain: number;
+  /** The address of the key that signs. */
+  readonly signer: string;
+  /** Who makes the call, and so pays: the signer, or a smart account. */
+  readonly account: string;
+  readonly context: Context;
+  readonly library: Library;
+}
+
+/** What a call does: the beginning of a summary, and the fields and facts that only this call has. */
+export interface Action {
+  readonly what: string;
+  readonly fields: readonly Field[];
+  readonly facts: Facts;
+  readonly grave?: readonly GraveReading[] | undefined;
+  /** The calls inside, if the call is a wrapper. */
+  readonly calls?: readonly InnerCall[] | undefined;
+}

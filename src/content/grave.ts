@@ -1,0 +1,24 @@
+/**
+ * What can be grave about a message that was read. A rule allows such a message only if its `allow` names each of these, and
+ * `"auto"` and programs are asked only if `approveAlso` does. So no reader that learns more lets anybody give away more.
+ */
+export const GRAVE_READINGS = {
+  calls: 'a call of a contract, other than `transfer`, `transferFrom` and `approve` of a listed token',
+  deployments: 'a new contract',
+  delegations: 'an account gets code: EIP-7702, and `initCode` of a user operation',
+  delegatecalls: 'a smart account runs the code of another contract as its own',
+  'self-calls': 'a smart account calls itself, which can change its owners and modules',
+  'unread-bytes': 'bytes after the arguments of a call, and `bytes` arguments that are no call',
+  'other-scripts':
+    'a Bitcoin transaction with more than single SegWit keys as inputs and addresses as outputs',
+} as const;
+
+export type GraveReading = keyof typeof GRAVE_READINGS;
+
+export const GRAVE_READING_NAMES = Object.keys(GRAVE_READINGS) as readonly GraveReading[];
+
+/** All that the lists name, each once and in the order of {@link GRAVE_READINGS}. */
+export const graveOf = (
+  ...lists: readonly (readonly GraveReading[] | undefined)[]
+): readonly GraveReading[] =>
+  GRAVE_READING_NAMES.filter((name) => lists.some((list) => list?.includes(name)));
