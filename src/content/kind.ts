@@ -8,10 +8,13 @@ import type { Path } from '../crypto/curve/derivation.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
 import type { Catalog } from './catalog.js';
 import type { GraveReading } from './grave.js';
+import type { NetworkName } from './networks.js';
 
 /** The key that is asked to sign, as far as readers need it; `signingKeyOf` makes it of the key of a sharing. */
 export interface SigningKey {
   readonly curve: CurveName;
+  /** Its Bitcoin network. Default: the main network. */
+  readonly network?: NetworkName | undefined;
   /**
    * The public key at `path`, SEC 1 compressed, 33 bytes: this key for the empty path, else one derived from it.
    * `undefined` when there is none: the path is hardened or too long, or the key has no chain code.
