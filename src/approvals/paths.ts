@@ -1,0 +1,33 @@
+/** Patterns for the paths of derived keys, by which rules and clients are restricted. */
+import { isPath, MAX_PATH_LENGTH, type Path } from '../crypto/curve/derivation.js';
+import { textField } from './fields.js';
+
+/** The key itself, as BIP-32 writes it. */
+const ROOT = 'm';
+
+const stepsOf = (pattern: string): readonly string[] => (pattern === ROOT ? [] : pattern.split('/'));
+
+export const isPathPattern = (pattern: string): boolean =>
+  stepsOf(pattern).length <= MAX_PATH_LENGTH &&
+  stepsOf(pattern).every((step) => step === '*' || (String(Number(step)) === step && isPath([Number(step)])));
+
+export const pathPattern = textField(
+  isPathPattern,
+  'is not a path of derived keys',
+  'write for example "0/5", "7/*" for all keys below 7, or "m" for the key itself',
+);
+
+/** `*` stands for one step, and at the end for one or more. */
+function fits(pattern: string, path: Path): boolean {
+  const steps = stepsOf(pattern);
+  const hasLength = steps.at(-1) === '*' ? path.length >= steps.length : path.length === steps.length;
+  return hasLength && steps.every((step, at) => step === '*' || Number(step) === path[at]);
+}
+
+export const isAtPath = (patterns: readonly string[], path: Path): boolean =>
+  patterns.some((pattern) => fits(pattern, path));
+
+export const pathText = (path: Path): string => path.join('/') || ROOT;
+
+/** The path that a pattern without `*` stands for. */
+export const pathOf = (pattern: string): Path => stepsOf(pattern).map(Number);
