@@ -1,6 +1,6 @@
 /** What differs between two approval policies, for people who decide on the change. */
 import type { Field } from '../content/kind.js';
-import { asciiJson } from '../core/untrusted.js';
+import { asciiJson, printable } from '../core/untrusted.js';
 import type { Policy } from '../crypto/access/policy.js';
 import type { ApprovalPolicy } from './policy.js';
 import { warningsOf } from './warnings.js';
@@ -24,16 +24,22 @@ export function newWarnings(
   return [...warningsOf(after, signers)].filter((warning) => !known.has(warning));
 }
 
-/** The parts of a file by their names. */
+/** The parts of a file by their names. No two have one name, so that none hides another. */
 function partsOf({ text }: ApprovalPolicy): ReadonlyMap<string, unknown> {
   const { version: _version, previous: _previous, ...sections } = JSON.parse(text) as Record<string, unknown>;
-  return new Map(
-    Object.entries(sections).flatMap(([section, content]): [string, unknown][] =>
-      typeof content === 'object' && content !== null
-        ? Object.entries(content).map(([name, part]) => [`${section}: ${nameOf(name, part)}`, part])
-        : [[section, content]],
-    ),
-  );
+  const parts = new Map<string, unknown>();
+  const counts = new Map<string, number>();
+  for (const [section, content] of Object.entries(sections)) {
+    if (typeof content !== 'object' || content === null) parts.set(section, content);
+    else
+      for (const [place, part] of Object.entries(content)) {
+        const name = printable(nameOf(place, part));
+        const count = (counts.get(`${section} ${name}`) ?? 0) + 1;
+        counts.set(`${section} ${name}`, count);
+        parts.set(`${section}${count === 1 ? '' : ` (${count})`}: ${name}`, part);
+      }
+  }
+  return parts;
 }
 
 /** A line for each member or item in which two values differ. `at` leads to them. */
@@ -41,25 +47,42 @@ function difference(was: unknown, is: unknown, at = ''): string[] {
   const [old, next] = [asciiJson(was ?? null), asciiJson(is ?? null)];
   if (old === next) return [];
   if (isObject(was) && isObject(is))
-    return Object.keys({ ...was, ...is }).flatMap((key) => difference(was[key], is[key], `${at}${key}: `));
+    return Object.keys({ ...was, ...is }).flatMap((key) =>
+      difference(memberOf(was, key), memberOf(is, key), `${at}${printable(key, Infinity)}: `),
+    );
   if (Array.isArray(was) && Array.isArray(is)) {
-    const [items, others] = [was.map(asciiJson), is.map(asciiJson)];
+    const [items, others] = [new Set(was.map(asciiJson)), new Set(is.map(asciiJson))];
     const lines = [
-      ...items.filter((item) => !others.includes(item)).map((item) => `- ${at}${item}`),
-      ...others.filter((item) => !items.includes(item)).map((item) => `+ ${at}${item}`),
+      ...[...items].filter((item) => !others.has(item)).map((item) => `- ${at}${item}`),
+      ...[...others].filter((item) => !items.has(item)).map((item) => `+ ${at}${item}`),
     ];
     // Else they differ in their order, or in how often something stands there.
     if (lines.length > 0) return lines;
   }
-  return [was === undefined ? [] : [`- ${at}${old}`], is === undefined ? [] : [`+ ${at}${next}`]].flat();
+  return [...wholeLines('-', was, at), ...wholeLines('+', is, at)];
+}
+
+/** A value that is removed or new. Each named address and each function of a contract has a line of its own. */
+function wholeLines(sign: string, value: unknown, at: string): string[] {
+  if (value === undefined) return [];
+  const line = (each: unknown, to = at): string => `${sign} ${to}${asciiJson(each)}`;
+  if (Array.isArray(value) && value.some(isObject)) return value.map((item) => line(item));
+  if (!isObject(value) || !Array.isArray(value.functions)) return [line(value)];
+  const { functions, ...contract } = value;
+  return [line(contract), ...functions.map((each) => line(each, `${at}functions: `))];
 }
 
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Items of lists have a name of their own, or are tokens. */
+const memberOf = (object: Readonly<Record<string, unknown>>, key: string): unknown =>
+  Object.hasOwn(object, key) ? object[key] : undefined;
+
+/** What people call a part. Two contracts may have one name, so their chain and address belong to it. */
 function nameOf(place: string, part: unknown): string {
-  const { name, chain, address } = (part ?? {}) as Readonly<Record<string, unknown>>;
-  if (typeof name === 'string') return name;
-  return typeof address === 'string' ? `${address} on chain ${chain}` : place;
+  const { name, chain, address, operation } = (part ?? {}) as Readonly<Record<string, unknown>>;
+  if (typeof address === 'string')
+    return `${typeof name === 'string' ? `${name}, ` : ''}${address} on chain ${chain}`;
+  if (typeof name !== 'string') return place;
+  return chain === undefined || operation !== undefined ? name : `${name}, chain ${chain}`;
 }

@@ -1,6 +1,6 @@
 /** A draft of the next approval policy: the one in force, or an example, with the people who have enrolled since. */
 import { OPERATION_NAMES, OPERATION_ROWS, type OperationName } from '../config/operations.js';
-import type { Token } from '../content/catalog.js';
+import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { asciiOnly } from '../core/untrusted.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
@@ -12,7 +12,10 @@ export interface NewPasskey {
 }
 
 /** The text of the first file. It has no people yet: they enrol at the consoles that it names. */
-export function firstDraft(consoles: ReadonlyMap<PartyName, string>, tokens: readonly Token[]): string {
+export function firstDraft(
+  consoles: ReadonlyMap<PartyName, string>,
+  { tokens = [], chains = [], contracts = [], wallets = [] }: Partial<Catalog>,
+): string {
   const [party = 'alice'] = consoles.keys();
   return textOf({
     version: 1,
@@ -23,6 +26,9 @@ export function firstDraft(consoles: ReadonlyMap<PartyName, string>, tokens: rea
     groups: {},
     lists: { payees: [] },
     tokens,
+    chains,
+    contracts,
+    wallets,
     rules: [
       ...draftRulesOf('sign'),
       {

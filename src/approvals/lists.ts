@@ -1,12 +1,92 @@
-/** The lists of an approval policy, and what approvers read beside their addresses. */
+/**
+ * The lists of an approval policy, and what approvers read beside their addresses. An item is a text, or an address with a name.
+ * A name stands in brackets among the words of this program, so it must not be able to pass for them.
+ */
+import { z } from 'zod';
+import { type Fault, rule, show } from '../config/json-file.js';
 import { plainAddress } from '../content/addresses.js';
+import { text, textField } from './fields.js';
 
-export function namesIn(lists: Readonly<Record<string, readonly string[]>>): ReadonlyMap<string, string> {
-  const names = new Map<string, string>();
+const MAX_NAME = 60;
+/** The beginning of an address, also of a shortened one, or a word as long as an address. */
+const LIKE_ADDRESS = /0x[0-9a-f]{2}|\b(bc|tb|bcrt)1[0-9a-z]{2}|[0-9a-z]{26}/i;
+/** What readers write beside an address. */
+const OWN_WORDS = /\b(in (any|the|a|no) list|(this|derived) key|not listed)\b|^change$|^warning\b/i;
+
+/** Whether each bracket is closed, and none is closed that the name has not opened. */
+const keepsBrackets = (name: string): boolean => !/[()]/.test(name.replace(/\([^()]*\)/g, ''));
+
+const itemName = textField(
+  (name) => name.length <= MAX_NAME && /^[!-~]+( [!-~]+)*$/.test(name),
+  'is not a name for approvers',
+  `use up to ${MAX_NAME} characters of ASCII, with single spaces between words`,
+)
+  .refine(
+    (name) => !LIKE_ADDRESS.test(name),
+    rule('looks like an address', 'write who owns the address, in words'),
+  )
+  .refine(
+    (name) => !OWN_WORDS.test(name),
+    rule('has words that this program writes beside addresses', 'choose other words'),
+  )
+  .refine(keepsBrackets, rule('has a bracket without its partner', 'use brackets in pairs, or none'));
+
+export const namedItemSchema = z.strictObject({
+  address: textField(
+    (address) => plainAddress(address) !== undefined,
+    'is no address',
+    'write the address in full; write other texts without a name',
+  ).describe('an address of Ethereum or Bitcoin'),
+  name: itemName.optional().describe('what approvers read beside the address'),
+});
+
+export type ListItem = string | z.output<typeof namedItemSchema>;
+
+/** One item. A union of the two schemas would not say which field is wrong. */
+export const listItem = z.unknown().transform((input, context): ListItem => {
+  const isObject = typeof input === 'object' && input !== null && !Array.isArray(input);
+  const { data, error } = (isObject ? namedItemSchema : text).safeParse(input, { reportInput: true });
+  for (const issue of error?.issues ?? []) context.issues.push(issue as z.core.$ZodRawIssue);
+  return data ?? z.NEVER;
+});
+
+type Lists = Readonly<Record<string, readonly ListItem[]>>;
+
+const textOf = (item: ListItem): string => (typeof item === 'string' ? item : item.address);
+
+/** The lists as rules see them: without names. */
+export const textsIn = (lists: Lists): ReadonlyMap<string, readonly string[]> =>
+  new Map(Object.entries(lists).map(([list, items]) => [list, items.map(textOf)]));
+
+/** The items that are addresses, each by `plainAddress` and with its place. */
+function* addressesIn(lists: Lists) {
   for (const [list, items] of Object.entries(lists))
-    for (const item of items) {
-      const address = plainAddress(item);
-      if (address !== undefined && !names.has(address)) names.set(address, `in the list ${list}`);
+    for (const [index, item] of items.entries()) {
+      const address = plainAddress(textOf(item));
+      const name = typeof item === 'string' ? undefined : item.name;
+      if (address !== undefined) yield { address, name, list, field: `lists.${list}[${index}]` };
     }
+}
+
+/** What approvers read beside each address: its name in any list, else the first list that has it. */
+export function namesIn(lists: Lists): ReadonlyMap<string, string> {
+  const names = new Map<string, string>();
+  for (const { address, name, list } of addressesIn(lists))
+    if (name !== undefined || !names.has(address)) names.set(address, name ?? `in the list ${list}`);
   return names;
+}
+
+/** Addresses with two names. */
+export function* listFaults(lists: Lists): Generator<Fault> {
+  const named = new Map<string, { readonly name: string; readonly field: string }>();
+  for (const { address, name, field } of addressesIn(lists)) {
+    if (name === undefined) continue;
+    const first = named.get(address) ?? { name, field };
+    named.set(address, first);
+    if (first.name !== name)
+      yield {
+        what: `${field}.name is ${show(name)}, and ${first.field} calls the same address ${show(first.name)}`,
+        hint: 'give each address one name',
+      };
+  }
 }

@@ -10,7 +10,7 @@ import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
 import { checksumFaults, faultsOf } from './checks.js';
 import { hoursSchema } from './fields.js';
-import { namesIn } from './lists.js';
+import { listFaults, namedItemSchema, namesIn, textsIn } from './lists.js';
 import {
   type ApprovalPolicy,
   approvalPolicySchema,
@@ -27,6 +27,7 @@ const words: FileWords = {
     const [field, , part, passkey] = path;
     if (field === undefined) return Object.keys(approvalPolicySchema.shape);
     if (field === 'people') return Object.keys((passkey === undefined ? personSchema : passkeySchema).shape);
+    if (field === 'lists') return Object.keys(namedItemSchema.shape);
     if (field === 'tests') return Object.keys((part === undefined ? testSchema : testRequestSchema).shape);
     return catalogFieldsAt(path) ?? Object.keys((part === undefined ? ruleSchema : hoursSchema).shape);
   },
@@ -61,12 +62,13 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
     consoles: new Map(Object.entries(file.consoles)),
     people: new Map(Object.entries(file.people)),
     groups: new Map(Object.entries(file.groups)),
-    lists: new Map(Object.entries(file.lists)),
+    lists: textsIn(file.lists),
     names: namesIn(file.lists),
     ...catalogOf(file),
     rules: file.rules,
     tests: file.tests,
   };
+  for (const fault of listFaults(file.lists)) throw faultyFile(shown, fault);
   for (const fault of faultsOf(policy)) throw faultyFile(shown, fault);
   return policy;
 }

@@ -31,6 +31,7 @@ import {
   textField,
   title,
 } from './fields.js';
+import { listItem } from './lists.js';
 
 export const APPROVALS_FILE = 'approvals.json';
 export const MAX_POLICY_BYTES = 128 * 1024;
@@ -131,9 +132,12 @@ export const approvalPolicySchema = z.strictObject({
     .default({})
     .describe('people by the name of their group, which rules call `@name`'),
   lists: z
-    .record(personName, z.array(text).max(5000))
+    .record(personName, z.array(listItem).max(5000))
     .default({})
-    .describe('addresses or other texts by the name of their list, which rules call `@name`'),
+    .describe(
+      'addresses or other texts by the name of their list, which rules call `@name`. An address can have a name for ' +
+        'approvers: `{"address": "0x…", "name": "Acme Ltd"}`',
+    ),
   ...catalogShape('; those of cluster.json do not count'),
   rules: z.array(ruleSchema).max(MAX_RULES).describe('permissions'),
   tests: z

@@ -59,3 +59,42 @@ test('of what is there before and after, only what differs is shown, also anothe
     ['people: ann\n+ asks: ["alice"]'],
   );
 });
+
+test('a change of the catalog or of a name is shown whole, also among entries of one name', () => {
+  const vault = (chain: number, ...functions: string[]) => ({
+    chain,
+    address: PAYEE,
+    name: 'Vault',
+    functions,
+  });
+  const [pause, sweep] = ['function pause()', 'function sweep(address to)'];
+  const lines = (before: object, after: object): string[] =>
+    changesOf(
+      policyWith((file) => Object.assign(file, before)),
+      policyWith((file) => Object.assign(file, after)),
+    ).map(({ name, value }) => `${name}\n${value}`);
+  const first = `contracts: Vault, ${PAYEE} on chain 1\n`;
+  assert.deepEqual(
+    lines({ contracts: [vault(1, pause), vault(10)] }, { contracts: [vault(1, pause, sweep), vault(10)] }),
+    [`${first}+ functions: "${sweep}"`],
+  );
+  assert.deepEqual(lines({ contracts: [vault(10)] }, { contracts: [vault(1, pause, sweep), vault(10)] }), [
+    `${first}+ {"chain":1,"address":"${PAYEE}","name":"Vault"}\n+ functions: "${pause}"\n+ functions: "${sweep}"`,
+  ]);
+  const chain = (coin: string) => ({ chains: [{ chain: 777001, name: 'Ours', coin }] });
+  assert.deepEqual(lines(chain('A'), chain('B')), ['chains: Ours, chain 777001\n- coin: "A"\n+ coin: "B"']);
+  const named = (name: string) => ({ lists: { payees: [{ address: PAYEE, name }] } });
+  assert.deepEqual(lines(named('Acme'), named('Bolt')), [
+    `lists: payees\n- {"address":"${PAYEE}","name":"Acme"}\n+ {"address":"${PAYEE}","name":"Bolt"}`,
+  ]);
+  const tests = (from: string) => ({
+    tests: [from, 'bob'].map((from) => ({
+      name: 'same',
+      request: { operation: 'sign', from },
+      expect: 'rejected',
+    })),
+  });
+  assert.deepEqual(lines(tests('alice'), tests('carol')), [
+    'tests: same\n- request: from: "alice"\n+ request: from: "carol"',
+  ]);
+});

@@ -12,12 +12,12 @@ test('the first draft is sound, also where all consoles are in one domain', () =
     ['alice', 'https://alice.mpc.example.com'],
     ['bob', 'https://bob.mpc.example.com:8443'],
   ]);
-  assert.equal(read(firstDraft(consoles, [])).rpId, 'mpc.example.com');
+  assert.equal(read(firstDraft(consoles, {})).rpId, 'mpc.example.com');
   assert.equal(
-    read(firstDraft(new Map([['alice', 'https://alice.example.com']]), [])).rpId,
+    read(firstDraft(new Map([['alice', 'https://alice.example.com']]), {})).rpId,
     'alice.example.com',
   );
-  assert.equal(read(firstDraft(new Map([['alice', 'http://localhost:9001']]), [])).rpId, 'localhost');
+  assert.equal(read(firstDraft(new Map([['alice', 'http://localhost:9001']]), {})).rpId, 'localhost');
 });
 
 test('the next draft has everybody who has enrolled, and names the file that it replaces', () => {
@@ -42,4 +42,19 @@ test('a draft is ASCII', () => {
   const text = JSON.stringify(file).replace('\u00fc', '\\u00fc');
   const policy = parseApprovalPolicy(text, 'approvals.json');
   assert.match(nextDraft(policy, []), /"Z\\u00fcrich"/);
+});
+
+test('the first draft takes over the catalog of the cluster', () => {
+  const { chains, contracts } = read(
+    JSON.stringify({
+      ...policyFile(),
+      chains: [{ chain: 777001, name: 'Ours', coin: 'OUR' }],
+      contracts: [
+        { chain: 777001, address: `0x${'12'.repeat(20)}`, name: 'Vault', functions: ['function pause()'] },
+      ],
+    }),
+  );
+  const draft = read(firstDraft(new Map([['alice', 'http://localhost:9001']]), { chains, contracts }));
+  assert.deepEqual([draft.chains, draft.contracts], [chains, contracts]);
+  assert.equal(draft.contracts.length, 1);
 });

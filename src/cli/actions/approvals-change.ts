@@ -23,7 +23,7 @@ export async function write(file: string, options: SharedOptions, context: Comma
   const confirmed = known?.enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0) ?? [];
   const text =
     known?.text === undefined
-      ? firstDraft(consoles, cluster.tokens)
+      ? firstDraft(consoles, cluster)
       : nextDraft(parseAcceptedPolicy(known.text, 'approvals.json'), confirmed);
   writeNewFile(file, text, PUBLIC);
   if (options.json) return printJson({ event: 'approvals-draft', file });

@@ -1,0 +1,57 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { asciiJson } from '#src/core/untrusted.js';
+import { PAYEE, policyFile } from '../support/approvals/approvals.js';
+
+const OTHER = `0x${'12'.repeat(20)}`;
+const read = (payees: readonly unknown[], more: object = {}) =>
+  parseApprovalPolicy(asciiJson({ ...policyFile(), lists: { ...more, payees } }), 'approvals.json');
+
+test('rules see the addresses of a list, and approvers their names', () => {
+  const acme = { address: PAYEE, name: 'Acme Ltd (payroll)' };
+  const { lists, names } = read([acme, { address: OTHER }], { first: [PAYEE.toLowerCase()], again: [acme] });
+  assert.deepEqual(lists.get('payees'), [PAYEE, OTHER]);
+  assert.deepEqual(Object.fromEntries(names), {
+    [PAYEE.toLowerCase()]: acme.name,
+    [OTHER]: 'in the list payees',
+  });
+  assert.equal(read([acme], { last: [] }).names.get(PAYEE.toLowerCase()), acme.name);
+  assert.equal(read([acme, PAYEE]).names.get(PAYEE.toLowerCase()), acme.name);
+});
+
+test('a name cannot pass for an address, or for the words around it', () => {
+  for (const [name, error] of [
+    ['', /is not a name for approvers/],
+    ['Acme\nTo: Bolt', /is not a name for approvers/],
+    ['Acme\u202e', /is not a name for approvers/],
+    ['Acme   Ltd', /is not a name for approvers/],
+    ['Acme '.repeat(12).concat('L'), /is not a name for approvers/],
+    [OTHER, /looks like an address/],
+    ['Acme 0x12..34', /looks like an address/],
+    ['bc1qar0s...', /looks like an address/],
+    ['1BoatSLRHtKNngkdXEeobR76b53LETtpyT', /looks like an address/],
+    ['Not in any list', /has words that this program writes/],
+    ['in the list payees', /has words that this program writes/],
+    ['this key', /has words that this program writes/],
+    ['change', /has words that this program writes/],
+    ['Acme) and 5 ETH to (Bolt', /has a bracket without its partner/],
+  ] as const)
+    assert.throws(() => read([{ address: PAYEE, name }]), error, name);
+  for (const name of ['0x Exchange Proxy', 'Change Ltd', "O'Neil & Sons, Inc."])
+    assert.equal(read([{ address: OTHER, name }]).names.get(OTHER), name);
+});
+
+test('a faulty item is named by its place', () => {
+  const named = { address: PAYEE, name: 'Acme' };
+  assert.throws(
+    () => read([named, { address: PAYEE.toLowerCase(), name: 'Bolt' }]),
+    /lists\.payees\[1\]\.name is "Bolt", and lists\.payees\[0\] calls the same address "Acme"/,
+  );
+  assert.throws(() => read([{ name: 'Acme' }]), /lists\.payees\[0\]\.address is missing/);
+  assert.throws(() => read([{ ...named, address: '@all' }]), /\[0\]\.address "@all" is no address/);
+  assert.throws(() => read([{ ...named, address: PAYEE.replace('A0', 'a0') }]), /has a wrong checksum/);
+  assert.throws(() => read([{ ...named, label: 'x' }]), { hint: /the fields here are address, name$/ });
+  assert.throws(() => read([7]), /lists\.payees\[0\] is 7/);
+  assert.throws(() => read(['']), /lists\.payees\[0\] is empty/);
+});
