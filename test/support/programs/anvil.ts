@@ -1,10 +1,8 @@
 /** A local Ethereum node: anvil, of Foundry. The node mines a block for each transaction. */
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { REPOSITORY } from '../processes/command.js';
-import { NPM_ENVIRONMENT } from './npm.js';
+import { foundryProgram } from './installed.js';
 
 export interface Anvil {
   /** Such as `http://127.0.0.1:40123`. */
@@ -18,27 +16,10 @@ export interface Anvil {
   stop(): Promise<void>;
 }
 
-const PROGRAMS = join(REPOSITORY, 'test/programs');
-
-/** The path of the native program, which the first caller installs. Those who only build the project need not fetch it. */
-function program(): string {
-  const system = `${process.platform}-${process.arch === 'x64' ? 'amd64' : process.arch}`;
-  const path = `node_modules/@foundry-rs/anvil-${system}/bin/anvil`;
-  // Test files run at the same time: one installs, and the others wait and find the stamp.
-  const install = `test -x ${path} -a node_modules/.stamp -nt package-lock.json ||
-    { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && touch node_modules/.stamp; }`;
-  execFileSync(process.execPath, [join(REPOSITORY, 'scripts/alone.js'), 'sh', '-c', install], {
-    cwd: PROGRAMS,
-    env: NPM_ENVIRONMENT,
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-  return join(PROGRAMS, path);
-}
-
 /** Starts a node on a free port of the loopback interface. */
 export async function startAnvil(chainId = 31337): Promise<Anvil> {
   const options = ['--host=127.0.0.1', '--port=0', `--chain-id=${chainId}`, '--accounts=1'];
-  const child = spawn(program(), options, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(foundryProgram('anvil'), options, { stdio: ['ignore', 'pipe', 'inherit'] });
   const kill = (): boolean => child.kill('SIGKILL');
   process.once('exit', kill);
   const ended = once(child, 'close').finally(() => process.off('exit', kill));

@@ -1,0 +1,35 @@
+/**
+ * Programs and contracts that only tests need. Each folder of test/programs has its own lock file, and is installed by the
+ * first test that asks for it. So those who only build the project fetch none of them.
+ */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { REPOSITORY } from '../processes/command.js';
+import { NPM_ENVIRONMENT } from './npm.js';
+
+/** `.` has Foundry and solc, `hardhat` has Hardhat 2 and 3, `contracts` has the contracts of Uniswap, Safe and others. */
+type Folder = '.' | 'contracts' | 'hardhat';
+
+const ready = new Set<Folder>();
+
+/** The path of a folder of test/programs, whose `node_modules` is what its lock file says. */
+export function installed(folder: Folder): string {
+  const cwd = join(REPOSITORY, 'test/programs', folder);
+  if (ready.has(folder)) return cwd;
+  // Test files run at the same time: one installs, and the others wait and find the stamp.
+  const install = `cmp -s package-lock.json node_modules/.stamp ||
+    { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/.stamp; }`;
+  execFileSync(process.execPath, [join(REPOSITORY, 'scripts/alone.js'), 'sh', '-c', install], {
+    cwd,
+    env: NPM_ENVIRONMENT,
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
+  ready.add(folder);
+  return cwd;
+}
+
+/** The path of a native program of Foundry. */
+export function foundryProgram(name: 'anvil' | 'cast' | 'forge'): string {
+  const system = `${process.platform}-${process.arch === 'x64' ? 'amd64' : process.arch}`;
+  return join(installed('.'), `node_modules/@foundry-rs/${name}-${system}/bin/${name}`);
+}
