@@ -27,6 +27,7 @@ const SLOW = [
   'doors/console/page',
   'faults/',
   'fuzz/',
+  'jobs/',
   'library/ethereum',
   'library/lasting',
   'scripts/install',
@@ -53,11 +54,15 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const built = join(root, 'dist', 'test');
 const wanted = process.argv.slice(2);
 
-/** Names of the files under `folder` that end with `ending`, relative to it. */
+/** Names of the files under `folder` that end with `ending`, relative to it. Installed packages are left out. */
 const list = (folder, ending) =>
-  readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith(ending))
-    .map((name) => name.slice(0, -ending.length))
+  readdirSync(folder, { withFileTypes: true })
+    .filter(({ name }) => name !== 'node_modules')
+    .flatMap((entry) => {
+      const { name } = entry;
+      if (entry.isDirectory()) return list(join(folder, name), ending).map((inner) => join(name, inner));
+      return name.endsWith(ending) ? [name.slice(0, -ending.length)] : [];
+    })
     .sort();
 
 // Sources decide what must run: a stale compiled file of a deleted test is not run, a missing one is an error.
