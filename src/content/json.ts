@@ -17,11 +17,16 @@ const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\]:]|[-\d][-+.\deE]*/g;
 export const isObject = (value: Json | undefined): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
+/** Whether all programs that are concerned read the same in the text of a number. */
+type NumberCheck = (token: string) => boolean;
+
+const isShortest: NumberCheck = (token) => token === String(Number(token));
+
 /** The object that `text` is. Throws `CONTENT`, which calls it `what`, unless it can be read in one way only. */
-export function readObject(text: string, what: string): JsonObject {
+export function readObject(text: string, what: string, isClear = isShortest): JsonObject {
   const value = parse(text, what);
   if (!isObject(value)) throw refusal(`${what} is not a JSON object`, 'write an object: {"name": value}');
-  checkTokens(text, what);
+  checkTokens(text, what, isClear);
   checkNames(text, what);
   return value;
 }
@@ -35,7 +40,7 @@ function parse(text: string, what: string): Json {
 }
 
 /** Goes through the tokens of `text`, which is valid JSON. */
-function checkTokens(text: string, what: string): void {
+function checkTokens(text: string, what: string, isClear: NumberCheck): void {
   let depth = 0;
   let last = '';
   for (const [token] of text.matchAll(TOKENS)) {
@@ -43,7 +48,7 @@ function checkTokens(text: string, what: string): void {
     else if (token === '}' || token === ']') depth -= 1;
     else if (token === ':') checkName(JSON.parse(last), what);
     else if (token.startsWith('"')) checkString(JSON.parse(token), what);
-    else if (token !== String(Number(token)))
+    else if (!isClear(token))
       throw refusal(
         `${what} has the number ${token.slice(0, 40)}, which programs read differently`,
         `write the number as ${Number.isSafeInteger(Number(token)) ? Number(token) : 'a string'}`,

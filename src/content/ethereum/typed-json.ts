@@ -1,0 +1,212 @@
+/**
+ * The JSON of typed data (EIP-712): its types, domain and message. Wallets and libraries forgive much here. What all of them
+ * read alike is taken, and what they read differently is refused.
+ */
+import type { MpcError } from '../../core/errors.js';
+import { isObject, type Json, type JsonObject, readObject } from '../json.js';
+import { excerpt, refusal, utf8 } from '../kind.js';
+
+export interface Member {
+  readonly name: string;
+  readonly type: string;
+}
+export type Types = ReadonlyMap<string, readonly Member[]>;
+
+export interface TypedData {
+  /** The types that are hashed: that of the domain, the primary type, and all that they hold. */
+  readonly types: Types;
+  readonly primaryType: string;
+  readonly domain: JsonObject;
+  readonly message: JsonObject;
+  /** The names of what stands beside these parts, and is not signed. */
+  readonly others: readonly string[];
+}
+
+export const DOMAIN_TYPE = 'EIP712Domain';
+
+/** The members that EIP-712 defines for a domain, in their order. */
+const DOMAIN: readonly Member[] = [
+  { name: 'name', type: 'string' },
+  { name: 'version', type: 'string' },
+  { name: 'chainId', type: 'uint256' },
+  { name: 'verifyingContract', type: 'address' },
+  { name: 'salt', type: 'bytes32' },
+];
+
+/** Nobody reads more, and types that hold one another take long to hash. */
+const MAX_BYTES = 128 * 1024;
+const MAX_TYPES = 100;
+/** Most characters in a type, or in a name such as `message.orders[0].price`. A list repeats both for each entry. */
+export const MAX_NAME = 256;
+
+export const tooLarge = (most: string): MpcError =>
+  refusal(`the typed data has more than ${most}`, 'sign less at a time');
+
+export const tooLong = (name: string): MpcError =>
+  refusal(`the name or type of ${excerpt(name)} has more than ${MAX_NAME} characters`, 'use shorter names');
+
+const PARTS_HINT = 'give an object with types, primaryType, domain and message (EIP-712)';
+
+export function parseTypedData(bytes: Uint8Array): TypedData {
+  if (bytes.length > MAX_BYTES) throw tooLarge(`${MAX_BYTES} bytes`);
+  const text = utf8(bytes);
+  if (text === undefined)
+    throw refusal('the typed data is not valid UTF-8', 'convert the typed data to UTF-8');
+  const { types, primaryType, domain = {}, message, ...others } = readObject(text, 'the typed data', isExact);
+  const given = { types: part('types', types), domain: part('domain', domain) };
+  const content = part('message', message);
+  if (Object.keys(given.types).length > MAX_TYPES) throw tooLarge(`${MAX_TYPES} types`);
+  const { [DOMAIN_TYPE]: declared, ...rest } = given.types;
+  const all = new Map(Object.entries(rest).map(([name, members]) => [name, membersOf(name, members)]));
+  const primary = primaryOf(primaryType, all, content);
+  all.set(DOMAIN_TYPE, domainTypeOf(declared, given.domain));
+  const used = [...typesIn(all, DOMAIN_TYPE), ...typesIn(all, primary)];
+  return {
+    types: new Map(used.map((name) => [name, all.get(name)!])),
+    primaryType: primary,
+    domain: given.domain,
+    message: content,
+    others: Object.keys(others),
+  };
+}
+
+function part(name: string, value: Json | undefined): JsonObject {
+  if (value === undefined) throw refusal(`the typed data lacks the field ${name}`, PARTS_HINT);
+  if (!isObject(value)) throw refusal(`the field ${name} of the typed data is not an object`, PARTS_HINT);
+  return value;
+}
+
+/** Whether a number of JSON is the same integer for programs that keep its digits and for those that round it to 53 bits. */
+function isExact(token: string): boolean {
+  const rounded = Number(token);
+  // No type takes a fraction, so a fraction stands only where nothing is signed.
+  if (!Number.isInteger(rounded)) return Number.isFinite(rounded);
+  const digits = (text: string): string => /[1-9](?:\d*[1-9])?/.exec(text)?.[0] ?? '';
+  return digits(token.replace(/[eE].*/, '').replace('.', '')) === digits(String(BigInt(rounded)));
+}
+
+/** The type of the message. Without `primaryType`, ethers takes the one type that no other holds. */
+function primaryOf(named: Json | undefined, types: Types, message: JsonObject): string {
+  const held = new Set([...types.values()].flatMap((members) => members.map(({ type }) => itemOf(type))));
+  const roots = [...types.keys()].filter((type) => !held.has(type));
+  const root = roots.length === 1 ? roots[0] : undefined;
+  const primary = named ?? root;
+  if (typeof primary !== 'string')
+    throw refusal('the typed data does not say which type its message has', 'name that type in primaryType');
+  if (primary === DOMAIN_TYPE)
+    throw refusal(
+      `the primaryType is ${DOMAIN_TYPE}: the typed data has a domain, but no message`,
+      'name the type of the message',
+    );
+  if (!types.has(primary))
+    throw refusal(`the primaryType ${excerpt(primary)} is none of the types`, 'name the type of the message');
+  if (
+    root !== undefined &&
+    root !== primary &&
+    types.get(root)!.every(({ name }) => Object.hasOwn(message, name))
+  )
+    throw refusal(
+      `the message fits the primaryType ${primary} and the type ${root}: libraries differ in which they sign`,
+      'remove the type that is not meant',
+    );
+  return primary;
+}
+
+/** The type of the domain. viem hashes the type that is declared, and ethers the one that follows from the values. */
+function domainTypeOf(declared: Json | undefined, domain: JsonObject): readonly Member[] {
+  const usual = DOMAIN.filter(({ name }) => (domain[name] ?? null) !== null);
+  if (declared === undefined) return usual;
+  const members = membersOf(DOMAIN_TYPE, declared);
+  const defined = members.filter(({ name }) => DOMAIN.some((member) => member.name === name));
+  if (listOf(defined) !== listOf(usual))
+    throw refusal(
+      `the type ${DOMAIN_TYPE} does not fit the domain, so libraries hash it differently: ${misfitOf(defined, usual)}`,
+      `give the domain the values that its contract hashes; for these values the type is ${DOMAIN_TYPE}(${listOf(usual)})`,
+    );
+  return members;
+}
+
+function misfitOf(declared: readonly Member[], usual: readonly Member[]): string {
+  for (const { name, type } of DOMAIN) {
+    const member = declared.find((each) => each.name === name);
+    const hasValue = usual.some((each) => each.name === name);
+    if (member === undefined && hasValue) return `the domain has ${name}, and the type does not`;
+    if (member !== undefined && !hasValue) return `the type has ${name}, and the domain does not`;
+    if (member !== undefined && member.type !== type) return `${name} is not of the type ${type}`;
+  }
+  return 'its members are not in the order of EIP-712';
+}
+
+/**
+ * No name has a comma or a bracket, and no type has a space. So {@link encodeType} gives different texts for different types.
+ * No member has a point in its name, so that none passes for the member of another structure.
+ */
+const TYPE_NAME = /^[\w$:]+$/;
+const MEMBER_NAME = /^[\w$]+(?:[ -][\w$]+)*$/;
+
+/** A type and the lengths of lists of it: `uint256[2][]`. */
+const TYPE = /^([\w$:]+)(?:\[(?:[1-9]\d*)?\])*$/;
+
+const itemOf = (type: string): string => TYPE.exec(type)?.[1] ?? '';
+
+/** Whether values of `type` are no structures. Not so `uint` and `int`: some hash them under these names, some do not. */
+function isElementary(type: string): boolean {
+  const [, bytes] = /^bytes([1-9]\d?)$/.exec(type) ?? [];
+  const [, bits] = /^u?int([1-9]\d{0,2})$/.exec(type) ?? [];
+  if (bytes !== undefined) return Number(bytes) <= 32;
+  if (bits !== undefined) return Number(bits) <= 256 && Number(bits) % 8 === 0;
+  return ['address', 'bool', 'string', 'bytes'].includes(type);
+}
+
+function membersOf(type: string, members: Json | undefined): readonly Member[] {
+  if (type.length > MAX_NAME) throw tooLong(type);
+  if (!TYPE_NAME.test(type))
+    throw refusal(`the type ${excerpt(type)} has no usual name`, 'use letters, digits, _, $ and :');
+  if (/^(?:address|bool|string|(?:u?int|bytes)\d*)$/.test(type))
+    throw refusal(`the structure ${type} has the name of an elementary type`, 'choose another name');
+  if (!Array.isArray(members))
+    throw refusal(`the type ${type} is not a list of members`, 'write [{"name": "to", "type": "address"}]');
+  const read = members.map((member: Json): Member => {
+    const { name, type: ofMember } = isObject(member) ? member : ({} as JsonObject);
+    if (typeof name !== 'string' || typeof ofMember !== 'string')
+      throw refusal(
+        `a member of the type ${type} is not a name and a type`,
+        'write {"name": "to", "type": "address"}',
+      );
+    if (name.length > MAX_NAME || ofMember.length > MAX_NAME) throw tooLong(name);
+    if (!MEMBER_NAME.test(name))
+      throw refusal(
+        `the member ${excerpt(name)} of the type ${type} has no usual name`,
+        'use letters, digits, _ and $, with single spaces or hyphens between words',
+      );
+    return { name, type: ofMember };
+  });
+  if (new Set(read.map(({ name }) => name.toLowerCase())).size !== read.length)
+    throw refusal(`the type ${type} has two members of one name`, 'name each member differently');
+  return read;
+}
+
+/** `type` and the types of all that it holds, each once. */
+function typesIn(types: Types, type: string): readonly string[] {
+  const found = new Set([type]);
+  for (const name of found)
+    for (const member of types.get(name) ?? []) {
+      const item = itemOf(member.type);
+      if (types.has(item)) found.add(item);
+      else if (!isElementary(item))
+        throw refusal(
+          `${excerpt(member.type)}, the type of ${name}.${member.name}, is not known`,
+          'define the type, or write an elementary type in full, such as uint256',
+        );
+    }
+  return [...found];
+}
+
+const listOf = (members: readonly Member[]): string =>
+  members.map(({ name, type }) => `${type} ${name}`).join(',');
+
+/** The whole type: the type itself, then those of all that it holds, sorted by name (EIP-712, "Definition of encodeType"). */
+export function encodeType(types: Types, type: string): string {
+  const [, ...others] = typesIn(types, type);
+  return [type, ...others.sort()].map((name) => `${name}(${listOf(types.get(name)!)})`).join('');
+}
