@@ -28,6 +28,7 @@ export const KIND_NAMES = Object.keys({
   ethereum: true,
   'ethereum-message': true,
   'ethereum-typed-data': true,
+  'ethereum-authorization': true,
   bitcoin: true,
   digest: true,
 } satisfies Record<KindName, true>) as readonly KindName[];

@@ -19,6 +19,7 @@ import { bytes } from './bytes.js';
 import { certificate } from './certificate.js';
 import { certificateRequest } from './certificate-request.js';
 import { digest } from './digest.js';
+import { ethereumAuthorization } from './ethereum/authorization.js';
 import { ethereumMessage } from './ethereum/message.js';
 import { ethereum } from './ethereum/transaction.js';
 import { ethereumTypedData } from './ethereum/typed-data.js';
@@ -41,6 +42,7 @@ export const KINDS = {
   ethereum,
   'ethereum-message': ethereumMessage,
   'ethereum-typed-data': ethereumTypedData,
+  'ethereum-authorization': ethereumAuthorization,
   bitcoin,
   digest,
 } satisfies Readonly<Record<string, Kind>>;

@@ -21,6 +21,7 @@ import {
   parseTransaction,
   serializeTransaction,
 } from 'viem';
+import { hashAuthorization } from 'viem/utils';
 import { issueAuthority, issueParty, issueRequest } from '#src/certificates/issue.js';
 import type { ClusterParty } from '#src/config/cluster.js';
 import { describe, KINDS, type KindName, readContent } from '#src/content/content.js';
@@ -223,6 +224,17 @@ test('Bitcoin transactions, beside bitcoinjs-lib', async () => {
       facts.to,
       others.map(({ address }) => address),
     );
+  });
+});
+
+test('authorizations', async () => {
+  const address = getAddress(`0x${'de'.repeat(20)}`);
+  const contracts = [{ chain: 1, address, name: 'Account', delegate: true, functions: [] }];
+  const honest = [hexToBytes(`0x05d70194${'de'.repeat(20)}07`)];
+  await fuzz('ethereum-authorization', { ...secp256k1, contracts }, honest, (_, { facts, digests }) => {
+    const nonce = BigInt(facts.arguments!.nonce![0]!) as unknown as number;
+    const hash = hashAuthorization({ chainId: facts.chain!, address: getAddress(facts.contract!), nonce });
+    assert.equal(`0x${toHex(digests[0]!.digest)}`, hash);
   });
 });
 

@@ -4,6 +4,8 @@ import type { Context, Facts, Field, InnerCall } from '../kind.js';
 
 export type Library = typeof import('micro-eth-signer');
 
+export const NO_ADDRESS = `0x${'0'.repeat(40)}`;
+
 export interface Call {
   /** Contract or receiver, with checksum. */
   readonly to: string;

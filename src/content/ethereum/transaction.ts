@@ -8,6 +8,7 @@ import { HEX } from '../forms.js';
 import { countOf, type Field, type Kind, one, publicKeyOf, refusal } from '../kind.js';
 import type { Library } from './action.js';
 import { chainName, chainText, coinAmount, coins } from './assets.js';
+import { AUTHORIZATION } from './authorization.js';
 import { readCall } from './call.js';
 
 export const ethereum: Kind = {
@@ -52,6 +53,7 @@ export const ethereum: Kind = {
 
 /** Whether `message` is one list of RLP, with or without a type before it (EIP-2718). */
 function isEnvelope(message: Uint8Array): boolean {
+  if (message[0] === AUTHORIZATION) return false;
   const list = message.subarray(message[0]! < 0x20 ? 1 : 0);
   const [first = 0] = list;
   if (first <= 0xf7) return first > 0xc0 && list.length === 1 + first - 0xc0;

@@ -1,0 +1,115 @@
+/** `ethereum-authorization`: the key's account runs the code of a listed contract from now on (EIP-7702). */
+import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, fromHex, toHex } from '../../core/bytes.js';
+import { HEX } from '../forms.js';
+import { type Json, readObject } from '../json.js';
+import { type Kind, one, publicKeyOf, refusal, type TextForm } from '../kind.js';
+import { chainName, chainText } from './assets.js';
+import { readDelegation } from './delegation.js';
+
+/** The first byte of what is signed. No transaction has this type. */
+export const AUTHORIZATION = 0x05;
+
+const MAX_JSON = 1000;
+/** EIP-2681. */
+const MAX_NONCE = 2n ** 64n - 2n;
+
+/** The object of viem and ethers: `{"chainId": 1, "address": "0x…", "nonce": 0}`. */
+const JSON_FORM: TextForm = {
+  name: 'JSON',
+  decode: (text) => {
+    if (text.length > MAX_JSON) return undefined;
+    try {
+      const { chainId, nonce, ...rest } = readObject(text, 'the authorization');
+      const address = rest.address ?? rest.contractAddress;
+      if (Object.keys(rest).length !== 1 || typeof address !== 'string' || !/^0x[\da-f]{40}$/i.test(address))
+        return undefined;
+      const [chain, count] = [chainId, nonce].map(integerOf);
+      return chain === undefined || count === undefined
+        ? undefined
+        : encoded([integer(chain), fromHex(address.slice(2).toLowerCase())!, integer(count)]);
+    } catch {
+      return undefined;
+    }
+  },
+};
+
+export const ethereumAuthorization: Kind = {
+  about: 'the delegation of an Ethereum account to a contract (EIP-7702)',
+  hash: 'Keccak-256',
+  curves: ['secp256k1'],
+  forms: { fits: (message) => itemsOf(message) !== undefined, texts: [HEX, JSON_FORM] },
+  signed: {
+    write: (message, { next }) => {
+      const { r, s, recovery } = next();
+      return `0x${toHex(list([...itemsOf(message)!, ...[BigInt(recovery), r, s].map(integer)]))}`;
+    },
+  },
+  read: async (message, context) => {
+    const [library, { keccak_256 }] = await Promise.all([
+      import('micro-eth-signer'),
+      import('@noble/hashes/sha3.js'),
+    ]);
+    const { chain, address, nonce } = partsOf(message);
+    const signer = library.addr.fromPublicKey(publicKeyOf(context));
+    const scene = { chain, signer, account: signer, context, library };
+    const delegate = library.addr.addChecksum(toHex(address));
+    const { what, fields, facts, grave } = readDelegation({ authority: signer, delegate, nonce }, scene);
+    return {
+      summary: `${what} on ${chainName(chain)}`,
+      fields: [...fields, { name: 'chain', value: chainText(chain) }],
+      facts: { chain, ...facts },
+      grave,
+      signer,
+      digests: one(keccak_256(message), context),
+    };
+  },
+};
+
+function partsOf(message: Uint8Array): { chain: number; address: Uint8Array; nonce: bigint } {
+  const [id, address, count] = itemsOf(message) ?? [];
+  if (id === undefined || count === undefined || address?.length !== 20 || id[0] === 0 || count[0] === 0)
+    throw refusal(
+      'the message is not an authorization of EIP-7702',
+      'give 0x05 and the RLP of chain id, address and nonce, as bytes or in hex; or JSON with just chainId, address and nonce',
+    );
+  const [chain, nonce] = [bytesToBigint(id), bytesToBigint(count)];
+  if (chain === 0n)
+    throw refusal('the authorization has the chain id 0, so it holds on every chain', 'name one chain');
+  if (chain > Number.MAX_SAFE_INTEGER || nonce > MAX_NONCE)
+    throw refusal('the chain id or the nonce of the authorization is too large', 'correct the number');
+  return { chain: Number(chain), address, nonce };
+}
+
+/** The three items of `message`, if it is 0x05 and the one encoding of a list of three short strings. */
+function itemsOf(message: Uint8Array): readonly Uint8Array[] | undefined {
+  const items: Uint8Array[] = [];
+  let at = message[1] === 0xf8 ? 3 : 2;
+  while (items.length < 3) {
+    const first = message[at];
+    if (first === undefined || first > 0x80 + 32) return undefined;
+    const [start, end] = first < 0x80 ? [at, at + 1] : [at + 1, at + 1 + first - 0x80];
+    items.push(message.subarray(start, end));
+    at = end;
+  }
+  return equalBytes(encoded(items), message) ? items : undefined;
+}
+
+const encoded = (items: readonly Uint8Array[]): Uint8Array =>
+  concatBytes(Uint8Array.of(AUTHORIZATION), list(items));
+
+/** The RLP of at most six strings of at most 32 bytes. Forms cannot wait for the library to load. */
+function list(items: readonly Uint8Array[]): Uint8Array {
+  const body = items.flatMap((item) =>
+    item.length === 1 && item[0]! < 0x80 ? [...item] : [0x80 + item.length, ...item],
+  );
+  return Uint8Array.from(body.length < 56 ? [0xc0 + body.length, ...body] : [0xf8, body.length, ...body]);
+}
+
+const integer = (value: bigint): Uint8Array => (value === 0n ? new Uint8Array() : bigintToBytes(value));
+
+function integerOf(value: Json | undefined): bigint | undefined {
+  const text = typeof value === 'number' && Number.isSafeInteger(value) ? String(value) : value;
+  return typeof text === 'string' && /^(?:\d{1,20}|0x[\da-fA-F]{1,16})$/.test(text)
+    ? BigInt(text)
+    : undefined;
+}
