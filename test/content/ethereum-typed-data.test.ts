@@ -1,16 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
-import { type Hex, hashTypedData, type TypedDataDefinition } from 'viem';
-import { describe, readContent } from '#src/content/content.js';
-import type { Reading } from '#src/content/kind.js';
-import { toHex } from '#src/core/bytes.js';
+import { describe, plainMessage, readContent } from '#src/content/content.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
+import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
 
 const context = { key: keyOn('secp256k1') };
-const json = (data: unknown): Uint8Array =>
-  utf8(JSON.stringify(data, (_, value) => (typeof value === 'bigint' ? String(value) : value)));
-const digestOf = ({ digests }: Reading): Hex => `0x${toHex(digests[0]!.digest)}`;
 
 /** The example of EIP-712. */
 const mail = {
@@ -84,96 +78,6 @@ test('the example of EIP-712', async () => {
   assert.deepEqual(short, reading);
 });
 
-test('a permission to take a listed token is read in its units', async () => {
-  const USDC = '0xA0b86991c6218b36c1d19D4a2e9Eb0cE3606eB48';
-  const members = {
-    owner: 'address',
-    spender: 'address',
-    value: 'uint256',
-    nonce: 'uint256',
-    deadline: 'uint256',
-  };
-  const bob = '0x3535353535353535353535353535353535353535';
-  const permit = {
-    types: { Permit: Object.entries(members).map(([name, type]) => ({ name, type })) },
-    primaryType: 'Permit',
-    domain: { name: 'USD Coin', version: '2', chainId: 1, verifyingContract: USDC.toLowerCase() },
-    message: { owner: bob, spender: bob, value: '2500000', nonce: 0, deadline: 1_800_000_000 },
-  };
-  const tokens = [{ chain: 1, address: USDC, symbol: 'USDC', decimals: 6 }];
-  const reading = await readContent('ethereum-typed-data', json(permit), { ...context, tokens });
-  assert.equal(reading.summary, `a permission for ${bob} to take 2.5 USDC on Ethereum`);
-  assert.deepEqual(reading.facts, {
-    ...{ chain: 1, contract: USDC, type: 'Permit', arguments: reading.facts.arguments },
-    ...{ asset: 'USDC', function: 'permit', to: [bob], amount: '2.5' },
-  });
-  const elsewhere = { ...permit, domain: { ...permit.domain, chainId: 10 } };
-  const unknown = await readContent('ethereum-typed-data', json(elsewhere), { ...context, tokens });
-  assert.deepEqual(unknown.facts, {
-    chain: 10,
-    contract: USDC,
-    type: 'Permit',
-    arguments: reading.facts.arguments,
-  });
-});
-
-/** An elementary type with values that it can have. */
-const elementary: fc.Arbitrary<readonly [type: string, value: fc.Arbitrary<unknown>]> = fc.oneof(
-  fc.constant(['string', fc.string({ unit: 'grapheme' }).filter((text) => !text.includes('\0'))] as const),
-  fc.constant(['bool', fc.boolean()] as const),
-  fc.constant(['address', hex(20)] as const),
-  fc.constant(['bytes', fc.integer({ min: 0, max: 70 }).chain(hex)] as const),
-  fc.integer({ min: 1, max: 32 }).map((size) => [`bytes${size}`, hex(size)] as const),
-  fc.integer({ min: 1, max: 32 }).map((size) => {
-    const max = 2n ** BigInt(8 * size);
-    return [`uint${8 * size}`, fc.bigInt({ min: 0n, max: max - 1n })] as const;
-  }),
-  fc.integer({ min: 1, max: 32 }).map((size) => {
-    const half = 2n ** BigInt(8 * size - 1);
-    return [`int${8 * size}`, fc.bigInt({ min: -half, max: half - 1n })] as const;
-  }),
-);
-function hex(size: number): fc.Arbitrary<Hex> {
-  return fc.uint8Array({ minLength: size, maxLength: size }).map((bytes) => `0x${toHex(bytes)}` as const);
-}
-
-/** The same, and lists of it, of any or a fixed length. */
-const listed = elementary.chain(([type, value]) =>
-  fc.constantFrom<readonly [string, fc.Arbitrary<unknown>]>(
-    [type, value],
-    [`${type}[]`, fc.array(value, { maxLength: 3 })],
-    [`${type}[2]`, fc.array(value, { minLength: 2, maxLength: 2 })],
-    [`${type}[][1]`, fc.tuple(fc.array(value, { maxLength: 2 }))],
-  ),
-);
-
-/** A type of three such members, and values of it. */
-const structure = fc.tuple(listed, listed, listed).chain((types) =>
-  fc.record({
-    members: fc.constant(types.map(([type], i) => ({ name: `m${i}`, type }))),
-    value: fc.record({ m0: types[0][1], m1: types[1][1], m2: types[2][1] }),
-  }),
-);
-
-test('digests are those of viem, whatever the types', async () => {
-  await fc.assert(
-    fc.asyncProperty(structure, structure, async (inner, outer) => {
-      const data = {
-        types: {
-          Outer: [...outer.members, { name: 'one', type: 'Inner' }, { name: 'many', type: 'Inner[]' }],
-          Inner: inner.members,
-        },
-        primaryType: 'Outer',
-        domain: { name: 'test', salt: `0x${'ab'.repeat(32)}` },
-        message: { ...outer.value, one: inner.value, many: [inner.value, inner.value] },
-      };
-      const reading = await readContent('ethereum-typed-data', json(data), context);
-      assert.equal(digestOf(reading), hashTypedData(data as unknown as TypedDataDefinition));
-    }),
-    { numRuns: 100 },
-  );
-});
-
 /** The mail with something else in one place of it. */
 const changed = (change: (copy: typeof mail & Record<string, unknown>) => void): Uint8Array => {
   const copy = structuredClone(mail) as typeof mail & Record<string, unknown>;
@@ -181,7 +85,7 @@ const changed = (change: (copy: typeof mail & Record<string, unknown>) => void):
   return json(copy);
 };
 
-test('what is not signed, hidden or hashed differently by others is refused', async () => {
+test('what is hidden or hashed differently by others is refused', async () => {
   const cases: readonly (readonly [message: Uint8Array, why: RegExp])[] = [
     // Members without values, which some hash as zero.
     [changed(({ message }) => Reflect.deleteProperty(message, 'to')), /message\.to has no value/],
@@ -201,8 +105,42 @@ test('what is not signed, hidden or hashed differently by others is refused', as
     [changed(({ types }) => types.Person.push({ name: 'x.y', type: 'string' })), /no usual name/],
     [changed(({ types }) => types.Person.push({ name: 'x,address y', type: 'string' })), /no usual name/],
     [changed(({ types }) => Object.assign(types, { address: types.Person })), /name of an elementary type/],
-    [changed(({ types }) => types.EIP712Domain.pop()), /EIP712Domain does not fit/],
-    [changed(({ types }) => types.EIP712Domain.reverse()), /EIP712Domain does not fit/],
+    [
+      changed(({ types }) => types.EIP712Domain.pop()),
+      /does not fit.*the domain has verifyingContract, and the type does not/,
+    ],
+    [changed(({ types }) => types.EIP712Domain.reverse()), /does not fit.*not in the order/],
+    [
+      changed(({ domain }) => Object.assign(domain, { version: null })),
+      /the type has version, and the domain does not/,
+    ],
+    [
+      changed(({ types }) => Object.assign(types.EIP712Domain[2]!, { type: 'string' })),
+      /chainId is not of the type uint256/,
+    ],
+    [changed((data) => Object.assign(data, { domain: null })), /domain of the typed data is not an object/],
+    [changed((data) => Reflect.deleteProperty(data, 'message')), /lacks the field message/],
+    [
+      changed(({ domain }) => Object.assign(domain, { version: 1 })),
+      /version is not a value of the type string: it is the number 1/,
+    ],
+    [
+      changed((data) => Object.assign(data, { primaryType: undefined, types: { ...data.types, Other: [] } })),
+      /does not say which type/,
+    ],
+    [
+      changed((data) =>
+        Object.assign(data, { primaryType: 'Person', message: { ...data.message, ...data.message.to } }),
+      ),
+      /fits the primaryType Person and the type Mail/,
+    ],
+    // Names that would give the whole type of another.
+    [
+      changed(({ types }) => Object.assign(types, { 'A(bool b)C': [] })),
+      /type "A\(bool b\)C" has no usual name/,
+    ],
+    [changed(({ types }) => types.Person.push({ name: 'x)Other(bool y', type: 'string' })), /no usual name/],
+    [changed(({ types }) => types.Person.push({ name: 'y', type: 'bool x,bool' })), /is not known/],
     [changed((data) => Object.assign(data, { primaryType: 'EIP712Domain' })), /but no message/],
     [changed((data) => Object.assign(data, { primaryType: 'toString' })), /is none of the types/],
     [changed(({ domain }) => Object.assign(domain, { chainId: '0x' })), /domain\.chainId is not a value/],
@@ -212,7 +150,7 @@ test('what is not signed, hidden or hashed differently by others is refused', as
       changed(({ message }) =>
         Object.assign(message.to, { wallet: '0xBbBBBBBbbBBBbbbBbbBbbbbBBbBbbbbBbBbbBBbB' }),
       ),
-      /wallet is not a value/,
+      /wallet has the address 0xBbBB\w+, whose checksum \(EIP-55\) is wrong/,
     ],
     [utf8(JSON.stringify(mail).replace('"contents":', '"contents":"x","contents":')), /"contents" twice/],
     [utf8('[]'), /not a JSON object/],
@@ -247,4 +185,117 @@ test('names and types are short: a list repeats them for each entry', async () =
   await readContent('ethereum-typed-data', list('a'.repeat(248)), context);
   for (const message of [list('a'.repeat(249)), list('a', `uint8${'[]'.repeat(126)}`)])
     await refused('ethereum-typed-data', message, context, /more than 256 characters/);
+});
+
+/** Typed data with one value, which stands in the JSON as `literal`. */
+const withValue = (type: string, literal: string): Uint8Array =>
+  utf8(
+    `{"types":{"One":[{"name":"x","type":"${type}"}]},"primaryType":"One","domain":{},"message":{"x":${literal}}}`,
+  );
+
+test('a value is read in each spelling that has one meaning', async () => {
+  const { wallet } = mail.message.from;
+  const spellings = [
+    ['uint8', '255', ['"0xff"', '"0x00FF"', '"0XfF"', '"0255"', '255', '255.0', '2.55e2']],
+    ['uint8', '0', ['"0x0"', '"0x00"', '0', '-0']],
+    ['int8', '-128', ['-128', '"-128"']],
+    ['uint256', '1000000000000000000000', ['1000000000000000000000', '1e21', '1e+21']],
+    ['uint256', String(2n ** 60n), [String(2n ** 60n)]],
+    ['bool', 'true', ['true', '1']],
+    ['bool', 'false', ['false', '0']],
+    ['bytes', '0x', ['"0x"', '""']],
+    ['bytes2', '0xabcd', ['"0xABcd"']],
+    ['address', wallet, [`"${wallet.toLowerCase()}"`, `"0x${wallet.slice(2).toUpperCase()}"`]],
+  ] as const;
+  for (const [type, text, literals] of spellings)
+    for (const literal of literals) {
+      const reading = await readContent('ethereum-typed-data', withValue(type, literal), context);
+      assert.deepEqual(reading.facts.arguments, { x: [text] }, literal);
+      assert.deepEqual(digestsOfLibraries(withValue(type, literal)), [digestOf(reading)], literal);
+    }
+});
+
+test('a value with two meanings is refused', async () => {
+  // JavaScript rounds these numbers, and Go and Python do not. The first is how JavaScript writes 2^60.
+  for (const literal of ['1152921504606847000', '9007199254740993', '1e23', '1.0000000000000000001', '1e999'])
+    await refused(
+      'ethereum-typed-data',
+      withValue('uint256', literal),
+      context,
+      /which programs read differently/,
+    );
+  const values = {
+    uint8: ['256', '-1', '1.5', '""', '"1e2"', '"ff"', 'true', '[1]'],
+    int8: ['"0xff"'],
+    bool: ['"false"', '"true"', '2'],
+    bytes: ['"0x123"', '"1234"', '"text"', '1'],
+    bytes2: ['"0x12"', '"0x123456"', '""'],
+    address: [`"${'1'.repeat(40)}"`, '"0x0"'],
+  };
+  for (const [type, literals] of Object.entries(values))
+    for (const literal of literals)
+      await refused('ethereum-typed-data', withValue(type, literal), context, /message\.x is not a value/);
+});
+
+test('types and domains are read as applications write them', async () => {
+  const one = (type: string, members: string, message: object) => ({
+    types: { [type]: membersOf(members) },
+    primaryType: type,
+    domain: mail.domain,
+    message,
+  });
+  const { EIP712Domain, ...types } = mail.types;
+  const samples = [
+    one('HyperliquidTransaction:UsdSend', 'string amount', { amount: '1' }),
+    one('vote', 'uint32 choice', { choice: 1 }),
+    one('Empty', '', {}),
+    one('Words', 'string Market name,bool toString', { 'Market name': 'x', toString: true }),
+    { ...mail, types: { ...mail.types, Unused: membersOf('bool x') } },
+    { ...mail, primaryType: undefined },
+    { ...mail, types, domain: {} },
+    { ...mail, types, domain: undefined },
+    { ...mail, types: { ...types, EIP712Domain: [] }, domain: {} },
+    { ...mail, domain: { ...mail.domain, salt: null } },
+    { ...mail, types, domain: { salt: null, chainId: '0x01', name: '' } },
+    {
+      ...mail,
+      types: { ...types, EIP712Domain: [...EIP712Domain, ...membersOf('string site')] },
+      domain: { ...mail.domain, site: 'x' },
+    },
+  ].map(json);
+  for (const sample of samples) {
+    const reading = await readContent('ethereum-typed-data', sample, context);
+    assert.deepEqual(digestsOfLibraries(sample), [digestOf(reading)], Buffer.from(sample).toString());
+  }
+  assert.deepEqual(plainMessage('ethereum-typed-data', json(JSON.stringify(mail))), json(mail));
+});
+
+test('what is not signed is only named, and is no fact', async () => {
+  const plain = await readContent('ethereum-typed-data', json(mail), context);
+  const more = changed((data) => {
+    Object.assign(data.message, { amount: '5' });
+    Object.assign(data.message.to, { 'n\u00f6te\n': 'x' });
+    Object.assign(data.domain, { url: 'x' });
+    Object.assign(data, { metadata: 0.5 });
+  });
+  const value = '"domain.url", "message.to.n\\u{f6}te\\u{a}", "message.amount", "metadata"';
+  assert.deepEqual(await readContent('ethereum-typed-data', more, context), {
+    ...plain,
+    fields: [...plain.fields, { name: 'not signed', value }],
+  });
+  const many = changed(({ message }) => Object.assign(message, Array(500).fill(0)));
+  const { fields } = await readContent('ethereum-typed-data', many, context);
+  assert.match(fields.at(-1)!.value, /"message\.9" and 490 more$/);
+});
+
+test('one name among the arguments has all values of a list', async () => {
+  const { from, to } = mail.message;
+  const types = { Mail: membersOf('Person[] to,uint8[][] marks,bool[] none'), Person: mail.types.Person };
+  const message = { to: [from, to], marks: [[1], ['0x02', 3]], none: [] };
+  const { facts } = await readContent('ethereum-typed-data', json({ ...mail, types, message }), context);
+  assert.deepEqual(facts.arguments, {
+    'to.name': ['Cow', 'Bob'],
+    'to.wallet': [from.wallet, to.wallet],
+    marks: ['1', '2', '3'],
+  });
 });

@@ -1,8 +1,9 @@
 /** `ethereum-message`: a text for people, signed as wallets do it on `personal_sign` (EIP-191, version 0x45). */
 import { concatBytes, toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
-import { excerpt, type Kind, one, refusal, type SignedForm } from '../kind.js';
+import { excerpt, type Kind, one, publicKeyOf, refusal, type SignedForm } from '../kind.js';
 import { readText } from '../text.js';
+import { readLogin } from './login.js';
 
 /** What wallets return: r, s and v in hex. */
 export const walletSignature: SignedForm = { write: (_message, { next }) => `0x${toHex(next().ethereum)}` };
@@ -21,13 +22,20 @@ export const ethereumMessage: Kind = {
         'the message has 32 bytes: a Safe or another smart account could take it for the hash of an order',
         'sign a longer or shorter text; sign orders as kind ethereum-typed-data',
       );
-    const { keccak_256 } = await import('@noble/hashes/sha3.js');
+    const [{ addr }, { keccak_256 }] = await Promise.all([
+      import('micro-eth-signer'),
+      import('@noble/hashes/sha3.js'),
+    ]);
     const text = readText(message);
     const prefix = new TextEncoder().encode(`\x19Ethereum Signed Message:\n${message.length}`);
+    const signer = addr.fromPublicKey(publicKeyOf(context));
+    const login = readLogin(text, signer);
     return {
-      summary: `the message ${excerpt(text)} with its Ethereum account`,
-      fields: [{ name: 'message', value: visible(text) }],
-      facts: {},
+      summary: login?.summary ?? `the message ${excerpt(text)} with its Ethereum account`,
+      fields: [...(login?.fields ?? []), { name: 'message', value: visible(text) }],
+      facts: login?.facts ?? {},
+      basicFacts: login?.basicFacts,
+      signer,
       digests: one(keccak_256(concatBytes(prefix, message)), context),
     };
   },

@@ -1,23 +1,139 @@
-/** Typed data that a token's own contract accepts. */
+/** Typed data that a token's own contract accepts: permissions (EIP-2612, and the older form of DAI) and payments (EIP-3009). */
 import { decimal } from '../amount.js';
+import type { Token } from '../catalog.js';
 import { tokenAt, tokens } from './assets.js';
-import type { KnownType } from './typed-meaning.js';
+import {
+  addressInLine,
+  addressShown,
+  dateOf,
+  deadlineField,
+  type KnownType,
+  type Meaning,
+  type TypedScene,
+  warned,
+} from './typed-meaning.js';
+
+/** A type that means something at a listed token. Any other contract may do anything with it. */
+function ofToken<M>(type: string, read: (message: M, token: Token, scene: TypedScene) => Meaning): KnownType {
+  return {
+    type,
+    read: (message, scene) => {
+      const { chain = 0, contract = '', context } = scene;
+      const token = tokenAt(context.tokens, chain, contract);
+      return token === undefined
+        ? warned(
+            'tokens accept this type as a permission or a payment, and the domain names no listed token',
+            scene,
+          )
+        : read(message as M, token, scene);
+    },
+  };
+}
+
+/** The owner of the tokens, if that is not the key: a smart account can accept the key's signature (ERC-1271). */
+function payerOf(owner: string, scene: TypedScene) {
+  const account = owner === scene.signer ? undefined : owner;
+  return {
+    account,
+    outOf: account === undefined ? '' : ` out of ${addressInLine(account, scene)}`,
+    fields: account === undefined ? [] : [{ name: 'out of', value: addressShown(account, scene) }],
+  };
+}
+
+interface Permit {
+  readonly owner: string;
+  readonly spender: string;
+  readonly value: bigint;
+  readonly deadline: bigint;
+}
+
+function permit({ owner, spender, value, deadline }: Permit, token: Token, scene: TypedScene): Meaning {
+  const { account, outOf, fields } = payerOf(owner, scene);
+  const sum = tokens(token, value);
+  const amount = decimal(value, token.decimals);
+  return {
+    summary: `a permission for ${addressInLine(spender, scene)} to take ${sum}${outOf} on ${scene.where}`,
+    fields: [
+      ...fields,
+      { name: 'who may take', value: addressShown(spender, scene) },
+      { name: 'amount', value: sum },
+      deadlineField(deadline),
+    ],
+    facts: { asset: token.symbol, function: 'permit', to: [spender], amount, account },
+  };
+}
+
+interface DaiPermit {
+  readonly holder: string;
+  readonly spender: string;
+  readonly expiry: bigint;
+  readonly allowed: boolean;
+}
+
+const MAX_UINT256 = 2n ** 256n - 1n;
+
+interface Payment {
+  readonly from: string;
+  readonly to: string;
+  readonly value: bigint;
+  readonly validAfter: bigint;
+  readonly validBefore: bigint;
+}
+
+const PAYMENT =
+  '(address from,address to,uint256 value,uint256 validAfter,uint256 validBefore,bytes32 nonce)';
+
+function payment(
+  { from, to, value, validAfter, validBefore }: Payment,
+  token: Token,
+  scene: TypedScene,
+): Meaning {
+  const { account, outOf, fields } = payerOf(from, scene);
+  const sum = tokens(token, value);
+  const amount = decimal(value, token.decimals);
+  return {
+    summary: `a payment of ${sum} to ${addressInLine(to, scene)}${outOf} on ${scene.where}`,
+    fields: [
+      ...fields,
+      { name: 'to', value: addressShown(to, scene) },
+      { name: 'amount', value: sum },
+      ...(validAfter === 0n ? [] : [{ name: 'usable after', value: dateOf(validAfter) ?? 'never' }]),
+      deadlineField(validBefore),
+    ],
+    facts: { asset: token.symbol, function: 'transfer', to: [to], amount, account },
+  };
+}
 
 export const TOKEN_TYPES: readonly KnownType[] = [
-  {
-    type: 'Permit(address owner,address spender,uint256 value,uint256 nonce,uint256 deadline)',
-    read: (message, { chain = 0, contract = '', where, context }) => {
-      const token = tokenAt(context.tokens, chain, contract);
-      if (token === undefined) return undefined;
-      const { spender, value } = message as { spender: string; value: bigint };
-      const amount = decimal(value, token.decimals);
-      const facts = { asset: token.symbol, function: 'permit', to: [spender], amount };
+  ofToken<Permit>(
+    'Permit(address owner,address spender,uint256 value,uint256 nonce,uint256 deadline)',
+    (message, token, scene) => {
+      const meaning = permit(message, token, scene);
+      const { account: _, ...basicFacts } = meaning.facts;
+      return { ...meaning, basicFacts };
+    },
+  ),
+  // DAI permits all or nothing, and takes the expiry 0 for none.
+  ofToken<DaiPermit>(
+    'Permit(address holder,address spender,uint256 nonce,uint256 expiry,bool allowed)',
+    ({ holder, spender, expiry, allowed }, token, scene) =>
+      permit(
+        { owner: holder, spender, value: allowed ? MAX_UINT256 : 0n, deadline: expiry || MAX_UINT256 },
+        token,
+        scene,
+      ),
+  ),
+  ofToken(`TransferWithAuthorization${PAYMENT}`, payment),
+  ofToken(`ReceiveWithAuthorization${PAYMENT}`, payment),
+  ofToken<{ readonly authorizer: string }>(
+    'CancelAuthorization(address authorizer,bytes32 nonce)',
+    ({ authorizer }, token, scene) => {
+      const { account, outOf, fields } = payerOf(authorizer, scene);
       return {
-        summary: `a permission for ${spender} to take ${tokens(token, value)} on ${where}`,
-        fields: [{ name: 'amount', value: tokens(token, value) }],
-        facts,
-        basicFacts: facts,
+        summary: `the cancellation of a signed payment of ${token.symbol}${outOf} on ${scene.where}`,
+        fields,
+        facts: { asset: token.symbol, function: 'cancelAuthorization', account },
       };
     },
-  },
+  ),
 ];

@@ -14,17 +14,17 @@ import {
   publicKeyOf,
   type TextForm,
 } from '../kind.js';
-import { withName } from '../names.js';
 import type { Library } from './action.js';
 import { chainName } from './assets.js';
 import { walletSignature } from './message.js';
+import { PERMIT2_TYPES } from './permit2.js';
 import { TOKEN_TYPES } from './permits.js';
 import { encodeType, parseTypedData } from './typed-json.js';
-import type { KnownType, TypedScene } from './typed-meaning.js';
-import { hashTypedData, type Leaf, type Struct } from './typed-values.js';
+import { addressShown, contractName, type KnownType, type TypedScene } from './typed-meaning.js';
+import { type Hashed, hashTypedData, type Leaf } from './typed-values.js';
 
 /** A type is known by its whole text, never by its name: anybody can call a type `Permit`. */
-const KNOWN_TYPES: readonly KnownType[] = [...TOKEN_TYPES];
+const KNOWN_TYPES: readonly KnownType[] = [...TOKEN_TYPES, ...PERMIT2_TYPES];
 
 /** The JSON inside a string of JSON, as it stands among the parameters of `eth_signTypedData_v4`. */
 const JSON_STRING: TextForm = {
@@ -52,15 +52,15 @@ export const ethereumTypedData: Kind = {
       import('@noble/hashes/sha3.js'),
     ]);
     const data = parseTypedData(bytes);
-    const { digest, domain, message, leaves, unsigned } = hashTypedData(data, {
+    const hashed = hashTypedData(data, {
       keccak,
       withChecksum: library.addr.addChecksum,
     });
+    const { digest, message, leaves, unsigned } = hashed;
     const type = data.primaryType;
-    const scene = sceneOf(type, domain, context, library);
-    const { chain, contract, signer } = scene;
+    const scene = sceneOf(type, hashed, context, library);
+    const { chain, signer, facts: plain } = scene;
     const meaning = await knownType(encodeType(data.types, type))?.read(message, scene);
-    const plain = { chain, contract, type, arguments: argumentsOf(leaves) };
     return {
       summary: meaning?.summary ?? scene.plainSummary,
       fields: [
@@ -87,7 +87,7 @@ function looksTyped(message: Uint8Array): boolean {
 const knownType = (whole: string): KnownType | undefined =>
   KNOWN_TYPES.find(({ type }) => (typeof type === 'string' ? type === whole : type.test(whole)));
 
-function sceneOf(type: string, domain: Struct, context: Context, library: Library): TypedScene {
+function sceneOf(type: string, { domain, leaves }: Hashed, context: Context, library: Library): TypedScene {
   // The parser has checked that these members have the types of EIP-712.
   const {
     name,
@@ -97,16 +97,21 @@ function sceneOf(type: string, domain: Struct, context: Context, library: Librar
   const chain = Number.isSafeInteger(Number(chainId)) ? Number(chainId) : undefined;
   const where =
     chainId === undefined ? 'any chain' : chain === undefined ? `chain ${chainId}` : chainName(chain);
-  const whose = name === undefined ? '' : ` for ${excerpt(name)}`;
-  const at = contract === undefined ? '' : ` ${name === undefined ? 'for' : 'at'} ${contract}`;
+  // The name in the domain is the word of whoever asks. That of the list counts more.
+  const title =
+    (contract && contractName(contract, { chain, context })) ??
+    (name === undefined ? undefined : excerpt(name));
+  const whose = title === undefined ? '' : ` for ${title}`;
+  const at = contract === undefined ? '' : ` ${title === undefined ? 'for' : 'at'} ${contract}`;
   const plainSummary = `typed data (${type})${whose}${at} on ${where}`;
   const signer = library.addr.fromPublicKey(publicKeyOf(context));
-  return { chain, contract, domain, signer, where, plainSummary, context, library };
+  const facts = { chain, contract, type, arguments: argumentsOf(leaves) };
+  return { chain, contract, domain, signer, where, plainSummary, facts, context, library };
 }
 
-function shown({ type, text }: Leaf, { context }: TypedScene): string {
+function shown({ type, text }: Leaf, scene: TypedScene): string {
   if (text === undefined) return type.endsWith(']') ? 'an empty list' : 'an empty structure';
-  return type === 'address' ? withName(text, context) : visible(text);
+  return type === 'address' ? addressShown(text, scene) : visible(text);
 }
 
 const MAX_UNSIGNED_SHOWN = 10;

@@ -1,6 +1,7 @@
 /** What the reader of one known type of typed data is given, and what it finds. typed-data.ts has the table of these types. */
 import type { GraveReading } from '../grave.js';
-import type { Context, Facts, Field, InnerCall } from '../kind.js';
+import { type Context, type Facts, type Field, type InnerCall, timeText } from '../kind.js';
+import { listedName, withName } from '../names.js';
 import type { Library } from './action.js';
 import type { Struct } from './typed-values.js';
 
@@ -17,6 +18,8 @@ export interface TypedScene {
   readonly where: string;
   /** The summary of this typed data if nothing more is known of it. */
   readonly plainSummary: string;
+  /** The facts that all typed data has. */
+  readonly facts: Facts;
   readonly context: Context;
   readonly library: Library;
 }
@@ -40,3 +43,38 @@ export interface KnownType {
   /** `message` has the members of `type`. `undefined`: nothing is known here, for instance of a contract that is not listed. */
   readonly read: (message: Struct, scene: TypedScene) => Meaning | undefined | Promise<Meaning | undefined>;
 }
+
+type Place = Pick<TypedScene, 'chain' | 'context'>;
+
+/** The name of the listed contract at `address`. */
+export const contractName = (address: string, { chain, context }: Place): string | undefined =>
+  context.contracts?.find(
+    (each) => each.chain === chain && each.address.toLowerCase() === address.toLowerCase(),
+  )?.name;
+
+export function addressShown(address: string, scene: Place): string {
+  const name = contractName(address, scene);
+  return name === undefined ? withName(address, scene.context) : `${address} (${name})`;
+}
+
+export const addressInLine = (address: string, { context }: TypedScene): string =>
+  listedName(address, context) ?? address;
+
+/** Typed data of a known type in an unknown place: no facts, and a warning. */
+export const warned = (warning: string, { plainSummary }: TypedScene): Meaning => ({
+  summary: plainSummary,
+  fields: [{ name: 'warning', value: warning }],
+  facts: {},
+});
+
+const YEAR_10000 = 253_402_300_800n;
+
+/** A time in seconds since 1970. `undefined` for one that nobody will see, such as the largest number of its type. */
+export const dateOf = (seconds: bigint): string | undefined =>
+  seconds < YEAR_10000 ? timeText(Number(seconds)) : undefined;
+
+/** Until when a contract takes the signature. */
+export const deadlineField = (seconds: bigint): Field => ({
+  name: 'usable until',
+  value: dateOf(seconds) ?? 'no end',
+});

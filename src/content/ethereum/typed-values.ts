@@ -131,6 +131,11 @@ class Hasher {
     if (encoded === undefined)
       throw refusal(`${name} is not a value of the type ${type}: it is ${described(json)}`, hint);
     const { value } = encoded;
+    if (type === 'address' && json !== value && hasChecksum(json as string))
+      throw refusal(
+        `${name} has the address ${json}, whose checksum (EIP-55) is wrong`,
+        'look for a typing error; an address in lower case has no checksum',
+      );
     this.#note({ name, type, text: value instanceof Uint8Array ? `0x${toHex(value)}` : String(value) });
     return encoded;
   }
@@ -139,6 +144,8 @@ class Hasher {
     if (this.leaves.push(leaf) > MAX_VALUES) throw tooLarge(`${MAX_VALUES} values`);
   }
 }
+
+const hasChecksum = (address: string): boolean => /[a-f]/.test(address) && /[A-F]/.test(address);
 
 function described(json: Json): string {
   if (typeof json === 'string') return `the text ${excerpt(json)}`;
@@ -171,10 +178,9 @@ const ELEMENTARY = {
     read: (json, _size, { withChecksum }) => {
       if (typeof json !== 'string' || !/^0x[0-9a-fA-F]{40}$/.test(json)) return undefined;
       const value = withChecksum(json);
-      const hasChecksum = /[a-f]/.test(json) && /[A-F]/.test(json);
-      return hasChecksum && json !== value ? undefined : { value, word: bigintToBytes(BigInt(json), 32) };
+      return { value, word: bigintToBytes(BigInt(json), 32) };
     },
-    hint: 'give 0x and 40 hex digits; in mixed case their checksum (EIP-55) must be right, so look for a typing error',
+    hint: 'give 0x and 40 hex digits',
   },
   uint: { read: (json, bits) => integerOf(json, (value) => BigInt.asUintN(bits, value)), hint: INTEGER_HINT },
   int: { read: (json, bits) => integerOf(json, (value) => BigInt.asIntN(bits, value)), hint: INTEGER_HINT },

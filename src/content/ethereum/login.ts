@@ -1,0 +1,96 @@
+/**
+ * A login at a site: Sign-In with Ethereum (EIP-4361). Sites differ in what they forgive. So only a text in the exact form,
+ * for the account that signs, gives rules a `domain`.
+ */
+import { isIPv6 } from 'node:net';
+import { visible } from '../../core/untrusted.js';
+import { countOf, excerpt, type Field, type Reading } from '../kind.js';
+import { chainText } from './assets.js';
+
+/** Parts of a URI (RFC 3986, appendix A). */
+const PLAIN = String.raw`\w\-.~!$&'()*+,;=`;
+const charOf = (others: string): string => `(?:[${PLAIN}${others}]|%[\\da-fA-F]{2})`;
+const SCHEME = String.raw`[A-Za-z][A-Za-z\d+\-.]*`;
+const USER = `(?:${charOf(':')}*@)?`;
+const HOST = `(?:\\[[\\da-fA-F:.]+\\]|${charOf('')}+)(?::\\d*)?`;
+const PATH = `${charOf(':@/')}*`;
+const TAIL = `${charOf(':@/?')}*`;
+const URI = `${SCHEME}:(?://${USER}(?:${HOST})?(?:/${PATH})?|(?!//)${PATH})(?:\\?${TAIL})?(?:#${TAIL})?`;
+/** RFC 3339 §5.6. */
+const CLOCK = String.raw`(?:[01]\d|2[0-3]):[0-5]\d`;
+const TIME = String.raw`\d{4}-\d\d-\d\d[Tt]${CLOCK}:(?:[0-5]\d|60)(?:\.\d+)?(?:[Zz]|[+-]${CLOCK})`;
+
+/** The grammar of EIP-4361. Statement and request id may be any one line, as viem writes them. */
+const LOGIN = new RegExp(
+  [
+    `^(?<scheme>${SCHEME}://)?(?<user>${USER})(?<host>${HOST}) wants you to sign in with your Ethereum account:`,
+    '\n(?<address>0x[\\da-fA-F]{40})\n\n(?:(?<statement>.+)\n)?',
+    `\nURI: (?<uri>${URI})\nVersion: 1\nChain ID: (?<chain>\\d{1,15})\nNonce: [A-Za-z\\d]{8,}`,
+    `\nIssued At: (?<issued>${TIME})(?:\nExpiration Time: (?<end>${TIME}))?(?:\nNot Before: (?<start>${TIME}))?`,
+    `(?:\nRequest ID: .*)?(?:\nResources:(?<resources>(?:\n- ${URI})*))?$`,
+  ].join(''),
+);
+
+type Parts = Readonly<
+  Record<'user' | 'host' | 'address' | 'uri' | 'chain' | 'issued', string> &
+    Partial<Record<'scheme' | 'statement' | 'end' | 'start' | 'resources', string>>
+>;
+
+const MAX_CHARACTERS = 32 * 1024;
+/** A name in the DNS, and a port. */
+const MAX_HOST = 253 + 6;
+
+type Login = Pick<Reading, 'summary' | 'fields' | 'facts' | 'basicFacts'>;
+
+/** What `text` is as a login of the account `signer`. `undefined` for a text that does not look like a login. */
+export function readLogin(text: string, signer: string): Login | undefined {
+  if (!/wants\s+you\s+to\s+sign\s+in\s+with/i.test(text)) return undefined;
+  const parts = text.length > MAX_CHARACTERS ? undefined : (LOGIN.exec(text)?.groups as Parts | undefined);
+  if (parts === undefined || !isValid(parts)) return doubtful(text, 'does not have the form of EIP-4361');
+  const { scheme = '', user, host, address, statement, uri, start, end } = parts;
+  if (address.toLowerCase() !== signer.toLowerCase()) return doubtful(text, 'names another account');
+  if (address !== signer) return doubtful(text, 'names the account without its checksum');
+  const [domain, chain] = [user + host, Number(parts.chain)];
+  const resources = parts.resources?.split('\n- ').slice(1) ?? [];
+  const access = resources.length === 0 ? '' : `, for ${countOf(resources.length, 'resource')}`;
+  const optional = (name: string, value: string | undefined): readonly Field[] =>
+    value === undefined ? [] : [{ name, value: visible(value) }];
+  return {
+    // The summary leaves the user out: bank.example@evil.example is a login at evil.example.
+    summary: `a login at ${scheme === 'http://' ? scheme : ''}${host} with its Ethereum account${access}`,
+    fields: [
+      { name: 'site', value: scheme + host },
+      { name: 'account', value: address },
+      ...optional('statement', statement),
+      { name: 'URI', value: uri },
+      { name: 'chain', value: chainText(chain) },
+      ...optional('valid from', start),
+      { name: 'valid until', value: end ?? 'no end' },
+      ...resources.map((value) => ({ name: 'resource', value })),
+    ],
+    facts: { domain, chain },
+    basicFacts: { domain },
+  };
+}
+
+/** What the grammar above leaves open. */
+function isValid({ host, issued, start, end }: Parts): boolean {
+  const [, literal] = /^\[(.*)\]/.exec(host) ?? [];
+  const isDay = (day: string): boolean => new Date(day).toJSON()?.startsWith(day) === true;
+  return (
+    host.length <= MAX_HOST &&
+    (literal === undefined || isIPv6(literal)) &&
+    [issued, start, end].every((time) => time === undefined || isDay(time.slice(0, 10)))
+  );
+}
+
+const doubtful = (text: string, fault: string): Login => ({
+  summary: `a doubtful login (warning: it ${fault}): ${excerpt(text)}`,
+  fields: [
+    {
+      name: 'warning',
+      value: `the text looks like a login, but ${fault}; a site may accept it all the same`,
+    },
+  ],
+  facts: {},
+});

@@ -1,0 +1,164 @@
+/**
+ * Permit2: one contract that hands on the permissions that it has for many tokens. Its types are read at its usual address,
+ * which follows from its code (CREATE2), and at listed contracts, for copies elsewhere.
+ */
+import { decimal } from '../amount.js';
+import { countOf, type Facts, type Field } from '../kind.js';
+import { tokenAt, tokens } from './assets.js';
+import {
+  addressInLine,
+  addressShown,
+  contractName,
+  dateOf,
+  deadlineField,
+  type KnownType,
+  type Meaning,
+  type TypedScene,
+  warned,
+} from './typed-meaning.js';
+
+const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
+
+/** What may be taken of one token. */
+interface Grant {
+  readonly token: string;
+  readonly amount: bigint;
+  /** The end of an allowance. A grant without one is for a single transfer. */
+  readonly expiration?: bigint;
+}
+
+interface Allowance {
+  readonly details: Grant | readonly Grant[];
+  readonly spender: string;
+  readonly sigDeadline: bigint;
+}
+
+interface Transfer {
+  readonly permitted: Grant | readonly Grant[];
+  readonly spender: string;
+  readonly deadline: bigint;
+}
+
+interface Permission {
+  readonly grants: readonly Grant[];
+  readonly spender: string;
+  readonly deadline: bigint;
+  /** The amount that means all. */
+  readonly unlimited: bigint;
+}
+
+const allowance: KnownType['read'] = (message, scene) => {
+  const { details, spender, sigDeadline } = message as Record<keyof Allowance, unknown> as Allowance;
+  return read(
+    { grants: [details].flat(), spender, deadline: sigDeadline, unlimited: 2n ** 160n - 1n },
+    scene,
+  );
+};
+
+const transfer: KnownType['read'] = (message, scene) => {
+  const { permitted, spender, deadline } = message as Record<keyof Transfer, unknown> as Transfer;
+  return read({ grants: [permitted].flat(), spender, deadline, unlimited: 2n ** 256n - 1n }, scene);
+};
+
+const DETAILS = 'PermitDetails(address token,uint160 amount,uint48 expiration,uint48 nonce)';
+const PERMISSIONS = 'TokenPermissions(address token,uint256 amount)';
+const TERMS = 'address spender,uint256 nonce,uint256 deadline';
+
+/** A transfer with one more member, the witness. Only the spender checks the witness, so it changes nothing of the permission. */
+function withWitness(beginning: string): RegExp {
+  const literal = (text: string): string => text.replace(/[()[\]]/g, '\\$&');
+  return new RegExp(`^${literal(`${beginning},${TERMS}`)},[^,)]+\\)(?:.*\\))?${literal(PERMISSIONS)}`);
+}
+
+export const PERMIT2_TYPES: readonly KnownType[] = [
+  {
+    type: `PermitSingle(PermitDetails details,address spender,uint256 sigDeadline)${DETAILS}`,
+    read: allowance,
+  },
+  {
+    type: `PermitBatch(PermitDetails[] details,address spender,uint256 sigDeadline)${DETAILS}`,
+    read: allowance,
+  },
+  { type: `PermitTransferFrom(TokenPermissions permitted,${TERMS})${PERMISSIONS}`, read: transfer },
+  { type: `PermitBatchTransferFrom(TokenPermissions[] permitted,${TERMS})${PERMISSIONS}`, read: transfer },
+  { type: withWitness('PermitWitnessTransferFrom(TokenPermissions permitted'), read: transfer },
+  { type: withWitness('PermitBatchWitnessTransferFrom(TokenPermissions[] permitted'), read: transfer },
+];
+
+function isPermit2(scene: TypedScene): boolean {
+  const { chain, contract, domain } = scene;
+  if (chain === undefined || contract === undefined || domain.name !== 'Permit2') return false;
+  return contract === PERMIT2 || contractName(contract, scene) !== undefined;
+}
+
+function read({ grants, spender, deadline, unlimited }: Permission, scene: TypedScene): Meaning | undefined {
+  if (!isPermit2(scene))
+    return warned(
+      'Permit2 accepts this type as a permission to take tokens, and the domain names neither Permit2 nor a listed copy of it',
+      scene,
+    );
+  const sums = sumsOf(grants).map((sum) => portionOf(sum, unlimited, scene));
+  // The summary names an unlimited permission first.
+  const [first, second] = sums.toSorted((a, b) => Number(b.isAll) - Number(a.isAll));
+  if (first === undefined) return undefined;
+  const more =
+    second === undefined
+      ? ''
+      : ` and ${sums.length === 2 ? second.text : countOf(sums.length - 1, 'other token')}`;
+  const factsOf = ({ facts }: Portion): Facts => ({ ...facts, function: 'permit', to: [spender] });
+  return {
+    summary: `a permission for ${addressInLine(spender, scene)} to take ${first.text}${more} on ${scene.where}`,
+    fields: [
+      { name: 'who may take', value: addressShown(spender, scene) },
+      ...grants.map(
+        (grant): Field => ({
+          name: 'amount',
+          value: `${portionOf(grant, unlimited, scene).text}, ${termOf(grant)}`,
+        }),
+      ),
+      deadlineField(deadline),
+    ],
+    facts: second === undefined ? factsOf(first) : {},
+    calls: second && sums.map((sum) => ({ facts: { ...scene.facts, ...factsOf(sum) }, grave: [] })),
+  };
+}
+
+/** One grant for each token: a limit on the amount must hold for all entries of a token together. */
+function sumsOf(grants: readonly Grant[]): readonly Grant[] {
+  const sums = new Map<string, bigint>();
+  for (const { token, amount } of grants) sums.set(token, (sums.get(token) ?? 0n) + amount);
+  return [...sums].map(([token, amount]) => ({ token, amount }));
+}
+
+interface Portion {
+  readonly text: string;
+  readonly isAll: boolean;
+  readonly facts: Facts;
+}
+
+function portionOf(
+  { token: address, amount }: Grant,
+  unlimited: bigint,
+  { chain = 0, context }: TypedScene,
+): Portion {
+  const token = tokenAt(context.tokens, chain, address);
+  const isAll = amount >= unlimited;
+  if (token === undefined)
+    return {
+      text: `${isAll ? 'all' : `${amount} units`} of the unlisted token ${address}`,
+      isAll,
+      facts: {},
+    };
+  return {
+    text: isAll ? `all ${token.symbol}` : tokens(token, amount),
+    isAll,
+    facts: { asset: token.symbol, amount: decimal(amount, token.decimals) },
+  };
+}
+
+function termOf({ expiration }: Grant): string {
+  if (expiration === undefined) return 'once';
+  if (expiration === 0n) return 'only in the block that uses the signature';
+  const end = dateOf(expiration);
+  return end === undefined ? 'for ever' : `until ${end}`;
+}

@@ -1,0 +1,241 @@
+/** Permissions and payments in typed data: what approvers read, and what rules with and without `allow` learn. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { computeAddress, toBeHex } from 'ethers';
+import { readContent } from '#src/content/content.js';
+import type { Context, Facts, Reading } from '#src/content/kind.js';
+import { keyOn } from '../support/input/content.js';
+import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
+
+const OWN = computeAddress(toBeHex(7, 32));
+const USDC = '0xA0b86991c6218b36c1d19D4a2e9Eb0cE3606eB48';
+const DAI = '0x6B175474E89094C44Da98b954EedeAC495271d0F';
+const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
+const [BOB, OTHER] = [`0x${'35'.repeat(20)}`, `0x${'46'.repeat(20)}`];
+const [SOON, SOON_TEXT] = [1_800_000_000, '2027-01-15 08:00:00 UTC'];
+const MAX = 2n ** 256n - 1n;
+
+const context: Context = {
+  key: keyOn('secp256k1'),
+  tokens: [
+    { chain: 1, address: USDC, symbol: 'USDC', decimals: 6 },
+    { chain: 1, address: DAI, symbol: 'DAI', decimals: 18 },
+  ],
+};
+
+/** Reads a message of the whole type `whole`. */
+async function read(
+  whole: string,
+  domain: object,
+  message: object,
+  more?: Partial<Context>,
+): Promise<Reading> {
+  const types = [...whole.matchAll(/(\w+)\((.*?)\)/g)].map(
+    ([, name, list]) => [name!, membersOf(list!)] as const,
+  );
+  const data = json({ types: Object.fromEntries(types), primaryType: types[0]![0], domain, message });
+  const reading = await readContent('ethereum-typed-data', data, { ...context, ...more });
+  assert.deepEqual(digestsOfLibraries(data), [digestOf(reading)]);
+  assert.deepEqual([reading.signer, reading.grave], [OWN, undefined]);
+  return reading;
+}
+
+/** The facts besides those that all typed data has. */
+function added({ chain: _a, contract: _b, type: _c, arguments: _d, ...facts }: Facts): Facts {
+  return JSON.parse(JSON.stringify(facts));
+}
+
+const basic = ({ basicFacts, facts }: Reading): Facts => added(basicFacts ?? facts);
+
+/** The fields that explain the values. */
+const lines = ({ fields }: Reading): readonly string[] =>
+  fields
+    .filter(({ name }) => !/^(type$|domain\.|message\.)/.test(name))
+    .map(({ name, value }) => `${name}: ${value}`);
+
+function assertUnknown(reading: Reading): void {
+  assert.match(reading.summary, /^typed data /);
+  assert.deepEqual([added(reading.facts), basic(reading), reading.calls], [{}, {}, undefined]);
+}
+
+const at = (verifyingContract: string, name = 'Token') => ({ name, chainId: 1, verifyingContract });
+
+const PERMIT = 'Permit(address owner,address spender,uint256 value,uint256 nonce,uint256 deadline)';
+const permit = { owner: OWN, spender: BOB, value: 2_500_000, nonce: 0, deadline: SOON };
+const permitted = { asset: 'USDC', function: 'permit', to: [BOB], amount: '2.5' };
+
+test('a permission of EIP-2612 is read in the units of its token, for all rules', async () => {
+  const reading = await read(PERMIT, at(USDC.toLowerCase()), permit);
+  assert.equal(reading.summary, `a permission for ${BOB} to take 2.5 USDC on Ethereum`);
+  assert.deepEqual(lines(reading), [
+    `who may take: ${BOB}`,
+    'amount: 2.5 USDC',
+    `usable until: ${SOON_TEXT}`,
+  ]);
+  assert.deepEqual([added(reading.facts), basic(reading)], [permitted, permitted]);
+  assert.deepEqual([reading.facts.chain, reading.facts.contract, reading.facts.type], [1, USDC, 'Permit']);
+  const all = await read(PERMIT, at(USDC), { ...permit, value: MAX, deadline: MAX });
+  assert.deepEqual(lines(all).slice(1), ['amount: all USDC', 'usable until: no end']);
+});
+
+test('an owner other than the key is the account', async () => {
+  const reading = await read(PERMIT, at(USDC), { ...permit, owner: OTHER });
+  assert.match(reading.summary, new RegExp(`2.5 USDC out of ${OTHER} on`));
+  assert.deepEqual([added(reading.facts), basic(reading)], [{ ...permitted, account: OTHER }, permitted]);
+});
+
+test('a permission is known by its whole type, at a listed token only', async () => {
+  assertUnknown(await read(PERMIT.replace('uint256 value', 'uint128 value'), at(USDC), permit));
+  for (const domain of [
+    at(OTHER),
+    { ...at(USDC), chainId: 10 },
+    { verifyingContract: USDC },
+    { chainId: 1 },
+  ]) {
+    const reading = await read(PERMIT, domain, permit);
+    assertUnknown(reading);
+    assert.match(lines(reading).join(), /^warning: .* no listed token$/);
+  }
+});
+
+test('addresses and contracts are shown with their names', async () => {
+  const names = new Map([[BOB, 'Acme Ltd']]);
+  const reading = await read(PERMIT, at(USDC), { ...permit, owner: OTHER }, { names });
+  assert.match(reading.summary, /^a permission for Acme Ltd/);
+  assert.deepEqual(lines(reading).slice(0, 2), [
+    `out of: ${OTHER} (not in any list)`,
+    `who may take: ${BOB} (Acme Ltd)`,
+  ]);
+  const contracts = [{ chain: 1, address: OTHER, name: 'Exchange', functions: [] }];
+  const order = await read(
+    'Order(address receiver)',
+    at(OTHER, 'Bank'),
+    { receiver: BOB },
+    { names, contracts },
+  );
+  assert.match(order.summary, /^typed data \(Order\) for Exchange/);
+  assert.match(order.fields.at(-2)!.value, /Exchange/);
+  assert.equal(order.fields.at(-1)!.value, `${BOB} (Acme Ltd)`);
+});
+
+test('the permission of DAI is for all or nothing', async () => {
+  const type = 'Permit(address holder,address spender,uint256 nonce,uint256 expiry,bool allowed)';
+  const message = { holder: OWN, spender: BOB, nonce: 0, expiry: 0, allowed: true };
+  const all = await read(type, at(DAI), message);
+  assert.deepEqual(lines(all).slice(1), ['amount: all DAI', 'usable until: no end']);
+  assert.equal(all.facts.amount?.replace('.', ''), String(MAX));
+  const none = await read(type, at(DAI), { ...message, allowed: false, expiry: SOON });
+  assert.deepEqual(lines(none).slice(1), ['amount: 0 DAI', `usable until: ${SOON_TEXT}`]);
+  assert.deepEqual([added(none.facts), basic(none)], [{ ...permitted, asset: 'DAI', amount: '0' }, {}]);
+});
+
+test('a payment of EIP-3009 is a transfer, for rules with allow only', async () => {
+  const members =
+    '(address from,address to,uint256 value,uint256 validAfter,uint256 validBefore,bytes32 nonce)';
+  const nonce = toBeHex(1, 32);
+  const message = { from: OWN, to: BOB, value: 2_500_000, validAfter: 60, validBefore: SOON, nonce };
+  for (const type of ['TransferWithAuthorization', 'ReceiveWithAuthorization']) {
+    const reading = await read(type + members, at(USDC), message);
+    assert.equal(reading.summary, `a payment of 2.5 USDC to ${BOB} on Ethereum`);
+    assert.deepEqual(lines(reading).slice(2), [
+      'usable after: 1970-01-01 00:01:00 UTC',
+      `usable until: ${SOON_TEXT}`,
+    ]);
+    assert.deepEqual([added(reading.facts), basic(reading)], [{ ...permitted, function: 'transfer' }, {}]);
+    assert.equal((await read(type + members, at(USDC), { ...message, from: OTHER })).facts.account, OTHER);
+  }
+  const cancel = await read('CancelAuthorization(address authorizer,bytes32 nonce)', at(USDC), {
+    authorizer: OWN,
+    nonce,
+  });
+  assert.equal(cancel.summary, 'the cancellation of a signed payment of USDC on Ethereum');
+  assert.deepEqual(
+    [added(cancel.facts), basic(cancel)],
+    [{ asset: 'USDC', function: 'cancelAuthorization' }, {}],
+  );
+});
+
+const DETAILS = 'PermitDetails(address token,uint160 amount,uint48 expiration,uint48 nonce)';
+const SINGLE = `PermitSingle(PermitDetails details,address spender,uint256 sigDeadline)${DETAILS}`;
+const BATCH = `PermitBatch(PermitDetails[] details,address spender,uint256 sigDeadline)${DETAILS}`;
+const permit2 = at(PERMIT2, 'Permit2');
+const grant = (token: string, amount: bigint, expiration = SOON) => ({ token, amount, expiration, nonce: 0 });
+const allowance = (details: object) => ({ details, spender: BOB, sigDeadline: SOON });
+const single = allowance(grant(USDC, 2_500_000n));
+
+test('an allowance of Permit2 is a permission, for rules with allow only', async () => {
+  const reading = await read(SINGLE, permit2, single);
+  assert.equal(reading.summary, `a permission for ${BOB} to take 2.5 USDC on Ethereum`);
+  assert.deepEqual(lines(reading).slice(1), [
+    `amount: 2.5 USDC, until ${SOON_TEXT}`,
+    `usable until: ${SOON_TEXT}`,
+  ]);
+  assert.deepEqual([added(reading.facts), basic(reading), reading.calls], [permitted, {}, undefined]);
+  const all = await read(SINGLE, permit2, allowance(grant(USDC, 2n ** 160n - 1n, 2 ** 48 - 1)));
+  assert.equal(lines(all)[1], 'amount: all USDC, for ever');
+  const unlisted = await read(SINGLE, permit2, allowance(grant(OTHER, 5n, 0)));
+  assert.match(lines(unlisted)[1]!, /5 units of the unlisted token 0x4646\w+, only in the block/);
+  assert.deepEqual(added(unlisted.facts), { function: 'permit', to: [BOB] });
+});
+
+test('Permit2 is read at its usual address and at listed contracts only', async () => {
+  const contracts = [{ chain: 1, address: OTHER, name: 'Copy', functions: [] }];
+  assert.deepEqual(added((await read(SINGLE, at(OTHER, 'Permit2'), single, { contracts })).facts), permitted);
+  assertUnknown(await read(SINGLE, at(OTHER, 'Permit2'), single));
+  assertUnknown(await read(SINGLE, at(OTHER, 'Vault'), single, { contracts }));
+  assertUnknown(await read(SINGLE, { ...at(OTHER, 'Permit2'), chainId: 10 }, single, { contracts }));
+  assertUnknown(await read(SINGLE, { name: 'Permit2', verifyingContract: PERMIT2 }, single));
+});
+
+test('a batch of Permit2 has one sum for each token', async () => {
+  const twice = [grant(USDC, 2_000_000n), grant(USDC, 500_000n)];
+  const one = await read(BATCH, permit2, allowance(twice));
+  assert.deepEqual([added(one.facts), one.calls], [permitted, undefined]);
+  const two = await read(BATCH, permit2, allowance([...twice, grant(DAI, 10n ** 18n)]));
+  assert.equal(two.summary, `a permission for ${BOB} to take 2.5 USDC and 1 DAI on Ethereum`);
+  assert.deepEqual([added(two.facts), basic(two)], [{}, {}]);
+  assert.deepEqual(
+    two.calls,
+    [permitted, { ...permitted, asset: 'DAI', amount: '1' }].map((facts) => ({
+      facts: { ...two.facts, ...facts },
+      grave: [],
+    })),
+  );
+  const three = await read(
+    BATCH,
+    permit2,
+    allowance([...twice, grant(OTHER, 1n), grant(DAI, 2n ** 160n - 1n)]),
+  );
+  assert.match(three.summary, /to take all DAI and 2 other tokens on/);
+  assert.deepEqual(
+    three.calls?.map(({ facts }) => facts.asset),
+    ['USDC', undefined, 'DAI'],
+  );
+  assertUnknown(await read(BATCH, permit2, allowance([])));
+});
+
+test('a transfer of Permit2 is a permission for one use, with any witness', async () => {
+  const [terms, permissions] = [
+    'address spender,uint256 nonce,uint256 deadline',
+    'TokenPermissions(address token,uint256 amount)',
+  ];
+  const entry = { token: USDC, amount: 2_500_000 };
+  const rest = { spender: BOB, nonce: 1, deadline: SOON, witness: { receiver: OWN } };
+  for (const [batch, list, value] of [
+    ['', '', entry],
+    ['Batch', '[]', [entry]],
+  ] as const) {
+    const members = `TokenPermissions${list} permitted,${terms}`;
+    const witnessed = (type: string) =>
+      `Permit${batch}WitnessTransferFrom(${members},${type} witness)${type}(address receiver)`;
+    const message = { permitted: value, ...rest };
+    for (const type of [`Permit${batch}TransferFrom(${members})`, witnessed('Order'), witnessed('V2Order')]) {
+      const reading = await read(type + permissions, permit2, message);
+      assert.deepEqual([added(reading.facts), basic(reading)], [permitted, {}], type);
+      assert.equal(lines(reading)[1], 'amount: 2.5 USDC, once');
+    }
+    assertUnknown(
+      await read(witnessed('Order') + permissions.replace('uint256', 'uint128'), permit2, message),
+    );
+  }
+});

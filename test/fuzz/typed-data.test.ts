@@ -1,0 +1,132 @@
+/** Typed data and logins, spoiled and at their limits: each is refused, or read as viem and ethers read it. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { toHex } from 'viem';
+import { privateKeyToAddress } from 'viem/accounts';
+import { createSiweMessage, parseSiweMessage } from 'viem/siwe';
+import { describe, type KindName, readContent } from '#src/content/content.js';
+import type { Reading } from '#src/content/kind.js';
+import { keyOn, refused, utf8 } from '../support/input/content.js';
+import { cases, refusalWith, spoiledData, spoiledText } from '../support/input/fuzz.js';
+import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
+
+const address = privateKeyToAddress(toHex(7, { size: 32 }));
+const token = `0x${'11'.repeat(20)}`;
+const context = {
+  key: keyOn('secp256k1'),
+  tokens: [{ chain: 1, address: token, symbol: 'USDC', decimals: 6 }],
+};
+
+async function read(kind: KindName, message: Uint8Array): Promise<Reading | undefined> {
+  let reading: Reading;
+  try {
+    reading = await readContent(kind, message, context);
+  } catch (error) {
+    if (refusalWith('CONTENT')(error)) return undefined;
+    throw error;
+  }
+  for (const line of describe(reading)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
+  return reading;
+}
+
+const batch = {
+  types: {
+    EIP712Domain: membersOf('string name,uint256 chainId,address verifyingContract'),
+    PermitBatch: membersOf('PermitDetails[] details,address spender,uint256 sigDeadline'),
+    PermitDetails: membersOf('address token,uint160 amount,uint48 expiration,uint48 nonce'),
+  },
+  primaryType: 'PermitBatch',
+  domain: { name: 'Permit2', chainId: 1, verifyingContract: '0x000000000022d473030f116ddee9f6b43ac78ba3' },
+  message: {
+    details: [token, address].map((each) => ({ token: each, amount: '0x05', expiration: 1e9, nonce: 0 })),
+    spender: address,
+    sigDeadline: '1800000000',
+  },
+};
+
+test('spoiled typed data never has another digest than in viem or ethers', async () => {
+  const value = fc.oneof(
+    fc.jsonValue({ maxDepth: 1 }),
+    fc.constantFrom(
+      0,
+      1,
+      2 ** 60,
+      '',
+      '0x',
+      'false',
+      'bool',
+      'string',
+      'bytes',
+      'uint',
+      'PermitBatch',
+      'PermitDetails',
+      'salt',
+    ),
+  );
+  const messages = fc.oneof(
+    spoiledData<unknown>(fc.constant(batch), value).map(json),
+    spoiledText(fc.constant(JSON.stringify(batch))).map(utf8),
+  );
+  await fc.assert(
+    fc.asyncProperty(messages, async (message) => {
+      const reading = await read('ethereum-typed-data', message);
+      if (reading !== undefined)
+        for (const digest of digestsOfLibraries(message)) assert.equal(digestOf(reading), digest);
+    }),
+    cases(),
+  );
+});
+
+test('typed data is read up to each limit, and refused beyond it', async () => {
+  const of = (types: object, message: object) => json({ types, primaryType: 'T0', domain: {}, message });
+  const chain = (count: number) =>
+    Object.fromEntries(
+      Array.from({ length: count }, (_, i) => [`T${i}`, membersOf(`T${(i + 1) % count}[] next`)]),
+    );
+  const nested = (depth: number): object => ({ next: depth === 0 ? [] : [nested(depth - 1)] });
+  const limits = [
+    [100, (count: number) => of(chain(count), nested(0)), /more than 100 types/],
+    [14, (depth: number) => of(chain(1), nested(depth)), /nested too deeply/],
+    // The empty domain is one of the values.
+    [
+      1000,
+      (count: number) => of({ T0: membersOf('T1[] all'), T1: [] }, { all: Array(count - 1).fill({}) }),
+      /more than 1000 values/,
+    ],
+    [
+      128,
+      (size: number) => of({ T0: membersOf('string a') }, { a: 'x'.repeat(size * 1024 - 200) }),
+      /more than 131072 bytes/,
+    ],
+  ] as const;
+  for (const [most, make, why] of limits) {
+    assert.ok(await read('ethereum-typed-data', make(most)), String(why));
+    await refused('ethereum-typed-data', make(most + 1), context, why);
+  }
+});
+
+test('a spoiled login has no domain, or the one that viem reads', async () => {
+  const login = createSiweMessage({
+    address,
+    chainId: 1,
+    domain: 'example.com:8443',
+    nonce: 'abcd1234',
+    uri: 'https://example.com/a?b#c',
+    version: '1',
+    statement: 'Hello',
+    issuedAt: new Date(0),
+    resources: ['urn:a'],
+  });
+  await fc.assert(
+    fc.asyncProperty(spoiledText(fc.constant(login)), async (text) => {
+      const { domain, chain } = (await read('ethereum-message', utf8(text)))?.facts ?? {};
+      if (domain === undefined) return;
+      const parsed = parseSiweMessage(text);
+      // viem finds no domain where a host has rare characters.
+      if (parsed.domain !== undefined)
+        assert.deepEqual([domain, address, chain], [parsed.domain, parsed.address, parsed.chainId]);
+    }),
+    cases(),
+  );
+});
