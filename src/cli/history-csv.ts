@@ -1,4 +1,4 @@
-/** The history as CSV (RFC 4180), with a row for each message. A spreadsheet neither computes nor rounds any cell of it. */
+/** The history as CSV (RFC 4180), with a row for each message or inner call. A spreadsheet neither computes nor rounds any cell. */
 import type { Entry } from '../storage/history/entry.js';
 
 type Message = NonNullable<Entry['messages']>[number];
@@ -8,6 +8,11 @@ interface Row {
   readonly message: Message | undefined;
   /** The place of the message in its request, from 0. */
   readonly at: number;
+  /** The place of the call in its message, from 0, if the message has calls. */
+  readonly call: number | undefined;
+  /** Those of the call, else of the message. */
+  readonly facts: Message['facts'];
+  readonly grave: Message['grave'];
 }
 
 /** The start of a formula, also in its full-width form. An apostrophe gets one more, so that a program can take the first one off. */
@@ -44,8 +49,8 @@ const ofEntry =
 
 const fact =
   (name: string, cell = textCell) =>
-  ({ message }: Row): string =>
-    cell(message?.facts?.[name]);
+  ({ facts }: Row): string =>
+    cell(facts?.[name]);
 
 const peopleWho =
   (wanted: 'approved' | 'rejected') =>
@@ -53,16 +58,27 @@ const peopleWho =
     textCell(people.filter(({ decision }) => decision === wanted).map(({ person }) => person));
 
 /** A message of Bitcoin may have several signatures. Where that leaves unclear which are whose, the first row has all. */
-function signaturesOf({ entry: { signatures = [], messages = [] }, at }: Row): readonly string[] {
+function signaturesOf({ entry: { signatures = [], messages = [] }, at, call }: Row): readonly string[] {
+  if (call) return [];
   if (signatures.length === messages.length) return signatures.slice(at, at + 1);
   return at === 0 ? signatures : [];
 }
 
 /** The facts that have a column of their own. */
-const OWN_COLUMN = new Set(['to', 'amount', 'asset', 'function', 'fee', 'chain', 'contract', 'names']);
+const OWN_COLUMN = new Set([
+  'to',
+  'amount',
+  'asset',
+  'function',
+  'fee',
+  'chain',
+  'contract',
+  'names',
+  'account',
+]);
 
-function otherFacts({ message }: Row): string {
-  const others = Object.entries(message?.facts ?? {}).filter(([name]) => !OWN_COLUMN.has(name));
+function otherFacts({ facts = {} }: Row): string {
+  const others = Object.entries(facts).filter(([name]) => !OWN_COLUMN.has(name));
   return others.length === 0 ? '' : textCell(JSON.stringify(Object.fromEntries(others)));
 }
 
@@ -79,7 +95,8 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string>> = {
   amount: fact('amount', numberCell),
   asset: fact('asset'),
   function: fact('function'),
-  fee: fact('fee', numberCell),
+  // All calls of a message have its fee, which a sum must count once.
+  fee: ({ call, facts }) => (call ? '' : numberCell(facts?.fee)),
   chain: fact('chain', numberCell),
   contract: fact('contract'),
   names: fact('names'),
@@ -88,7 +105,7 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string>> = {
   note: ofEntry('note'),
   approvedBy: peopleWho('approved'),
   rejectedBy: peopleWho('rejected'),
-  rule: ofEntry('rule'),
+  rule: ({ entry: { rule, rules } }) => textCell(rules?.join('; ') ?? rule),
   code: ofEntry('code'),
   reason: ofEntry('reason'),
   quorum: ofEntry('quorum'),
@@ -97,13 +114,22 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string>> = {
   path: ({ message }) => textCell(message?.path),
   hash: ({ message }) => textCell(message?.hash),
   signatures: (row) => textCell(signaturesOf(row)),
+  call: ({ call }) => (call === undefined ? '' : String(call + 1)),
+  account: fact('account'),
+  grave: ({ grave }) => textCell(grave),
 };
 
 export const CSV_HEAD = `${Object.keys(COLUMNS).join(',')}\r\n`;
 
 const CELLS = Object.values(COLUMNS);
 
+const rowsOf = (entry: Entry, message: Message | undefined, at: number): Row[] =>
+  message?.calls?.map(({ facts, grave }, call) => ({ entry, message, at, call, facts, grave })) ?? [
+    { entry, message, at, call: undefined, facts: message?.facts, grave: message?.grave },
+  ];
+
 export const csvRows = (entry: Entry): string =>
   (entry.messages?.length ? entry.messages : [undefined])
-    .map((message, at) => `${CELLS.map((cell) => cell({ entry, message, at })).join(',')}\r\n`)
+    .flatMap((message, at) => rowsOf(entry, message, at))
+    .map((row) => `${CELLS.map((cell) => cell(row)).join(',')}\r\n`)
     .join('');

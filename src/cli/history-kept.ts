@@ -1,6 +1,7 @@
 /** What people saw of a request that they have decided on, from the daemon that keeps it. */
 import { loadSettings, type SettingsSource } from '../config/settings.js';
 import { describe } from '../content/content.js';
+import { graveLines } from '../content/grave-words.js';
 import { folded, printable, quoted } from '../core/untrusted.js';
 import { runCommand } from '../doors/control/client.js';
 import type { CommandResult } from '../service/schemas.js';
@@ -22,6 +23,7 @@ export const keptLines = ({ summary, note, messages }: Kept): string[] => [
   ...(note === undefined ? [] : folded(`note of the asker: ${quoted(note, WHOLE)}`, '  ', '    > ')),
   ...messages.flatMap((message) => [
     `  ${message.kind}${message.path === undefined ? '' : `, signed by the derived key ${message.path}`}`,
+    ...graveLines(message.grave, '    '),
     ...describe(message, 76).map((line) => `    ${line}`),
   ]),
 ];

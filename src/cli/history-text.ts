@@ -1,11 +1,14 @@
 /** Ended requests as lines for people. Words of others are folded, so that they cannot draw lines of their own. */
+import { graveLines } from '../content/grave-words.js';
+import { countOf } from '../content/kind.js';
 import { folded, printable, quoted } from '../core/untrusted.js';
 import type { Entry } from '../storage/history/entry.js';
 import { askerOf } from './ui.js';
 
 type Message = NonNullable<Entry['messages']>[number];
+type Facts = NonNullable<Message['facts']>;
 
-/** A list shows so many messages of a request. */
+/** A list shows so many messages of a request, calls of a message, and payees of a call. */
 const LISTED = 3;
 const WIDTH = 120;
 const WHOLE = Number.POSITIVE_INFINITY;
@@ -14,36 +17,91 @@ const valueText = (value: unknown): string => (Array.isArray(value) ? value.join
 
 const indented = (text: string, indent = '  '): string[] => folded(text, indent, `${indent}  > `, WIDTH);
 
-function messageText({ kind, hash, bytes, facts = {} }: Message): string {
-  if (kind === 'unfreeze' && facts.freeze !== undefined)
-    return printable(`the freeze ${facts.freeze} by ${facts.person}`);
-  const { function: action, amount, asset, to } = facts;
-  if (action !== undefined && Array.isArray(to) && to.length > 0)
-    return printable(`${action} of ${amount} ${asset} to ${valueText(to)}`);
-  const told = Object.entries(facts).map(([name, value]) => `${name} ${valueText(value)}`);
-  return printable([`${kind}, ${bytes} bytes, SHA-256 ${hash.slice(0, 16)}`, ...told].join('; '));
+/** Facts by their names. Each argument has a name of its own. */
+const namedValues = (facts: Facts): (readonly [name: string, value: string])[] =>
+  Object.entries(facts).flatMap(([name, value]) =>
+    name === 'arguments'
+      ? Object.entries(Object(value)).map(
+          ([each, values]) => [`argument ${each}`, valueText(values)] as const,
+        )
+      : [[name, valueText(value)] as const],
+  );
+
+const payeesOf = ({ to }: Facts = {}): string[] => (Array.isArray(to) ? to.map(String) : []);
+
+/** The first {@link LISTED} of `all`. Those that were searched for come first. */
+const firstOf = <T>(all: readonly T[], isWanted: (each: T) => boolean): T[] =>
+  all.toSorted((one, other) => Number(isWanted(other)) - Number(isWanted(one))).slice(0, LISTED);
+
+/** What a message or a call does, if it pays somebody or calls a contract. */
+function actionText(facts: Facts, payee: string | undefined): string | undefined {
+  const { function: action, amount, asset, contract, account, value = '0' } = facts;
+  const payees = payeesOf(facts);
+  if (action === undefined || (payees.length === 0 && contract === undefined)) return undefined;
+  const first = firstOf(payees, (each) => each.toLowerCase() === payee);
+  const more = payees.length - first.length;
+  const words = [
+    action,
+    amount !== undefined && `of ${amount}${asset === undefined ? '' : ` ${asset}`}`,
+    first.length > 0 && `to ${first.join(', ')}${more > 0 ? ` and ${more} more` : ''}`,
+    (amount === undefined || first.length === 0) && contract !== undefined && `at ${contract}`,
+    value !== '0' && value !== amount && `with ${value} of the chain's coin`,
+    account !== undefined && `from the account ${account}`,
+  ];
+  return printable(words.filter(Boolean).join(' '), WHOLE);
 }
 
-function decisionsText({ people = [], rule }: Entry): string {
+const factsText = (title: string, facts: Facts): string =>
+  printable([title, ...namedValues(facts).map((each) => each.join(' '))].join('; '));
+
+function messageText({ kind, hash, bytes, facts = {} }: Message, payee: string | undefined): string {
+  if (kind === 'unfreeze' && facts.freeze !== undefined)
+    return printable(`the freeze ${facts.freeze} by ${facts.person}`);
+  return (
+    actionText(facts, payee) ?? factsText(`${kind}, ${bytes} bytes, SHA-256 ${hash.slice(0, 16)}`, facts)
+  );
+}
+
+const pays = ({ facts, calls = [] }: Pick<Message, 'facts' | 'calls'>, payee: string | undefined): boolean =>
+  payeesOf(facts).some((each) => each.toLowerCase() === payee) || calls.some((call) => pays(call, payee));
+
+/** A message in a list. Its inner calls stand in its place. */
+function messageTexts(message: Message, payee: string | undefined): string[] {
+  const { calls } = message;
+  if (calls === undefined) return [messageText(message, payee)];
+  return [
+    ...firstOf(calls, (call) => pays(call, payee)).map(
+      ({ facts }) => actionText(facts, payee) ?? factsText('a call', facts),
+    ),
+    ...(calls.length > LISTED ? [`and ${countOf(calls.length - LISTED, 'more call')}`] : []),
+  ];
+}
+
+const factLines = (facts: Facts, indent: string): string[] =>
+  namedValues(facts).flatMap(([name, value]) => indented(printable(`${name}: ${value}`, WHOLE), indent));
+
+function decisionsText({ people = [], rule, rules }: Entry): string {
   const names = (wanted: string): string =>
     people.flatMap(({ person, decision }) => (decision === wanted ? [person] : [])).join(', ');
   const [approved, rejected] = [names('approved'), names('rejected')];
   return [
     approved && `approved by ${approved}`,
     rejected && `rejected by ${rejected}`,
-    rule && `rule ${rule}`,
+    rules ? `rules ${rules.join(' and ')}` : rule && `rule ${rule}`,
   ]
     .filter(Boolean)
     .join('; ');
 }
 
-/** A request in a list. */
-export function listedLines(entry: Entry): string[] {
+/** A request in a list. `payee` was searched for, in lower case. */
+export function listedLines(entry: Entry, payee?: string): string[] {
   const { time, id, state, operation, key, keyName = key, messages = [], note, code, reason } = entry;
   const what =
     keyName === undefined ? operation : `${operation} ${operation === 'sign' ? 'with ' : ''}${keyName}`;
+  const grave = new Set(messages.flatMap((message) => message.grave ?? []));
   const details = [
-    ...messages.slice(0, LISTED).map(messageText),
+    grave.size > 0 && printable(`grave: ${[...grave].join(', ')}`),
+    ...firstOf(messages, (each) => pays(each, payee)).flatMap((each) => messageTexts(each, payee)),
     messages.length > LISTED && `and ${messages.length - LISTED} more messages`,
     note !== undefined && `note of the asker: ${quoted(note)}`,
     decisionsText(entry),
@@ -78,7 +136,7 @@ export function wholeLines(entry: Entry): string[] {
     ['Quorum', entry.quorum?.join(', ')],
     ['Receivers', entry.receivers?.join(', ')],
     ['Decided by', entry.by && (DECIDERS[entry.by] ?? entry.by)],
-    ['Rule', entry.rule],
+    ['Rule', entry.rules?.join('; ') ?? entry.rule],
     ['Facts', entry.lacksFacts && (messages[0]?.facts ? 'too many to be recorded whole' : 'not recorded')],
     ...people.map(
       ({ person, decision, time, reason: why }) =>
@@ -91,12 +149,15 @@ export function wholeLines(entry: Entry): string[] {
   return [
     entry.id,
     ...fields.flatMap(([name, value]) => (value ? indented(`${`${name}:`.padEnd(12)}${value}`) : [])),
-    ...messages.flatMap(({ kind, bytes, hash, path, facts = {} }) => [
+    ...messages.flatMap(({ kind, bytes, hash, path, facts = {}, grave, calls = [] }) => [
       `  Message:    ${kind}, ${bytes} bytes${path === undefined ? '' : `, for the derived key ${path}`}`,
       `    SHA-256: ${hash}`,
-      ...Object.entries(facts).flatMap(([name, value]) =>
-        indented(printable(`${name}: ${valueText(value)}`, WHOLE), '    '),
-      ),
+      ...graveLines(grave, '    '),
+      ...factLines(facts, '    '),
+      ...calls.flatMap((call, at) => [
+        `    call ${at + 1}${call.grave.length === 0 ? '' : printable(`, grave by ${call.grave.join(', ')}`)}:`,
+        ...factLines(call.facts, '      '),
+      ]),
     ]),
     ...signatures.map((signature) => `  Signature:  ${signature}`),
   ];

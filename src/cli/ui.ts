@@ -1,5 +1,7 @@
 /** Prints events, results and errors, as text or JSON. */
+
 import { inspect } from 'node:util';
+import { graveLines } from '../content/grave-words.js';
 import { formatDuration } from '../core/duration.js';
 import type { MpcError, PartyName } from '../core/errors.js';
 import { asciiJson, folded, quoted, terminalSafe, WIDTH } from '../core/untrusted.js';
@@ -272,7 +274,7 @@ function daemonLines(event: DaemonEvent): string[] {
       return [`Request ${short(event.id)} of ${askerOf(event)}: ${event.summary}`];
     case 'decision':
       return [
-        `Request ${short(event.id)} ${event.decision} by ${event.peer ?? (event.client && `the client ${event.client}`) ?? deciders[event.by ?? 'rule']}${because(event.rule ?? event.reason)}`,
+        `Request ${short(event.id)} ${event.decision} by ${event.peer ?? (event.client && `the client ${event.client}`) ?? deciders[event.by ?? 'rule']}${because(event.rules?.join('; ') ?? event.rule ?? event.reason)}`,
       ];
     case 'approval':
       return [
@@ -339,10 +341,11 @@ const parties = (count: number): string => `${count} ${count === 1 ? 'party' : '
 const WITHOUT_SHARES = ['approvals', 'unfreeze'];
 
 const commandLines = (
-  { command, summary, contents = [], parties: all, curve, epoch, policy }: CommandEvent,
+  { command, summary, contents = [], grave, parties: all, curve, epoch, policy }: CommandEvent,
   fold: (line: string) => string[],
 ): string[] => [
   `${summary.charAt(0).toUpperCase()}${summary.slice(1)}`,
+  ...graveLines(grave),
   ...contents.flatMap((content) => fold(`  Content: ${content}`)),
   `  Participants: ${all.join(' + ')}`,
   ...(WITHOUT_SHARES.includes(command)

@@ -250,7 +250,7 @@ export const settingsSchema = (folder: string) =>
       .array(z.enum(GRAVE))
       .default([])
       .describe(
-        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, and what changes who has a key; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
+        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](deciding.md#grave-readings), and what changes who has a key; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
       ),
     notify: programField
       .transform((command) => programOf(command, folder, NOTIFY_MILLIS))

@@ -65,6 +65,8 @@ export type PartyEvent =
       readonly messageHash?: string | undefined;
       /** Without a daemon: one line on each message, as this party has read it. */
       readonly contents?: readonly string[] | undefined;
+      /** Without a daemon: all that is grave about the messages. */
+      readonly grave?: readonly string[] | undefined;
     }
   /** The party listens for connections. */
   | { readonly event: 'listening'; readonly party: PartyName; readonly address: string }
@@ -278,6 +280,8 @@ export type DaemonEvent =
       readonly client?: string | undefined;
       /** The rule of the approval policy that allows it. */
       readonly rule?: string | undefined;
+      /** All rules that allow it together, if there are several. */
+      readonly rules?: readonly string[] | undefined;
       /** The names that the key takes or gives up, where that policy allows it. */
       readonly names?: readonly string[] | undefined;
       readonly reason?: string | undefined;

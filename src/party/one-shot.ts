@@ -2,7 +2,9 @@
  * One-shot commands: a party comes up, finds the others, who run the same command, takes part in one operation on its
  * stored keys, and goes down.
  */
+
 import { clusterParty } from '../config/cluster.js';
+import { graveOf } from '../content/grave.js';
 import { randomBytes } from '../core/bytes.js';
 import { systemClock } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
@@ -52,7 +54,12 @@ export async function runOneShot<N extends OperationName>(
   const facts = operation.facts(request);
   const messages = await operation.read?.(request, options);
   const contents = messages?.map((message) => message.summary);
-  emit({ ...commandEvent(options, name, participants, facts), contents });
+  const grave = graveOf(...(messages ?? []).map((message) => message.grave));
+  emit({
+    ...commandEvent(options, name, participants, facts),
+    contents,
+    grave: grave.length > 0 ? grave : undefined,
+  });
   if (sharing !== undefined && !parties.includes(self)) {
     emit({ event: 'not-in-quorum', party: self, epoch: sharing.epoch, quorum: parties });
     return { sharing };

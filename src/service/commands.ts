@@ -96,8 +96,15 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   }),
   'add-client'({ context: { self, record }, clients }, order) {
     const client = clients.add(order);
-    const { name, accessKeyId, webhook, keys, kinds, may } = client;
-    record({ event: 'client-added', client: name, keys: keys.map(printId), kinds, may });
+    const { name, accessKeyId, webhook, keys, kinds, may, path } = client;
+    record({
+      event: 'client-added',
+      client: name,
+      keys: keys.map(printId),
+      kinds,
+      may,
+      path: path ?? undefined,
+    });
     return {
       event: 'client-added',
       party: self,

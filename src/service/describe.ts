@@ -7,7 +7,7 @@ import type { PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
 import { publicKeyPem } from '../crypto/curve/ecdsa.js';
-import { describeMessage } from '../daemon/approvals/approval-request.js';
+import { describeMessage, graveIn } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
@@ -174,6 +174,7 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
     receivers,
     contents: messages.slice(0, LISTED).map(({ summary }) => printable(summary, 200)),
     more: messages.length > LISTED ? messages.length - LISTED : undefined,
+    grave: graveIn(messages),
     until: until?.toISOString(),
     keyTakenBy,
   };

@@ -52,6 +52,8 @@ const lastingRequest = z.strictObject({
   client: z.string().optional(),
   key: z.string().optional(),
   note: z.string().optional(),
+  /** All that is grave about the messages. */
+  grave: z.array(z.string()).optional(),
   idempotencyKey: z.string().optional(),
   since: time,
   /** When the request has ended, and until when its end is kept. */

@@ -36,6 +36,7 @@ const describeHead = ({ id, state, key, until, facts, end }: LastingRequest): La
   client: facts.client,
   key,
   note: facts.note,
+  grave: facts.grave,
   idempotencyKey: facts.idempotencyKey,
   since: new Date(facts.since).toISOString(),
   ended: timeOf(end?.at),

@@ -4,6 +4,7 @@ import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { Repetition } from '../daemon/requests/lasting/store.js';
 import type { Caller, OwnRequest } from '../daemon/requests/own-request.js';
+import type { ReadMessage } from '../party/operations/operation.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { Clients, Order } from './clients/clients.js';
 import type { OperationResult, Status } from './schemas.js';
@@ -29,6 +30,8 @@ export interface User extends Pick<Caller, 'emit' | 'signal'> {
 export interface Asker extends User, Pick<Caller, 'maker'> {
   /** Returns the order as the user may give it. Throws `FORBIDDEN` for an order beyond the user's rights. */
   readonly authorise: (order: Order) => Order;
+  /** Throws `FORBIDDEN` for messages that are beyond the user's rights, as this party has read them. */
+  readonly checkRead?: ((messages: readonly ReadMessage[]) => void) | undefined;
   /** The access key id of the client: another client may get the name of one that was removed. Missing for the operator. */
   readonly owner?: string | undefined;
   /** What finds the request again, once it lasts. */

@@ -96,6 +96,8 @@ const requestDescription = z.strictObject({
   /** One line for each of the first messages to sign, made by this party's own reader, and how many more there are. */
   contents: z.array(z.string()),
   more: z.int().optional(),
+  /** All that is grave about the messages; see docs/deciding.md. Missing if nothing is. */
+  grave: z.array(z.string()).optional(),
   earlierRejections,
   /** The messages, for the user of the daemon; see party/one-message.ts. `shortened`: the list has no room for the last two. */
   items: z.array(z.string()).optional(),
@@ -117,6 +119,14 @@ const messageDescription = z.strictObject({
   fields: z.array(z.strictObject({ name: z.string(), value: z.string() })),
   /** The facts of the message, for programs; see docs/content.md. */
   facts: z.record(z.string(), z.unknown()),
+  /** What is grave about the message and its calls. */
+  grave: z.array(z.string()).optional(),
+  /** The innermost calls, if the message wraps some. */
+  calls: z
+    .array(z.strictObject({ facts: z.record(z.string(), z.unknown()), grave: z.array(z.string()) }))
+    .optional(),
+  /** The Ethereum address of the key that signs. */
+  signer: z.string().optional(),
 });
 
 export type RequestDescription = z.output<typeof requestDescription>;
@@ -269,6 +279,8 @@ export const COMMANDS = {
           keys: z.array(z.string()),
           kinds: z.array(z.string()),
           may: z.array(z.string()),
+          /** The derived keys to which it is restricted. */
+          path: z.array(z.string()).optional(),
           /** Its URL. */
           webhook: z.string().optional(),
         }),

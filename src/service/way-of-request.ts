@@ -39,6 +39,7 @@ export async function wayOfRequest<N extends OperationName>(
   const target = operation.backupTarget?.(order);
   if (target !== undefined) context.backups.check(target);
   const request = await daemon.read(content);
+  asker.checkRead?.(request.messages);
 
   // 4. Ask. The request is recorded, and goes to each participant, whose rules or people decide.
   const backupTarget = target && (() => target);

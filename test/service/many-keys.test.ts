@@ -74,6 +74,7 @@ test('a client finds its keys by name and whole id, and no others, also if one i
     begun: [],
     limitsMade: true,
     webhook: null,
+    path: null,
   };
   const found = (text: string) => keyNamed(client, store, text)?.keyId;
   assert.deepEqual(found(own!.terms.name!), own!.keyId);

@@ -96,7 +96,9 @@ const DECIDERS = {
   policy: 'the approval policy',
 } satisfies Record<NonNullable<Approved['by']>, string>;
 
-function deciderOf({ by, rule }: Approved): string {
+function deciderOf({ by, rule, rules }: Approved): string {
+  if (by === 'policy' && rules !== undefined)
+    return `the rules ${rules.map((name) => JSON.stringify(name)).join(' and ')}`;
   if (by === 'policy' && rule !== undefined) return `the rule ${JSON.stringify(rule)}`;
   return by === undefined ? 'a decision in an earlier file' : DECIDERS[by];
 }
@@ -164,29 +166,40 @@ const LONG: ReadonlySet<string> = new Set([
 ]);
 
 /** Fields with free text. */
-const TEXTS: ReadonlySet<string> = new Set(['reason', 'note']);
+const TEXTS: ReadonlySet<string> = new Set(['reason', 'note', 'rules']);
 
 /** A fact that cannot be mistaken for further fields. */
 const PLAIN = /^[\w.:*@/-]+$/;
 const factText = (value: unknown): string =>
   PLAIN.test(String(value)) ? String(value) : JSON.stringify(value);
 
-/** The facts of each message, such as `to=0x12… amount=7`. Of several messages, `2.to` is the payee of the second. */
-const factsText = (facts: AuditEventOf<'facts'>['facts']): string[] =>
-  facts.flatMap((each, at) =>
-    Object.entries(each).map(
-      ([name, value]) => `${facts.length > 1 ? `${at + 1}.` : ''}${name}=${[value].flat().map(factText)}`,
-    ),
+/** Values by their names, such as `to=0x12…` and `arguments.receiver=0x34…`. */
+const valuesText = (values: object, prefix: string): string[] =>
+  Object.entries(values).flatMap(([name, value]) =>
+    typeof value === 'object' && !Array.isArray(value)
+      ? valuesText(value, `${prefix}${name}.`)
+      : `${prefix}${factText(name)}=${[value].flat().map(factText)}`,
   );
+
+/** The facts and the reading of each message. `2.to` is the payee of the second message, `call3.to` that of the third call. */
+const factsText = ({ facts, readings }: AuditEventOf<'facts'>): string[] =>
+  facts.flatMap((each, at) => {
+    const prefix = facts.length > 1 ? `${at + 1}.` : '';
+    const { shared, calls = [], ...reading } = readings?.[at] ?? {};
+    return [
+      ...valuesText({ ...each, ...reading }, prefix),
+      ...calls.flatMap((call, index) => valuesText({ ...shared, ...call }, `${prefix}call${index + 1}.`)),
+    ];
+  });
 
 /** A record in a line for people; texts in quotation marks. */
 function lineOf(record: AuditRecord): string {
   const { n, time, event, previous: _previous, hash: _hash, ...fields } = record;
   const told = Object.entries(fields)
-    .filter(([name]) => !LONG.has(name))
+    .filter(([name]) => !LONG.has(name) && name !== 'readings')
     .flatMap(([name, value]) =>
       record.event === 'facts' && name === 'facts'
-        ? factsText(record.facts)
+        ? factsText(record)
         : `${name}=${TEXTS.has(name) ? JSON.stringify(value) : String(value)}`,
     );
   return [n, time, event, ...told].join(' ');

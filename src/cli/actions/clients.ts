@@ -12,16 +12,17 @@ interface AddOptions extends SharedOptions {
   readonly keys?: string[];
   readonly kinds?: KindName[];
   readonly may: Permission[];
+  readonly path?: string[];
   readonly webhook?: string;
   readonly webhookCa?: string;
 }
 
 export async function add(name: string, options: AddOptions, context: CommandContext): Promise<void> {
-  const { keys = [], kinds, may, webhook } = options;
+  const { keys = [], kinds, may, path, webhook } = options;
   const webhookCa = options.webhookCa === undefined ? undefined : readPem(options.webhookCa);
   const added = await askDaemon(
     'add-client',
-    { name, keys, kinds: kinds && [...kinds], may, webhook, webhookCa },
+    { name, keys, kinds: kinds && [...kinds], may, path, webhook, webhookCa },
     options,
     context,
   );
@@ -49,6 +50,7 @@ const clientLine = ({
   keys,
   kinds,
   may,
+  path,
   webhook,
 }: CommandResult<'clients'>['clients'][number]) =>
-  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ')}${webhook ? `; webhook ${webhook}` : ''}`;
+  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ')}${path ? `; path ${path.join(', ')}` : ''}${webhook ? `; webhook ${webhook}` : ''}`;

@@ -73,7 +73,7 @@ export async function history(
     throw notFound(filter.id, isFiltered ? await onlyOne(all, filter.id) : undefined);
   }
   const { limit = json || csv ? Number.POSITIVE_INFINITY : LISTED_ENDS } = options;
-  const format = csv ? csvRows : json ? jsonOf : (entry: Entry) => textOf(listedLines(entry));
+  const format = csv ? csvRows : json ? jsonOf : (entry: Entry) => textOf(listedLines(entry, filter.payee));
   if (csv) await write(CSV_HEAD);
   let count = 0;
   for await (const entry of found) {

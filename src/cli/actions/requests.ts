@@ -1,6 +1,7 @@
 /** `ecdsa-mpc requests`, `approve`, `reject`: what waits at this party's daemon, and its user's decisions. */
 
 import { describe } from '../../content/content.js';
+import { graveLines } from '../../content/grave-words.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { asciiJson, folded } from '../../core/untrusted.js';
 import type { CommandResult, RequestDescription } from '../../service/schemas.js';
@@ -79,8 +80,9 @@ export async function show(digits: string, options: SharedOptions, context: Comm
     return printJson({ ...found, state: lasting?.state, idempotencyKey: lasting?.idempotencyKey });
   requestLines({ ...found.request, contents: [], more: undefined }).forEach(printLine);
   if (lasting !== undefined) printLine('  lasts through restarts, until it ends or is cancelled');
-  for (const { kind, path, summary, fields } of found.messages) {
+  for (const { kind, path, summary, fields, grave } of found.messages) {
     printLine(`  ${kind}${path === undefined ? '' : `, signed by the derived key ${path}`}`);
+    if (found.messages.length > 1) graveLines(grave, '    ').forEach(printLine);
     for (const line of describe({ summary, fields }, 76)) printLine(`    ${line}`);
   }
 }
@@ -142,7 +144,8 @@ const requestLines = (request: RequestDescription): string[] => [
   ...contentLines(request),
 ];
 
-const askedLines = ({ summary, quorum, receivers, ...asker }: RequestDescription): string[] => [
+const askedLines = ({ summary, quorum, receivers, grave, ...asker }: RequestDescription): string[] => [
+  ...graveLines(grave),
   `  ${askerOf(asker)} asks to ${summary}`,
   ...(quorum === undefined ? [] : [`  to be signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
   ...noteLines(asker).flatMap((line) => folded(line, '', '    > ')),

@@ -34,6 +34,12 @@ function rightsArgument(text: string): Permission[] {
   );
 }
 
+/** The flag may be repeated. The daemon checks the patterns. */
+const pathsArgument = (text: string, earlier: readonly string[] = []): string[] => [
+  ...earlier,
+  ...text.split(',').map((pattern) => pattern.trim().replace(/^m\//, '')),
+];
+
 export function clientsCommand(context: CommandContext): Command {
   const add = new Command('add')
     .summary('let a program use the daemon, and print its secret')
@@ -54,6 +60,11 @@ export function clientsCommand(context: CommandContext): Command {
       new Option('--may <commands>', `what the program may do, separated by commas, of ${RIGHTS.join(', ')}`)
         .argParser(rightsArgument)
         .default(['sign'], 'sign'),
+    )
+    .option(
+      '--path <patterns>',
+      "restrict the program to these derived keys, separated by commas: 0/5, '7/*' for all keys below 7, m for the key itself",
+      pathsArgument,
     )
     .option(
       '--webhook <url>',

@@ -1,5 +1,6 @@
 /** A request as an approver gets it, and the decision on it. */
 import type { OperationName } from '../../config/operations.js';
+import { type GraveReading, graveOf } from '../../content/grave.js';
 import type { PartyName } from '../../core/errors.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
 
@@ -34,6 +35,8 @@ export interface Decision {
   readonly client?: string | undefined;
   /** The rule of the approval policy that allows the request. */
   readonly rule?: string | undefined;
+  /** All rules that allow it together, where its calls meet different ones. `rule` is the first. */
+  readonly rules?: string[] | undefined;
   /** The names that the key takes or gives up, where that policy allows it. */
   readonly names?: string[] | undefined;
   /** Printable ASCII of bounded length. */
@@ -43,13 +46,27 @@ export interface Decision {
 /** Decides on a request. Rejects with the reason of `signal` when the decision is not needed any more. */
 export type Approval = (request: ApprovalRequest, signal: AbortSignal) => Promise<Decision>;
 
+/** All that is grave about the messages of a request, or `undefined`. */
+export function graveIn(messages: readonly ReadMessage[]): GraveReading[] | undefined {
+  const all = graveOf(...messages.map(({ grave }) => grave));
+  return all.length === 0 ? undefined : [...all];
+}
+
+/** What this party has read in a message, as plain data. */
+export const describeReading = (read: ReadMessage) => ({
+  summary: read.summary,
+  grave: graveIn([read]),
+  fields: read.fields.map(({ name, value }) => ({ name, value })),
+  facts: { ...read.facts },
+  calls: read.calls?.map(({ facts, grave }) => ({ facts: { ...facts }, grave: [...grave] })),
+  signer: read.signer,
+});
+
 /** A message to sign as JSON, for programs. */
-export const describeMessage = ({ kind, path, message, summary, fields, facts }: ReadMessage) => ({
-  kind,
-  path: path.length === 0 ? undefined : path.join('/'),
+export const describeMessage = (read: ReadMessage) => ({
+  kind: read.kind,
+  path: read.path.length === 0 ? undefined : read.path.join('/'),
   /** Base64. */
-  message: Buffer.from(message).toString('base64'),
-  summary,
-  fields: fields.map(({ name, value }) => ({ name, value })),
-  facts: { ...facts },
+  message: Buffer.from(read.message).toString('base64'),
+  ...describeReading(read),
 });

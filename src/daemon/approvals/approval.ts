@@ -7,6 +7,7 @@
 
 import type { Grave } from '../../config/operations.js';
 import type { ApprovalCommand, ApprovalRule } from '../../config/settings.js';
+import { GRAVE_READING_NAMES, graveOf } from '../../content/grave.js';
 import { Semaphore } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
@@ -39,20 +40,42 @@ export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approv
   const decide = deciderOf(rule, options);
   if (rule.by === 'manual' || rule.by === 'policy') return decide;
   const allowed = new Set<string>(options.also);
+  const knowsGrave = GRAVE_READING_NAMES.some((name) => allowed.has(name));
   return async (request, signal) => {
-    const grave = graveIn(request).find((name) => !allowed.has(name));
-    if (grave === undefined) return await decide(request, signal);
-    const what = grave === 'digests' ? 'bare digests need' : `${grave} needs`;
-    return { decision: 'rejected', by: 'rule', reason: `${what} the approval of a person here` };
+    const reason = whyPerson(request, allowed);
+    if (reason !== undefined) return { decision: 'rejected', by: 'rule', reason };
+    return await decide(knowsGrave ? request : withBasicFacts(request), signal);
   };
 }
 
-/** The parts of a request that need a person, as `approveAlso` names them. */
-const graveIn = ({ operation, messages }: ApprovalRequest): readonly string[] => [
-  ...(messages.some(({ kind }) => kind === 'digest') ? ['digests'] : []),
-  ...messages.flatMap(({ grave = [] }) => grave),
-  ...(operationOf(operation).autoMayApprove ? [] : [operation]),
-];
+/** Why only a person may approve the request, where `approveAlso` names what is `allowed`. */
+function whyPerson(
+  { operation, messages }: ApprovalRequest,
+  allowed: ReadonlySet<string>,
+): string | undefined {
+  if (!allowed.has('digests') && messages.some(({ kind }) => kind === 'digest'))
+    return 'bare digests need the approval of a person here';
+  if (!allowed.has(operation) && !operationOf(operation).autoMayApprove)
+    return `${operation} needs the approval of a person here`;
+  return whyTooGrave(messages, allowed);
+}
+
+/** Why no program may approve these messages, with all that `approveAlso` lacks. */
+export function whyTooGrave(
+  messages: ApprovalRequest['messages'],
+  allowed: ReadonlySet<string>,
+): string | undefined {
+  const lacking = graveOf(...messages.map(({ grave }) => grave)).filter((name) => !allowed.has(name));
+  if (lacking.length === 0) return undefined;
+  const names = lacking.map((name) => `"${name}"`).join(', ');
+  return `a grave message needs the approval of a person here, unless this party adds ${names} to approveAlso in its settings`;
+}
+
+/** The request for a program that was written for payments and permits. More facts could make it approve more. */
+const withBasicFacts = (request: ApprovalRequest): ApprovalRequest => ({
+  ...request,
+  messages: request.messages.map((message) => ({ ...message, facts: message.basicFacts ?? message.facts })),
+});
 
 function deciderOf(
   rule: ApprovalRule,

@@ -9,7 +9,7 @@ import { MpcError } from '../../core/errors.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { messageFields } from '../../party/one-message.js';
 import { CREDENTIALS_FOLDER } from '../../storage/keystore/passphrase.js';
-import { type ApprovalRequest, describeMessage } from './approval-request.js';
+import { type ApprovalRequest, describeMessage, graveIn } from './approval-request.js';
 
 /** So many bytes of a program's output are read. */
 const MAX_OUTPUT = 4096;
@@ -91,7 +91,7 @@ function started(spawnChild: () => ChildProcess): ChildProcess {
 function inputOf(request: ApprovalRequest): string {
   const { operation, messages } = request;
   const short = operation === 'sign' ? messageFields(messages) : {};
-  return `${asciiJson({ ...request, messages: messages.map(describeMessage), ...short })}\n`;
+  return `${asciiJson({ ...request, grave: graveIn(messages), messages: messages.map(describeMessage), ...short })}\n`;
 }
 
 /** Waits for the end of a program and of its output, and kills what it has left running. */

@@ -2,7 +2,10 @@
 import { z } from 'zod';
 import type { Clock } from '../../core/clock.js';
 import type { Journal, Shelf } from '../../storage/journal/journal.js';
+import { describeReading } from '../approvals/approval-request.js';
 import type { ValidRequest } from '../requests/validate-request.js';
+
+const facts = z.record(z.string(), z.unknown());
 
 const keptSchema = z.strictObject({
   summary: z.string(),
@@ -15,7 +18,10 @@ const keptSchema = z.strictObject({
       summary: z.string(),
       // A later version or another list of tokens might read the message differently.
       fields: z.array(z.strictObject({ name: z.string(), value: z.string() })),
-      facts: z.record(z.string(), z.unknown()),
+      facts,
+      grave: z.array(z.string()).optional(),
+      calls: z.array(z.strictObject({ facts, grave: z.array(z.string()) })).optional(),
+      signer: z.string().optional(),
     }),
   ),
 });
@@ -51,13 +57,11 @@ export class KeptRequests implements Disposable {
     this.#shelf.put(shelfKey(id, now), {
       summary,
       note,
-      messages: messages.map(({ kind, path, message, summary: line, fields, facts }) => ({
-        kind,
-        path: [...path],
-        message: new Uint8Array(message),
-        summary: line,
-        fields: fields.map(({ name, value }) => ({ name, value })),
-        facts: { ...facts },
+      messages: messages.map((read) => ({
+        kind: read.kind,
+        path: [...read.path],
+        message: new Uint8Array(read.message),
+        ...describeReading(read),
       })),
     });
     this.#since.set(id, now);

@@ -1,7 +1,15 @@
 /** What the audit log records of a request before anybody decides on it. */
 import { namesOf } from '../../approvals/key-names.js';
+import { pathText } from '../../approvals/paths.js';
 import { fromHex } from '../../core/bytes.js';
-import { boundedFacts, type MessageFacts } from '../../storage/audit/facts.js';
+import type { Path } from '../../crypto/curve/derivation.js';
+import type { ReadMessage } from '../../party/operations/operation.js';
+import {
+  boundedFacts,
+  type MessageFacts,
+  packCalls,
+  type RecordedReading,
+} from '../../storage/audit/facts.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
 import { type AnyRequest, identityOf, type ValidRequest } from './validate-request.js';
@@ -31,16 +39,46 @@ export function recordFacts(
 ): void {
   const open = settings.audit?.facts ? audit.unfinished().get(id) : undefined;
   if (open === undefined) return;
-  const all = messages.map(
-    ({ facts }) =>
-      Object.fromEntries(Object.entries(facts).filter(([, value]) => value !== undefined)) as MessageFacts,
-  );
-  const read: AuditEventOf<'facts'> = { event: 'facts', id, note, ...boundedFacts(all) };
+  const all = messages.map(({ facts }) => known(facts));
+  const read: AuditEventOf<'facts'> = {
+    event: 'facts',
+    id,
+    note,
+    ...boundedFacts(all, messages.map(recordedReading)),
+  };
   const isNew =
     open.read === undefined
-      ? note !== undefined || all.some((facts) => Object.keys(facts).length > 0)
+      ? note !== undefined ||
+        read.readings !== undefined ||
+        all.some((facts) => Object.keys(facts).length > 0)
       : textOf(open.read) !== textOf(read);
   if (isNew) record(read);
 }
 
-const textOf = ({ facts, factsHash }: AuditEventOf<'facts'>): string => JSON.stringify([facts, factsHash]);
+const textOf = ({ facts, readings, factsHash }: AuditEventOf<'facts'>): string =>
+  factsHash ?? JSON.stringify([facts, readings]);
+
+const known = (facts: object): MessageFacts =>
+  Object.fromEntries(Object.entries(facts).filter(([, value]) => value !== undefined));
+
+const textsOf = (paths: readonly Path[]): string[] => [...new Set(paths.map(pathText))];
+
+const unlessEmpty = (texts: readonly string[] = []): string[] | undefined =>
+  texts.length === 0 ? undefined : [...texts];
+
+/** All that rules judge of a message beside its facts, in the order of the record. */
+function recordedReading(read: ReadMessage): RecordedReading {
+  const { path, digests, change = [], grave, signer, basicFacts, calls } = read;
+  const paths = textsOf(digests.map((digest) => digest.path));
+  return {
+    grave: unlessEmpty(grave),
+    signer,
+    paths: paths.every((each) => each === pathText(path)) ? undefined : paths,
+    change: unlessEmpty(textsOf(change)),
+    basicFacts: basicFacts && known(basicFacts),
+    ...(calls &&
+      packCalls(
+        calls.map(({ facts, grave, purse }) => known({ ...facts, grave: unlessEmpty(grave), purse })),
+      )),
+  };
+}

@@ -1,5 +1,6 @@
 /** What the console shows, but for the messages of requests. The page in ./page draws it. */
 import { OPERATION_NAMES } from '../../config/operations.js';
+import { graveWords } from '../../content/grave-words.js';
 import { asMpcError } from '../../core/errors.js';
 import { printable, visible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
@@ -16,6 +17,8 @@ const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationO
 export interface ShownRequest extends RequestDescription {
   /** Whether any quorum may sign. `quorum` is then the asker's proposal. */
   readonly isAnyQuorum: boolean;
+  /** What is grave about the messages, in words. */
+  readonly warnings: readonly string[];
   /** The verdict of the approval policy, if the policy decides here. */
   readonly explanation?: CommandResult<'explain'> | undefined;
 }
@@ -68,6 +71,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
       ...each,
       reason: each.reason && printable(each.reason, Number.POSITIVE_INFINITY),
     })),
+    warnings: graveWords(described.grave),
     isAnyQuorum: receiver !== undefined,
     explanation: explanationOf(service, described),
   };

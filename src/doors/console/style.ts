@@ -36,6 +36,7 @@ section > ul > li { padding: 0.75rem 0; border-top: 1px solid var(--line); }
 code { font: 0.875em ui-monospace, monospace; }
 .quiet { color: var(--quiet); }
 .warning { color: var(--warning); }
+.grave { padding-left: 0.75rem; border-left: 3px solid var(--warning); font-weight: 600; }
 
 dl { display: grid; grid-template-columns: 6rem 1fr; gap: 0.125rem 1rem; margin: 0.5rem 0; }
 dt { color: var(--quiet); }

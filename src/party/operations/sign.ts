@@ -278,14 +278,13 @@ async function readItem(item: Item, sharing: Sharing, cluster: ClusterConfig): P
   return { kind, path, message, ...reading, fields: [signedBy, ...reading.fields] };
 }
 
-/** The digests, hex, that would be signed for an item of an order. Throws what makes the key refuse it. */
-export async function digestsOf(
+/** What this party reads in an item of an order. Throws what makes the key refuse it. */
+export async function readOrdered(
   item: z.output<typeof itemOrder>,
   key: StoredKey,
   cluster: ClusterConfig,
-): Promise<string[]> {
-  const read = await readItem(orderedItem(item, item.kind ?? 'bytes'), inForce(key).sharing, cluster);
-  return read.digests.map(({ digest }) => toHex(digest));
+): Promise<ReadMessage> {
+  return await readItem(orderedItem(item, item.kind ?? 'bytes'), inForce(key).sharing, cluster);
 }
 
 /** The terms that signers and receivers must agree on in every session. */

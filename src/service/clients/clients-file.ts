@@ -1,5 +1,7 @@
 /** The file of clients in the state folder, in all of its formats. */
 import { z } from 'zod';
+import { oneOf } from '../../approvals/fields.js';
+import { pathPattern } from '../../approvals/paths.js';
 import { Secret } from '../../core/bytes.js';
 import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
@@ -53,6 +55,8 @@ const clientSchema = clientOfFormat1.extend({
   /** Whether `kinds` also holds for the keys that it has made. */
   limitsMade: z.boolean(),
   webhook: webhookSchema.nullable().default(null),
+  /** The derived keys to which it is restricted, in all its keys. */
+  path: z.array(z.string()).nullable().default(null),
 });
 export type Client = z.output<typeof clientSchema>;
 
@@ -71,7 +75,14 @@ export function readClients(store: Keystore): readonly Client[] {
   if (content === undefined) return [];
   const { clients } = decodeAs(anyFormat, content.bytes, CONTENT_MAX_BYTES, Infinity);
   // Format 1 does not tell whether the operator has chosen the kinds. So they hold for all keys.
-  return clients.map((client) => ({ made: [], begun: [], limitsMade: true, webhook: null, ...client }));
+  return clients.map((client) => ({
+    made: [],
+    begun: [],
+    limitsMade: true,
+    webhook: null,
+    path: null,
+    ...client,
+  }));
 }
 
 /** Throws `USAGE`, and writes nothing, when the file would be too large to be read again. */
@@ -95,5 +106,7 @@ export const newClient = z.strictObject({
   /** Default: all that these keys sign, and all that a key of its own making signs. */
   kinds: kindsField.optional(),
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
+  /** Patterns of derived keys, such as `7/*`. Default: the keys themselves, and all that are derived from them. */
+  path: oneOf(pathPattern).optional(),
   ...webhookFields,
 });

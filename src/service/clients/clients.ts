@@ -50,12 +50,13 @@ export class Clients implements Disposable {
 
   /** All clients, without their secrets. */
   describe() {
-    return this.#clients.map(({ name, accessKeyId, keys, made, kinds, may, webhook }) => ({
+    return this.#clients.map(({ name, accessKeyId, keys, made, kinds, may, path, webhook }) => ({
       name,
       accessKeyId,
       keys: [...keys, ...made].map((keyId) => this.#store.list([keyId])[0]?.terms.name ?? printId(keyId)),
       kinds,
       may,
+      path: path ?? undefined,
       webhook: webhook?.url,
     }));
   }
@@ -73,7 +74,7 @@ export class Clients implements Disposable {
   }
 
   /** Throws `USAGE` for a name that is taken, for a key that is not here, for a faulty webhook, and for one client or key too many. */
-  add({ name, keys, kinds, may, webhook, webhookCa }: z.output<typeof newClient>): Client {
+  add({ name, keys, kinds, may, path, webhook, webhookCa }: z.output<typeof newClient>): Client {
     if (this.#clients.some((client) => client.name === name))
       throw new MpcError('USAGE', `there is a client ${name} already`, {
         hint: `take another name, or remove that client first: ecdsa-mpc clients remove ${name}`,
@@ -99,6 +100,7 @@ export class Clients implements Disposable {
       keys: chosen.map(({ keyId }) => keyId),
       kinds: [...(kinds ?? (keys.length === 0 ? DEFAULT_KINDS : signed))],
       may: [...may],
+      path: path ?? null,
       made: [],
       begun: [],
       limitsMade: kinds !== undefined,

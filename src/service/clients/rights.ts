@@ -4,12 +4,13 @@
  */
 import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
 import { printable } from '../../core/untrusted.js';
+import { whyTooGrave } from '../../daemon/approvals/approval.js';
 import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
-import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { isCommand } from '../commands.js';
 import { listLasting, notKept } from '../lasting.js';
+import type { ListedRequest } from '../open-requests.js';
 import { parse } from '../parse.js';
 import { COMMANDS, type CommandName, type CommandResult } from '../schemas.js';
 import { backUpFor, checkBackup } from './backups.js';
@@ -22,6 +23,7 @@ import {
   type Order,
   type Permission,
 } from './clients.js';
+import { checkPaths, publicKeyFor } from './paths.js';
 import type { ClientView, Run } from './view.js';
 
 /** Only the user of the daemon may do this. */
@@ -59,7 +61,10 @@ const OPERATION_RIGHTS: { readonly [N in OperationName]?: OperationRight | typeo
 
 const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NEVER } = {
   keys: { needs: 'nothing', answer: listKeys },
-  'public-key': { needs: 'nothing', answer: (view, asked, run) => run(onOwnKey(view, asked)) },
+  'public-key': {
+    needs: 'nothing',
+    answer: async (view, asked, run) => publicKeyFor(view.client, await run(onOwnKey(view, asked))),
+  },
   // These three are about the requests that the client has made itself.
   'request-state': { needs: 'nothing', answer: ownRequestState },
   cancel: { needs: 'nothing', answer: cancelOwn },
@@ -221,20 +226,28 @@ async function listOwnLasting(view: ClientView, asked: Order): Promise<CommandRe
 }
 
 /** Throws the same for a request that the client does not see as for one that there is not. */
-function seenRequest(view: ClientView, id: string): AnyRequest {
+function seenRequest(view: ClientView, id: string): ListedRequest {
   const listed = view.request(id);
   if (listed === undefined) throw notWaiting(id);
-  return listed.request;
+  return listed;
 }
 
-/** To approve a signing is to have something signed: so its kinds must be the client's, too. */
+/** To approve a signing is to have something signed: so its kinds and paths must be the client's. A client is a program. */
 function approve(view: ClientView, asked: Order, run: Run<'approve'>): Promise<CommandResult<'approve'>> {
   const { client, service } = view;
   const { id } = parse(COMMANDS.approve.order, asked);
-  const { from, content } = seenRequest(view, id);
+  const {
+    request: { from, content },
+    valid,
+  } = seenRequest(view, id);
   if (from === service.context.self || content.operation !== 'sign') return run({ id });
   const other = content.items.find(({ kind }) => !allowsKind(client, content.key, kind));
   if (other !== undefined) throw forbidden(client, `approve ${other.kind}, only ${client.kinds.join(', ')}`);
+  // Nothing waits before it has been read.
+  if (valid === undefined) throw notWaiting(id);
+  checkPaths(client, valid.messages);
+  const why = whyTooGrave(valid.messages, new Set(service.context.settings.approveAlso));
+  if (why !== undefined) throw forbidden(client, 'approve this request', why);
   return run({ id });
 }
 

@@ -8,7 +8,8 @@ import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import { KeyDates } from '../../party/key-dates.js';
-import { digestsOf, itemOrder } from '../../party/operations/sign.js';
+import type { ReadMessage } from '../../party/operations/operation.js';
+import { itemOrder, readOrdered } from '../../party/operations/sign.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
@@ -24,6 +25,7 @@ import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clien
 import { dryRun } from './dry-run.js';
 import { identifyKind } from './identify.js';
 import { LastingClientRequest } from './lasting-request.js';
+import { checkPaths } from './paths.js';
 import {
   type Announced,
   type Announcements,
@@ -99,7 +101,7 @@ export class ClientSession {
   async checkSigning({ keyId }: StoredKey, { item }: Announced): Promise<void> {
     const order = permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
     try {
-      await dryRun(this.#context.service, this.client.name, order);
+      await dryRun(this.#context.service, this.client, order);
     } catch (error) {
       throw withoutOtherKeys(error);
     }
@@ -185,7 +187,9 @@ export class ClientSession {
   async announce({ key: wanted, ...message }: Order): Promise<string[]> {
     const order = parse(orderSchema, { key: wanted, items: [message] });
     const { key = '', items: [item = message] = [] } = permitted(this.#view, 'sign', order);
-    const digests = await this.#digestsOf(this.#store.key(fromHex(key)!)!, item);
+    const read = await this.#read(this.#store.key(fromHex(key)!)!, item);
+    checkPaths(this.client, [read]);
+    const digests = digestsOf(read);
     for (const [index, digest] of digests.entries())
       this.#context.announcements.add(this.client.accessKeyId, key, digest, { item, index });
     return digests;
@@ -222,7 +226,7 @@ export class ClientSession {
     // The client's own kinds first. A message of another kind is named as such when its right is checked.
     const all = new Set([...kindsOf(this.client, key), ...kinds]);
     const kind = await identifyKind(message, [...all], (each) =>
-      this.#digestsOf(key, { kind: each, message: text }),
+      this.#read(key, { kind: each, message: text }).then(digestsOf),
     );
     return { item: { kind, message: text }, index: 0 };
   }
@@ -270,8 +274,9 @@ export class ClientSession {
   #askService<N extends OperationName>(operation: N, order: Order, asker: Asker): Promise<Asked<N>> {
     const { service } = this.#context;
     const maker = operation === 'keygen' ? service.clients.makerFor(this.client) : undefined;
+    const checkRead: Asker['checkRead'] = (messages) => checkPaths(this.client, messages);
     return service
-      .ask(operation, order, { ...asker, maker, owner: this.client.accessKeyId })
+      .ask(operation, order, { ...asker, maker, checkRead, owner: this.client.accessKeyId })
       .catch(throwForClient);
   }
 
@@ -283,8 +288,8 @@ export class ClientSession {
     return this.#context.service.context.store;
   }
 
-  #digestsOf(key: StoredKey, item: object): Promise<string[]> {
-    return digestsOf(parse(itemOrder, item), key, this.#context.service.context.cluster);
+  #read(key: StoredKey, item: object): Promise<ReadMessage> {
+    return readOrdered(parse(itemOrder, item), key, this.#context.service.context.cluster);
   }
 
   /** The client as the service knows it. Its orders go on when it hangs up. Those that do not last end with the daemon. */
@@ -308,5 +313,7 @@ export class ClientSession {
 function throwForClient(error: unknown): never {
   throw withoutOtherKeys(error);
 }
+
+const digestsOf = ({ digests }: ReadMessage): string[] => digests.map(({ digest }) => toHex(digest));
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');

@@ -7,6 +7,7 @@
  */
 import type { PartyName } from '../../core/errors.js';
 import { asciiJson } from '../../core/untrusted.js';
+import { unpackCalls } from './facts.js';
 import type { AuditEventOf, AuditRecord } from './record.js';
 import { difference, type Facts, factsOf, presignaturesOf } from './request-tracker.js';
 
@@ -161,15 +162,29 @@ function comparableFacts(record: AuditRecord, { attempts }: ToldRequest): Facts 
 
 /** The facts that every party reads alike. Assets, amounts and hosts depend on each party's lists. */
 const PAYEES = ['to', 'contract', 'names'];
+/** With these readings, lists also say who is paid: which argument of a call, and which output is no change. */
+const BY_LISTS = ['calls', 'other-scripts'];
+
+/** The messages of a record and their inner calls, each with its title. Other lists may find another number of calls. */
+const partsOf = ({ facts, readings }: AuditRecord & { event: 'facts' }) =>
+  facts.flatMap((each, at) => {
+    const title = `message ${at + 1}`;
+    const calls = unpackCalls(readings?.[at]) ?? [];
+    return [
+      { title, facts: each, grave: readings?.[at]?.grave ?? [] },
+      ...calls.map((call, index) => ({ ...call, title: `call ${index + 1} of ${calls.length} in ${title}` })),
+    ];
+  });
 
 /** Notes the payees in a record of facts. Returns the first that another log tells otherwise. */
 function takePayees(record: AuditRecord, told: ToldRequest): string | undefined {
-  if (record.event !== 'facts' || record.omitted !== undefined) return undefined;
+  if (record.event !== 'facts' || (record.omitted !== undefined && !record.onlyArguments)) return undefined;
   told.payees ??= new Map();
-  for (const [at, facts] of record.facts.entries())
+  for (const { title, facts, grave } of partsOf(record))
     for (const name of PAYEES) {
-      if (facts[name] === undefined) continue;
-      const [what, value] = [`"${name}" of message ${at + 1} is`, asciiJson(facts[name])];
+      if (facts[name] === undefined || (name === 'to' && grave.some((each) => BY_LISTS.includes(each))))
+        continue;
+      const [what, value] = [`"${name}" of ${title} is`, asciiJson(facts[name])];
       const before = told.payees.get(what) ?? value;
       if (before !== value) return `${what} ${value}, and not ${before}`;
       told.payees.set(what, value);

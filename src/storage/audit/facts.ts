@@ -1,44 +1,151 @@
-/** The facts of a request as the audit log records them: at most 4 KiB, and then a count and a hash. */
+/**
+ * The facts of a request as the audit log records them: at most 4 KiB, and then a count and a hash. Beside the facts of each
+ * message stands its reading, which has all else that rules judge.
+ */
 import { asciiJson } from '../../core/untrusted.js';
 import type { AuditEventOf } from './record.js';
 import { hashOfContent } from './request-id.js';
 
-/** The most bytes of `facts` in a record. */
+/** The most bytes of `facts` and `readings` in a record, together. */
 export const MAX_FACT_BYTES = 4096;
 
-type Recorded = Pick<AuditEventOf<'facts'>, 'facts' | 'omitted' | 'factsHash'>;
+type Recorded = Pick<AuditEventOf<'facts'>, 'facts' | 'readings' | 'omitted' | 'onlyArguments' | 'factsHash'>;
 export type MessageFacts = Recorded['facts'][number];
+export type RecordedReading = NonNullable<Recorded['readings']>[number];
+
+/** Inner calls for a reading. A batch has the same chain, account and token in most calls, so what all share stands once. */
+export function packCalls(calls: readonly MessageFacts[]): Pick<RecordedReading, 'shared' | 'calls'> {
+  const [first = {}] = calls;
+  const isShared = (name: string): boolean => {
+    const text = JSON.stringify(first[name]);
+    return calls.every((call) => JSON.stringify(call[name]) === text);
+  };
+  const names = new Set(calls.length < 2 ? [] : Object.keys(first).filter(isShared));
+  return {
+    shared: names.size === 0 ? undefined : pick(first, (name) => names.has(name)),
+    calls: calls.map((call) => pick(call, (name) => !names.has(name))),
+  };
+}
+
+export interface RecordedCall {
+  readonly facts: MessageFacts;
+  readonly grave: string[];
+  readonly purse?: number | undefined;
+}
+
+/** The inner calls of a reading, each with all its facts. */
+export const unpackCalls = ({ shared, calls }: RecordedReading = {}): RecordedCall[] | undefined =>
+  calls?.map((call) => {
+    const { grave, purse, ...facts } = { ...shared, ...call };
+    return {
+      facts,
+      grave: Array.isArray(grave) ? grave : [],
+      purse: typeof purse === 'number' ? purse : undefined,
+    };
+  });
+
+const pick = (facts: MessageFacts, isWanted: (name: string) => boolean): MessageFacts =>
+  Object.fromEntries(Object.entries(facts).filter(([name]) => isWanted(name)));
+
+const withoutArguments = (facts: MessageFacts): MessageFacts => pick(facts, (name) => name !== 'arguments');
+
+/** How many values `json` has: each entry of a list counts. */
+const countOf = (json: unknown): number =>
+  typeof json === 'object' && json !== null
+    ? Object.values(json).reduce((sum: number, each) => sum + countOf(each), 0)
+    : Number(json !== undefined);
+
+/** The bytes of a record that are still free. */
+class Room {
+  constructor(private bytes: number) {}
+
+  /** Takes the room for one value, given as the JSON that it adds. */
+  takes(json: unknown): boolean {
+    const bytes = asciiJson(json).length + 1;
+    if (bytes > this.bytes) return false;
+    this.bytes -= bytes;
+    return true;
+  }
+}
+
+/** Facts as they were read, and the part of them that is recorded. */
+type Pair = readonly [whole: MessageFacts, kept: MessageFacts];
 
 /**
- * The facts of all messages, as far as they have room. No value is cut. The single values of a message come before its lists, so
- * that a thousand payees do not hide the amount. `omitted` counts each entry of a list.
+ * The facts and readings of all messages, as far as they have room. No value is cut. They get room in this order: what is grave,
+ * the facts of the messages, their inner calls, the rest of the readings, and last the arguments.
  */
-export function boundedFacts(all: readonly MessageFacts[]): Recorded {
-  const text = asciiJson(all);
-  if (text.length <= MAX_FACT_BYTES) return { facts: [...all] };
-  let room = MAX_FACT_BYTES - asciiJson(all.map(() => ({}))).length;
-  let omitted = 0;
-  /** Takes the room for one value, given as the JSON that it adds. */
-  const fits = (json: unknown): boolean => {
-    const bytes = asciiJson(json).length + 1;
-    const isOmitted = bytes > room;
-    if (isOmitted) omitted += 1;
-    else room -= bytes;
-    return !isOmitted;
-  };
-  const facts = all.map((message) => {
-    const kept: MessageFacts = {};
-    const entries = Object.entries(message);
-    for (const [name, value] of entries)
-      if (!Array.isArray(value) && fits({ [name]: value })) kept[name] = value;
-    for (const [name, value] of entries) {
-      if (!Array.isArray(value)) continue;
-      const list: string[] = [];
-      for (const entry of value) if (fits(list.length === 0 ? { [name]: [entry] } : entry)) list.push(entry);
-      if (list.length > 0) kept[name] = list;
-    }
-    return kept;
-  });
+export function boundedFacts(all: readonly MessageFacts[], read: readonly RecordedReading[] = []): Recorded {
+  const whole = countOf(read) === 0 ? undefined : [...read];
+  const text = asciiJson(all) + (whole === undefined ? '' : asciiJson(whole));
+  if (text.length <= MAX_FACT_BYTES) return { facts: [...all], readings: whole };
+  const empty = asciiJson(all.map(() => ({}))).length;
+  const room = new Room(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
+  const readings = whole?.map(
+    ({ grave }): RecordedReading => (grave && room.takes({ grave }) ? { grave } : {}),
+  );
+  const facts = all.map((message) => keepFacts(withoutArguments(message), room));
+  const pairs = [
+    ...all.map((message, at): Pair => [message, facts[at]!]),
+    ...(readings ?? []).flatMap((kept, at) => keepCalls(read[at]!, kept, room)),
+    ...(readings ?? []).flatMap((kept, at) => keepRest(read[at]!, kept, room)),
+  ];
+  const lacking = (): number => countOf([all, whole]) - countOf([facts, readings]);
+  const onlyArguments = lacking() === countOf(pairs.map(([each]) => each.arguments)) || undefined;
+  for (const pair of pairs) keepArguments(pair, room);
+  const omitted = lacking();
   // Only empty lists may have gone.
-  return omitted === 0 ? { facts } : { facts, omitted, factsHash: hashOfContent(text) };
+  if (omitted === 0) return { facts, readings };
+  return { facts, readings, omitted, onlyArguments, factsHash: hashOfContent(text) };
+}
+
+/** The single values of a message come before its lists, so that a thousand payees do not hide the amount. */
+function keepFacts(message: MessageFacts, room: Room): MessageFacts {
+  const kept: MessageFacts = {};
+  const entries = Object.entries(message);
+  for (const [name, value] of entries)
+    if (!Array.isArray(value) && room.takes({ [name]: value })) kept[name] = value;
+  for (const [name, value] of entries) {
+    if (!Array.isArray(value)) continue;
+    const list: string[] = [];
+    for (const entry of value)
+      if (room.takes(list.length === 0 ? { [name]: [entry] } : entry)) list.push(entry);
+    if (list.length > 0 || (value.length === 0 && room.takes({ [name]: [] }))) kept[name] = list;
+  }
+  return kept;
+}
+
+/** Keeps the first calls, so that each has its own number. Only the last of them may lack facts. */
+function keepCalls({ shared, calls }: RecordedReading, kept: RecordedReading, room: Room): Pair[] {
+  const common = shared && withoutArguments(shared);
+  if (calls === undefined || !room.takes({ shared: common, calls: [] })) return [];
+  const pairs: Pair[] = [];
+  for (const call of calls) {
+    const wanted = withoutArguments(call);
+    const isWhole = room.takes(wanted);
+    const part = isWhole ? wanted : room.takes({}) ? keepFacts(wanted, room) : {};
+    if (isWhole || part.to !== undefined) pairs.push([call, part]);
+    if (!isWhole) break;
+  }
+  if (pairs.length === 0) return [];
+  Object.assign(kept, { shared: common, calls: pairs.map(([, part]) => part) });
+  return shared && common ? [[shared, common], ...pairs] : pairs;
+}
+
+function keepRest(whole: RecordedReading, kept: RecordedReading, room: Room): Pair[] {
+  const { signer, paths, change, basicFacts } = whole;
+  const rest = { signer, paths, change, basicFacts: basicFacts && withoutArguments(basicFacts) };
+  if (countOf(rest) === 0 || !room.takes(rest)) return [];
+  Object.assign(kept, rest);
+  return basicFacts && rest.basicFacts ? [[basicFacts, rest.basicFacts]] : [];
+}
+
+/** An argument is kept with all its values, or not at all. */
+function keepArguments([whole, kept]: Pair, room: Room): void {
+  const entries: [string, string[]][] = [];
+  for (const [name, values] of Object.entries(whole.arguments ?? {})) {
+    const entry = Object.fromEntries([[name, values]]);
+    if (room.takes(entries.length === 0 ? { arguments: entry } : entry)) entries.push([name, values]);
+  }
+  if (entries.length > 0) kept.arguments = Object.fromEntries(entries);
 }

@@ -27,7 +27,9 @@ export const parties = z
   .refine((names) => new Set(names).size === names.length, 'a party is named twice');
 export const keyName = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a key');
 export const rule = z.string().regex(/^[ -~]{1,80}$/, 'not the name of a rule');
-/** Kinds of content, or rights of a client. */
+/** Several rules that allow a request together. */
+export const rules = z.array(rule).min(2).max(100);
+/** Kinds of content, grave readings, or rights of a client. */
 export const words = z.array(z.string().regex(/^[a-z][a-z-]{0,31}$/, 'not a word'));
 /** Of a request. Its initiator has chosen it. */
 export const id = z.string().regex(/^(?:[0-9a-f]{2}){4,32}$/, 'not an id');
@@ -133,5 +135,27 @@ export const settings = {
 /** The facts of one message by their names, exactly as rules judge them: content/kind.ts. */
 export const messageFacts = z.record(
   z.string().regex(/^[a-z][A-Za-z]{0,31}$/, 'not the name of a fact'),
-  z.union([z.string(), z.number(), z.boolean(), z.array(z.string())]),
+  z.union([
+    z.string(),
+    z.number(),
+    z.boolean(),
+    z.array(z.string()),
+    z.record(z.string(), z.array(z.string())),
+  ]),
 );
+
+/** The path of a derived key, or `m` for the key itself. With `*`, a pattern: approvals/paths.ts. */
+export const paths = z.array(z.string().regex(/^(m|[0-9/*]{1,120})$/, 'not a path'));
+
+/** What rules judge of one message beside its facts: `Reading` in content/kind.ts. */
+export const reading = z.strictObject({
+  grave: words.optional(),
+  signer: z.string().optional(),
+  /** The keys that sign, unless that is only the key which the item names. */
+  paths: paths.optional(),
+  change: paths.optional(),
+  basicFacts: messageFacts.optional(),
+  /** The facts of each inner call, with its `grave` and `purse`. What all calls have alike stands in `shared`. */
+  shared: messageFacts.optional(),
+  calls: z.array(messageFacts).optional(),
+});

@@ -31,13 +31,16 @@ import {
   moment,
   parties,
   party,
+  paths,
   personalApproval,
   personalAssertion,
   personalDecision,
+  reading,
   reason,
   recordable,
   request,
   rule,
+  rules,
   settings,
   shortId,
   signature,
@@ -94,8 +97,10 @@ export const recordSchema = z.discriminatedUnion('event', [
     note: z.string().min(1).max(1000).optional(),
     /** One entry for each of `items`. */
     facts: z.array(messageFacts).max(MAX_ITEMS),
-    /** How many values have found no room, and SHA-256 of all facts. */
+    readings: z.array(reading).max(MAX_ITEMS).optional(),
+    /** How many values have found no room, whether all those are arguments, and SHA-256 of all facts and readings. */
     omitted: count.optional(),
+    onlyArguments: z.literal(true).optional(),
     factsHash: digest.optional(),
   }),
   /** The request outlives the daemons. */
@@ -111,6 +116,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     client: client.optional(),
     /** Of the approval policy. */
     rule: rule.optional(),
+    /** With `rule` as the first. */
+    rules: rules.optional(),
     /** The names that the key takes or gives up, where the approval policy allows the request. */
     names: z.array(keyName).max(2).optional(),
     reason: reason.optional(),
@@ -210,7 +217,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     deletedAt: z.iso.datetime().optional(),
   }),
   /** The operator has added a client with these keys and rights, or has removed one. */
-  record('client-added', { client, keys: z.array(key), kinds: words, may: words }),
+  record('client-added', { client, keys: z.array(key), kinds: words, may: words, path: paths.optional() }),
   record('client-removed', { client }),
   /** This party is about to back up its share to the recovery key with this fingerprint. */
   record('backup', { key, epoch, recipient: digest }),
@@ -268,6 +275,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     signing: z.boolean(),
     by: decider.optional(),
     rule: rule.optional(),
+    rules: rules.optional(),
     lasts: z.literal(true).optional(),
   }),
   /**

@@ -61,6 +61,7 @@ export interface UnfinishedRequest {
   readonly by?: AuditEventOf<'decided'>['by'] | undefined;
   /** By which rule of the approval policy. */
   readonly rule?: string | undefined;
+  readonly rules?: string[] | undefined;
   /** What this party has read in it, if facts are recorded. */
   readonly read?: AuditEventOf<'facts'> | undefined;
   /** Whether it outlives the daemons. */
@@ -76,6 +77,7 @@ interface Open extends UnfinishedRequest {
   isApproved: boolean;
   by?: UnfinishedRequest['by'];
   rule?: string | undefined;
+  rules?: string[] | undefined;
   read?: UnfinishedRequest['read'];
   lasts: boolean;
   hasBegun: boolean;
@@ -146,7 +148,7 @@ export class RequestTracker {
   /** The records with which the next file of the log begins. A tracker that takes them knows all that is needed of this one. */
   continued(party: PartyName): AuditEvent[] {
     const carried = [...this.#unfinished.values()].flatMap(
-      ({ request, isApproved, hasBegun, by, rule, read, lasts, approvals }): AuditEvent[] => [
+      ({ request, isApproved, hasBegun, by, rule, rules, read, lasts, approvals }): AuditEvent[] => [
         {
           ...request,
           event: 'carried',
@@ -154,6 +156,7 @@ export class RequestTracker {
           signing: hasBegun,
           by,
           rule,
+          rules,
           lasts: lasts || undefined,
         },
         ...(read === undefined ? [] : [read]),
@@ -255,6 +258,7 @@ export class RequestTracker {
       open.isApproved = false;
       open.by = undefined;
       open.rule = undefined;
+      open.rules = undefined;
     } else if (event.event === 'signing') {
       this.#neverAgain(open.request, 'signing');
       takeQuorum(event, open);
@@ -264,6 +268,7 @@ export class RequestTracker {
       open.isApproved = true;
       open.by = event.by;
       open.rule = event.rule;
+      open.rules = event.rules;
     } else {
       if (['done', 'signed'].includes(event.event) && open.hasBegun) this.#signatures += 1;
       // Before format 4 an initiator could ask again after any end.
@@ -293,6 +298,7 @@ export class RequestTracker {
       isApproved: carried?.approved ?? false,
       by: carried?.by,
       rule: carried?.rule,
+      rules: carried?.rules,
       lasts: carried?.lasts ?? false,
       hasBegun: carried?.signing ?? false,
       approvals: [],

@@ -16,6 +16,8 @@ export interface Approved {
   /** Not known for a request that a file of format 2 or 3 has taken over. */
   readonly by?: AuditEventOf<'decided'>['by'] | undefined;
   readonly rule?: string | undefined;
+  /** All rules, where several have allowed each request together. */
+  readonly rules?: readonly string[] | undefined;
   readonly count: number;
 }
 
@@ -107,7 +109,8 @@ export async function verifyLogs(
 }
 
 /** A request as a file takes it over, and where. */
-interface Carried extends Pick<AuditEventOf<'carried'>, 'id' | 'approved' | 'signing' | 'by' | 'rule'> {
+interface Carried
+  extends Pick<AuditEventOf<'carried'>, 'id' | 'approved' | 'signing' | 'by' | 'rule' | 'rules'> {
   readonly line: number;
 }
 
@@ -195,14 +198,15 @@ class FileReader {
         if (record.nonce === undefined) this.#olderRequests += 1;
         break;
       case 'carried': {
-        const { id, approved, signing, by, rule } = record;
-        this.#carried.push({ line, id, approved, signing, by, rule });
+        const { id, approved, signing, by, rule, rules } = record;
+        this.#carried.push({ line, id, approved, signing, by, rule, rules });
         break;
       }
       case 'signing': {
-        const { by, rule } = this.#requests.unfinished.get(record.id) ?? {};
-        const name = `${by} ${rule}`;
-        this.#approved.set(name, { by, rule, count: (this.#approved.get(name)?.count ?? 0) + 1 });
+        const { by, rule, rules } = this.#requests.unfinished.get(record.id) ?? {};
+        const name = JSON.stringify([by, rule, rules]);
+        const count = (this.#approved.get(name)?.count ?? 0) + 1;
+        this.#approved.set(name, rules === undefined ? { by, rule, count } : { by, rule, rules, count });
         break;
       }
       case 'approval-policy': {
@@ -224,12 +228,14 @@ class FileReader {
     const requests = earlier === undefined ? undefined : earlier.#requests;
     if (this.#carriedPolicy !== undefined && this.#carriedPolicy !== requests?.approvalPolicy)
       this.#installed.unshift(this.#carriedPolicy);
-    for (const { line, id, approved, signing, by, rule } of this.#carried) {
+    for (const { line, id, approved, signing, by, rule, rules } of this.#carried) {
       if (this.faults.length >= MAX_FAULTS) return;
       const open = requests?.unfinished.get(id);
       const isSame = open?.isApproved === approved && open.hasBegun === signing;
+      const isSameDecider =
+        JSON.stringify([by, rule, rules]) === JSON.stringify([open?.by, open?.rule, open?.rules]);
       // Formats 2 and 3 do not carry who has decided.
-      if (!isSame || (open.request.nonce !== undefined && (by !== open.by || rule !== open.rule)))
+      if (!isSame || (open.request.nonce !== undefined && !isSameDecider))
         this.#add(line, `takes over ${id} in a state in which no earlier file has left it`);
     }
   }

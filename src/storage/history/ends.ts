@@ -1,4 +1,5 @@
 /** Makes the lines of the history from the records of an audit log, of any format. */
+import { unpackCalls } from '../audit/facts.js';
 import type { AuditRecord } from '../audit/record.js';
 import { type Entry, HISTORY_VERSION, type Line } from './entry.js';
 
@@ -7,7 +8,8 @@ type Asked = RecordOf<'requested' | 'carried' | 'rejection'>;
 type End = Pick<Entry, 'state' | 'code' | 'reason' | 'unneeded' | 'signatures'>;
 
 /** What is known of a request so far. */
-type Draft = Omit<Entry, keyof End | 'time'> & { readonly newName: string | undefined };
+type Draft = Omit<Entry, keyof End | 'time'> &
+  Pick<Line, 'hasAllPayees'> & { readonly newName: string | undefined };
 
 /** A line that has no place in a file yet. */
 export type NewLine = Omit<Line, 'n'>;
@@ -87,7 +89,8 @@ export class Ends {
   #draftOf(asked: Asked): Draft {
     const { id, from, client, operation, key, quorum, receivers, time } = asked;
     const earlier = this.#failed.get(id);
-    if (earlier?.id === id) return { ...earlier, quorum, receivers, by: undefined, rule: undefined };
+    if (earlier?.id === id)
+      return { ...earlier, quorum, receivers, by: undefined, rule: undefined, rules: undefined };
     const carried = asked.event === 'carried' ? asked : undefined;
     const messages = messagesOf(asked);
     return {
@@ -104,6 +107,7 @@ export class Ends {
       receivers,
       by: carried?.by,
       rule: carried?.rule,
+      rules: carried?.rules,
       messages,
       lacksFacts: (asked.operation === 'sign' && !this.#recordsFacts) || undefined,
     };
@@ -133,7 +137,9 @@ export class Ends {
     this.#open.delete(id);
     this.#mayBeRejected.set(id, !mayBeSigned && !people?.some(({ decision }) => decision === 'rejected'));
     if (!mayBeSigned) this.#failed.set(id, draft);
-    const payees = messages?.flatMap(({ facts }) => (Array.isArray(facts?.to) ? facts.to : [])) ?? [];
+    const payees = (messages ?? [])
+      .flatMap((message) => [message, ...(message.calls ?? [])])
+      .flatMap(({ facts }) => (Array.isArray(facts?.to) ? facts.to : []));
     return {
       version: HISTORY_VERSION,
       time,
@@ -152,12 +158,14 @@ export class Ends {
       unneeded: end.unneeded,
       by: draft.by,
       rule: draft.rule,
+      rules: draft.rules,
       people,
       note: draft.note,
       messages,
       lacksFacts: draft.lacksFacts,
       signatures: end.signatures,
       payees: payees.length === 0 ? undefined : [...new Set(payees.map((to) => String(to).toLowerCase()))],
+      hasAllPayees: draft.hasAllPayees,
       replacesEarlier: isAgain || undefined,
       record: [n, hash.slice(0, 16)],
     };
@@ -177,10 +185,17 @@ function complete(draft: Draft, record: AuditRecord): void {
   if (record.event === 'approval') addPerson(draft, record);
   if (record.event === 'facts') {
     draft.note = record.note;
-    draft.messages = draft.messages?.map((message, at) => ({ ...message, facts: record.facts[at] }));
+    draft.messages = draft.messages?.map((message, at) => ({
+      ...message,
+      facts: record.facts[at],
+      grave: record.readings?.[at]?.grave,
+      calls: unpackCalls(record.readings?.[at])?.map(({ facts, grave }) => ({ facts, grave })),
+    }));
+    draft.hasAllPayees = record.onlyArguments;
     draft.lacksFacts = record.omitted !== undefined || undefined;
   }
-  if (record.event === 'decided') Object.assign(draft, { by: record.by, rule: record.rule });
+  if (record.event === 'decided')
+    Object.assign(draft, { by: record.by, rule: record.rule, rules: record.rules });
   if (record.event === 'proposed' || record.event === 'signing') {
     draft.quorum = record.quorum ?? draft.quorum;
     draft.receivers = record.receivers ?? draft.receivers;

@@ -12,6 +12,7 @@ export type EndState = (typeof END_STATES)[number];
 const time = z.string().length(24);
 const text = z.string().optional();
 const texts = z.array(z.string()).optional();
+const facts = z.record(z.string(), z.unknown());
 const flag = z.literal(true).optional();
 
 /** An ended request, as users get it. */
@@ -36,6 +37,8 @@ export const entrySchema = z.strictObject({
   /** Who has decided for this party, as the audit log names it, and by which rule. */
   by: text,
   rule: text,
+  /** All rules, where several have allowed the request together. */
+  rules: texts,
   people: z
     .array(
       z.strictObject({ person: z.string(), decision: z.enum(['approved', 'rejected']), time, reason: text }),
@@ -50,7 +53,10 @@ export const entrySchema = z.strictObject({
         hash: z.string(),
         bytes: z.number(),
         path: text,
-        facts: z.record(z.string(), z.unknown()).optional(),
+        facts: facts.optional(),
+        grave: texts,
+        /** The calls inside the message, such as the payments of a batch. */
+        calls: z.array(z.strictObject({ facts, grave: z.array(z.string()) })).optional(),
       }),
     )
     .optional(),
@@ -64,8 +70,10 @@ export type Entry = z.output<typeof entrySchema>;
 export const lineSchema = z.strictObject({
   version: z.literal(HISTORY_VERSION),
   ...entrySchema.shape,
-  /** The payees of all messages in lower case, so that a search need not parse a line. */
+  /** The payees of all messages and their calls in lower case, so that a search need not parse a line. */
   payees: texts,
+  /** Only arguments had no room, so `payees` has all. */
+  hasAllPayees: flag,
   /** This line replaces earlier lines of its id: the request had ended here, and was made again. */
   replacesEarlier: flag,
   /** Number and first digits of the hash of the audit record that has ended the request. */
@@ -95,6 +103,7 @@ export function entryOf(line: Line): Entry {
   const {
     version: _version,
     payees: _payees,
+    hasAllPayees: _all,
     replacesEarlier: _again,
     record: _record,
     n: _n,

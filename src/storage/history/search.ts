@@ -69,7 +69,7 @@ export async function* search(filter: Filter, options: SearchOptions): AsyncGene
   for await (const line of linesWith(needles, filter, filter.state !== 'done', source)) {
     if (!isOfKey(line) || !matches(line, filter)) continue;
     if (payee === undefined || line.payees?.includes(payee)) yield entryOf(line);
-    else if (line.lacksFacts) warn(NO_FACTS);
+    else if (line.lacksFacts && !line.hasAllPayees) warn(NO_FACTS);
   }
 }
 

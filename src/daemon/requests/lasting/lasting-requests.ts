@@ -7,6 +7,7 @@ import { Semaphore } from '../../../core/condition.js';
 import { invariant, MpcError } from '../../../core/errors.js';
 import type { KeyMaker } from '../../../party/operations/operation.js';
 import { type OperationName, operationOf } from '../../../party/operations/table.js';
+import { graveIn } from '../../approvals/approval-request.js';
 import type { DaemonContext } from '../../context.js';
 import { encodeRequest } from '../../control-messages.js';
 import { tooLateTo } from '../open-request.js';
@@ -258,6 +259,7 @@ export class LastingRequests {
       summary,
       client,
       note,
+      grave: graveIn(request.messages),
       since: made,
       idempotencyKey,
       orders: [...orders],

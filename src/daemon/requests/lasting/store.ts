@@ -19,6 +19,7 @@ const factsSchema = z.strictObject({
   summary: z.string(),
   client: z.string().optional(),
   note: z.string().optional(),
+  grave: z.array(z.string()).optional(),
   since: z.int(),
   idempotencyKey: z.string().optional(),
   /** The hashes of the forms of its order that count as a repetition. */

@@ -169,7 +169,7 @@ function sentence(record: AuditRecord, words: Words): string {
     case 'requested':
       return `${record.from} asked to ${words[record.operation] ?? record.operation}`;
     case 'decided':
-      return `${record.decision} here by ${record.rule === undefined ? DECIDERS[record.by] : `the rule ${record.rule}`}${because(record)}`;
+      return `${record.decision} here by ${record.rule === undefined ? DECIDERS[record.by] : `the rule ${(record.rules ?? [record.rule]).join(' and the rule ')}`}${because(record)}`;
     case 'approval':
       return `${record.person} has ${record.decision} the request`;
     case 'approval-policy':

@@ -12,6 +12,7 @@ export function content(request: Request, messages: Messages | undefined, keyNam
   const { from, client, note, key, since } = request;
   const [only] = messages ?? [];
   return [
+    request.warnings.map((words) => element('p', { class: 'warning grave' }, words)),
     earlierRejections(request),
     messages === undefined
       ? element('p', { class: 'quiet' }, 'Reading…')
@@ -22,6 +23,7 @@ export function content(request: Request, messages: Messages | undefined, keyNam
               'section',
               {},
               element('h4', {}, capital(each.summary)),
+              each.grave && element('p', { class: 'warning' }, `Grave: ${each.grave.join(', ')}`),
               element('dl', {}, messageFacts(each)),
             ),
           ),
