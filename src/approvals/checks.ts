@@ -225,7 +225,7 @@ export const listedOf = (rule: Rule): readonly (readonly [name: ConditionName, t
 function* assetFaults(
   { asset, chain, amount, perDay, fee }: Rule,
   field: string,
-  { tokens }: ApprovalPolicy,
+  { tokens, chains }: ApprovalPolicy,
 ): Generator<Fault> {
   const sum = Object.entries({ amount, perDay, fee }).find(([, value]) => value !== undefined);
   if (asset === undefined) {
@@ -242,7 +242,7 @@ function* assetFaults(
     return;
   }
   const known = [
-    coinOf(chain),
+    coinOf(chain, { chains }),
     ...tokens.filter((token) => token.chain === chain).map(({ symbol }) => symbol),
   ];
   if (!known.includes(asset))

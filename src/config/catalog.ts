@@ -1,8 +1,8 @@
 /** The fields by which cluster.json and the approval policy list what readers know. */
 import type { z } from 'zod';
 import type { Catalog } from '../content/catalog.js';
-import { chainList, chainSchema } from './chain-list.js';
-import { contractList, contractSchema, functionSchema } from './contract-list.js';
+import { chainFaults, chainList, chainSchema } from './chain-list.js';
+import { contractFaults, contractList, contractSchema, functionSchema } from './contract-list.js';
 import type { Fault } from './json-file.js';
 import { tokenList, tokenSchema } from './token-list.js';
 import { walletList, walletSchema } from './wallet-list.js';
@@ -25,4 +25,7 @@ export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string
 }
 
 /** What the schemas cannot say. Checksums of tokens are apart: an approval policy in force may have wrong ones. */
-export function* catalogFaults(_catalog: Catalog): Generator<Fault> {}
+export function* catalogFaults(catalog: Catalog): Generator<Fault> {
+  yield* chainFaults(catalog);
+  yield* contractFaults(catalog);
+}

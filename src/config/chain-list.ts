@@ -1,10 +1,47 @@
 /** The list of chains that an organisation keeps, beside those that are built in. */
 import { z } from 'zod';
+import type { Catalog } from '../content/catalog.js';
+import { coinOf } from '../content/ethereum/assets.js';
+import { type Fault, rule, show } from './json-file.js';
+import { symbolSchema } from './token-list.js';
+
+/** The name of a chain or contract stands in summaries as it is. */
+export const shownName = z
+  .string()
+  .refine(
+    (text) => text.length <= 64 && /^[!-~]+( [!-~]+)*$/.test(text),
+    rule('is not a name', 'use 1 to 64 characters of printable ASCII, with single spaces between words'),
+  );
 
 export const chainSchema = z.strictObject({
   chain: z.int().min(1).describe('id of the chain'),
-  name: z.string().describe('the name of the chain for approvers'),
-  coin: z.string().describe('the symbol of its own coin, which has 18 decimals'),
+  name: shownName.describe('the name of the chain for approvers'),
+  coin: symbolSchema.describe('the symbol of its own coin, which has 18 decimals'),
 });
 
 export const chainList = z.array(chainSchema);
+
+/** Rules and approvers know an asset by its symbol, so no symbol of a chain may change or have two meanings. */
+export function* chainFaults({ chains, tokens }: Pick<Catalog, 'chains' | 'tokens'>): Generator<Fault> {
+  const coins = new Map<number, string>();
+  for (const [index, { chain, coin }] of chains.entries()) {
+    if (coins.has(chain))
+      yield {
+        what: `chains[${index}].chain is ${chain}, which is listed already`,
+        hint: 'list each chain once',
+      };
+    coins.set(chain, coin);
+    const builtIn = coinOf(chain, {});
+    if (builtIn !== undefined && builtIn !== coin)
+      yield {
+        what: `chains[${index}].coin is ${show(coin)}, but the coin of chain ${chain} is ${builtIn}`,
+        hint: `write "${builtIn}", or remove the chain: it is built in`,
+      };
+  }
+  for (const [index, { chain, symbol }] of tokens.entries())
+    if (symbol.toLowerCase() === coins.get(chain)?.toLowerCase())
+      yield {
+        what: `tokens[${index}].symbol ${show(symbol)} is that of the coin of chain ${chain}`,
+        hint: 'give the token a symbol of its own',
+      };
+}

@@ -1,17 +1,34 @@
 /** The list of contracts that an organisation keeps, each with the functions that may be called. */
 import { z } from 'zod';
+import type { Catalog, Contract } from '../content/catalog.js';
+import { hasWrongChecksum } from '../content/checksums.js';
+import { rolesOf, signatureOf } from '../content/ethereum/entry.js';
+import { MpcError } from '../core/errors.js';
+import { shownName } from './chain-list.js';
+import { type Fault, show } from './json-file.js';
+import { addressSchema, checksumFault } from './token-list.js';
 
 export const functionSchema = z.strictObject({
   abi: z.string().describe('the function, as Solidity declares it'),
-  asset: z.string().optional().describe('the symbol of what the call moves'),
-  amount: z.string().optional().describe('the argument that says how much'),
+  asset: z
+    .string()
+    .optional()
+    .describe("what the call moves: a symbol, or the argument that has a listed token's address"),
+  amount: z
+    .string()
+    .optional()
+    .describe('the argument that says how much; for the coin, by default what is attached'),
   to: z.string().optional().describe('the argument that says who receives it'),
+  units: z
+    .record(z.string(), z.string())
+    .optional()
+    .describe('what other arguments are counted in, by their names: as `asset`, or `"time"`'),
 });
 
 export const contractSchema = z.strictObject({
   chain: z.int().min(1).describe('id of the chain; 1 is Ethereum'),
-  address: z.string().describe('address of the contract'),
-  name: z.string().describe('the name of the contract for approvers'),
+  address: addressSchema.describe('address of the contract'),
+  name: shownName.describe('the name of the contract for approvers'),
   delegate: z.boolean().optional().describe('whether an account may run its code as its own'),
   functions: z
     .array(z.preprocess((entry) => (typeof entry === 'string' ? { abi: entry } : entry), functionSchema))
@@ -20,3 +37,71 @@ export const contractSchema = z.strictObject({
 });
 
 export const contractList = z.array(contractSchema);
+
+/** A contract is found by chain and address, and approvers know it by its name: both are unique. */
+export function* contractFaults(catalog: Omit<Catalog, 'wallets'>): Generator<Fault> {
+  const owners = new Map<string, string>();
+  const symbols = new Map(
+    catalog.tokens.map(({ chain, symbol, address }) => [
+      `${chain} ${symbol.toLowerCase()}`,
+      address.toLowerCase(),
+    ]),
+  );
+  for (const [index, contract] of catalog.contracts.entries()) {
+    const field = `contracts[${index}]`;
+    const { chain, address, name } = contract;
+    if (hasWrongChecksum(address)) yield checksumFault(`${field}.address`, address);
+    for (const part of ['address', 'name'] as const) {
+      const key = `${chain} ${part} ${contract[part].toLowerCase()}`;
+      const owner = owners.get(key);
+      if (owner !== undefined)
+        yield {
+          what: `${field}.${part} ${show(contract[part])} is that of ${owner} on the same chain`,
+          hint: 'list each contract once, with all its functions and a name of its own',
+        };
+      owners.set(key, field);
+    }
+    if ((symbols.get(`${chain} ${name.toLowerCase()}`) ?? address.toLowerCase()) !== address.toLowerCase())
+      yield {
+        what: `${field}.name ${show(name)} is the symbol of a token at another address`,
+        hint: 'correct the address, or give the contract a name of its own',
+      };
+    yield* functionFaults(contract, field, catalog);
+  }
+}
+
+function* functionFaults(
+  { chain, functions }: Contract,
+  place: string,
+  catalog: Partial<Catalog>,
+): Generator<Fault> {
+  const texts = new Map<string, string>();
+  for (const [index, entry] of functions.entries()) {
+    const field = `${place}.functions[${index}]`;
+    const fault =
+      faultOf(() => signatureOf(entry), `${field} ${show(entry.abi)} `) ??
+      faultOf(() => rolesOf(entry, chain, catalog), `${field}.`);
+    if (fault !== undefined) {
+      yield fault;
+      continue;
+    }
+    const { selector, text } = signatureOf(entry);
+    const other = texts.get(selector);
+    if (other !== undefined)
+      yield {
+        what: `${field} ${show(text)} ${other === text ? 'is listed twice' : `has the selector ${selector}, like ${show(other)}`}`,
+        hint: 'remove one of the two: a call names its function by the selector only',
+      };
+    texts.set(selector, text);
+  }
+}
+
+function faultOf(check: () => unknown, beginning: string): Fault | undefined {
+  try {
+    check();
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof MpcError) || error.code !== 'CONFIG') throw error;
+    return { what: beginning + error.message, hint: error.hint ?? '' };
+  }
+}

@@ -8,17 +8,23 @@ import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { type Fault, rule, show } from './json-file.js';
 
-const address = z
+export const addressSchema = z
   .string()
-  .regex(/^0x[0-9a-fA-F]{40}$/, rule('is not an address', 'write 0x and 40 hex digits'));
-const symbol = z
+  .refine(
+    (text) => /^0x[0-9a-fA-F]{40}$/.test(text),
+    rule('is not an address', 'write 0x and 40 hex digits'),
+  );
+export const symbolSchema = z
   .string()
-  .regex(/^[A-Za-z0-9][A-Za-z0-9.-]{0,15}$/, rule('is not a symbol', 'use 1 to 16 letters and digits'));
+  .refine(
+    (text) => /^[A-Za-z0-9][A-Za-z0-9.-]{0,15}$/.test(text),
+    rule('is not a symbol', 'use 1 to 16 letters and digits'),
+  );
 
 export const tokenSchema = z.strictObject({
   chain: z.int().min(1).describe('id of the chain; 1 is Ethereum'),
-  address: address.describe('address of the contract'),
-  symbol: symbol.describe('the name of the token for approvers and rules'),
+  address: addressSchema.describe('address of the contract'),
+  symbol: symbolSchema.describe('the name of the token for approvers and rules'),
   decimals: z.int().min(0).max(77).describe('digits after the point'),
 });
 
@@ -43,6 +49,6 @@ function hasOwnNames(tokens: readonly Token[]): boolean {
   const names = tokens.flatMap((token) =>
     [token.address, token.symbol].map((name) => `${token.chain} ${name.toLowerCase()}`),
   );
-  const isCoin = ({ chain, symbol }: Token) => symbol.toLowerCase() === coinOf(chain)?.toLowerCase();
+  const isCoin = ({ chain, symbol }: Token) => symbol.toLowerCase() === coinOf(chain, {})?.toLowerCase();
   return new Set(names).size === names.length && !tokens.some(isCoin);
 }

@@ -18,13 +18,15 @@ export interface Chain {
   readonly coin: string;
 }
 
-/** A function that may be called. `amount` and `to` name arguments. */
+/** A function that may be called. `amount` and `to` name arguments; `asset` is a symbol, or names an argument. */
 export interface ListedFunction {
   /** As Solidity declares it: `function deposit(uint256 assets, address receiver)`. */
   readonly abi: string;
   readonly asset?: string | undefined;
   readonly amount?: string | undefined;
   readonly to?: string | undefined;
+  /** What other arguments are counted in, by their names: as `asset`, or `time`. */
+  readonly units?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface Contract {

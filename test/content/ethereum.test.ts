@@ -66,6 +66,7 @@ test('the example of EIP-155', async () => {
     function: 'transfer',
     to: [bob],
     amount: '1',
+    value: '1',
     fee: '0.00042',
   });
 });
@@ -109,8 +110,14 @@ test('calls of listed tokens are read in the units of the list', async () => {
     `  token:  USDC (${USDC.toLowerCase()})`,
     '  chain:  Ethereum (chain 1)',
   ]);
-  const facts = { chain: 1, asset: 'USDC', fee: '0.00195' };
-  assert.deepEqual(transfer.facts, { ...facts, function: 'transfer', to: [bob], amount: '250000.5' });
+  const facts = { chain: 1, asset: 'USDC', fee: '0.00195', contract: USDC, value: '0' };
+  assert.deepEqual(transfer.facts, {
+    ...facts,
+    function: 'transfer',
+    to: [bob],
+    amount: '250000.5',
+    arguments: { to: [bob], amount: ['250000500000'] },
+  });
 
   const approve = await read({ ...token, data: call('approve', [carol, 2n ** 256n - 1n]) });
   assert.equal(approve.summary, `a permission for ${carol} to take all USDC on Ethereum`);
@@ -119,7 +126,13 @@ test('calls of listed tokens are read in the units of the list', async () => {
 
   const others = await read({ ...token, data: call('transferFrom', [carol, bob, 5n]) });
   assert.equal(others.summary, `a payment of 0.000005 USDC to ${bob} out of ${carol} on Ethereum`);
-  assert.deepEqual(others.facts, { ...facts, function: 'transferFrom', to: [bob], amount: '0.000005' });
+  assert.deepEqual(others.facts, {
+    ...facts,
+    function: 'transferFrom',
+    to: [bob],
+    amount: '0.000005',
+    arguments: { from: [carol], to: [bob], amount: ['5'] },
+  });
 });
 
 test('coins that are sent to the contract of a token are said to be', async () => {
@@ -130,17 +143,16 @@ test('coins that are sent to the contract of a token are said to be', async () =
 test('what a contract does with a call that is not listed cannot be read', async () => {
   const transfer = call('transfer', [bob, 1n]);
   const cases: readonly (readonly [transaction: TransactionSerializable, why: RegExp])[] = [
-    [{ ...token, value: 1n, data: transfer }, /attaches 0\.000000000000000001 ETH to a call of USDC/],
-    [{ ...token, chainId: 10, data: transfer }, /calls the contract .* on OP Mainnet .* not in the list/],
+    [{ ...token, value: 1n, data: transfer }, /call of USDC attaches 0\.000000000000000001 ETH/],
+    [{ ...token, chainId: 10, data: transfer }, /the contract .* on OP Mainnet .* not in the list/],
     [{ ...token, to: carol, data: transfer }, /not in the list of tokens/],
     [{ ...payment, data: '0x00' }, /not in the list of tokens/],
-    [{ ...token, data: '0xa9059c' }, /none of transfer, transferFrom, approve/],
-    [{ ...token, data: '0xa9059cbb' }, /none of transfer/],
-    [{ ...token, data: `${transfer}00` }, /none of transfer/],
-    [{ ...token, data: transfer.slice(0, -2) as Hex }, /none of transfer/],
-    [{ ...token, data: `0x39509351${transfer.slice(10)}` }, /none of transfer/],
+    [{ ...token, data: '0xa9059c' }, /3 bytes, too few/],
+    [{ ...token, data: '0xa9059cbb' }, /ends before/],
+    [{ ...token, data: transfer.slice(0, -2) as Hex }, /ends before/],
+    [{ ...token, data: `0x39509351${transfer.slice(10)}` }, /function 0x39509351 of USDC .* is not listed/],
     // A bit before the address, which some contracts overlook.
-    [{ ...token, data: `${transfer.slice(0, 10)}8${transfer.slice(11)}` as Hex }, /none of transfer/],
+    [{ ...token, data: `${transfer.slice(0, 10)}8${transfer.slice(11)}` as Hex }, /does not fit its type/],
     [{ ...token, data: call('transfer', [USDC, 1n]) }, /its own contract/],
     [{ ...payment, to: undefined, data: '0x6000' }, /creates a contract/],
     [{ ...payment, to: null }, /creates a contract/],

@@ -1,8 +1,9 @@
 /** What the readers of calls and of typed data are given, and what they find. */
 import type { GraveReading } from '../grave.js';
 import type { Context, Facts, Field, InnerCall } from '../kind.js';
+import type { Library } from './library.js';
 
-export type Library = typeof import('micro-eth-signer');
+export type { Library };
 
 export const NO_ADDRESS = `0x${'0'.repeat(40)}`;
 

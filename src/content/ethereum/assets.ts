@@ -1,6 +1,6 @@
 /** What moves on chains like Ethereum: their own coins, and the tokens that the organisation has listed. */
 import { decimal } from '../amount.js';
-import type { Token } from '../catalog.js';
+import type { Catalog, Contract, Token } from '../catalog.js';
 
 /** Chains whose names people know, by chain id (EIP-155), with their coins. All have 18 decimals. */
 const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = {
@@ -15,29 +15,63 @@ const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = 
   560048: ['Hoodi, a test network', 'ETH'],
   11155111: ['Sepolia, a test network', 'ETH'],
 };
-const COIN_DECIMALS = 18;
+export const COIN_DECIMALS = 18;
 
-export const chainName = (chain: number): string => CHAINS[chain]?.[0] ?? `chain ${chain}`;
+/** What has the list of chains: a reader's context, or a file. */
+type Listing = Partial<Pick<Catalog, 'chains'>>;
+
+/** Name and coin of a chain. The list may rename a chain that is built in, but never its coin. */
+function known(chain: number, { chains }: Listing = {}): readonly [name: string, coin: string] | undefined {
+  const listed = chains?.find((entry) => entry.chain === chain);
+  return listed === undefined ? CHAINS[chain] : [listed.name, CHAINS[chain]?.[1] ?? listed.coin];
+}
+
+export const chainName = (chain: number, listing?: Listing): string =>
+  known(chain, listing)?.[0] ?? `chain ${chain}`;
 
 /** Name and number of a chain. */
-export const chainText = (chain: number): string =>
-  CHAINS[chain] === undefined ? chainName(chain) : `${chainName(chain)} (chain ${chain})`;
+export const chainText = (chain: number, listing?: Listing): string =>
+  `${chainName(chain, listing)}${known(chain, listing) === undefined ? '' : ` (chain ${chain})`}`;
 
 /** The symbol of the chain's own coin, if it is known. */
-export const coinOf = (chain: number): string | undefined => CHAINS[chain]?.[1];
+export const coinOf = (chain: number, listing?: Listing): string | undefined => known(chain, listing)?.[1];
 
 /** An amount of the chain's own coin, given in its smallest unit (wei). */
-export const coins = (chain: number, wei: bigint): string =>
-  `${decimal(wei, COIN_DECIMALS)} ${coinOf(chain) ?? `of the coin of chain ${chain}`}`;
+export const coins = (chain: number, wei: bigint, listing?: Listing): string =>
+  `${decimal(wei, COIN_DECIMALS)} ${coinOf(chain, listing) ?? `of the coin of chain ${chain}`}`;
 
 export const coinAmount = (wei: bigint): string => decimal(wei, COIN_DECIMALS);
 
-export const tokenAt = (tokens: readonly Token[] | undefined, chain: number, address: string) =>
-  tokens?.find((token) => token.chain === chain && token.address.toLowerCase() === address.toLowerCase());
+/** The item of a list that has this chain and address. */
+function itemAt<T extends Token | Contract>(list: readonly T[] | undefined, chain: number, address: string) {
+  const plain = address.toLowerCase();
+  return list?.find((item) => item.chain === chain && item.address.toLowerCase() === plain);
+}
+
+export const tokenAt = itemAt<Token>;
+export const contractAt = itemAt<Contract>;
+
+/** What amounts are counted in: a token, or the coin of a chain. */
+export type Unit = Pick<Token, 'symbol' | 'decimals'>;
+
+/** The coin or listed token of a chain that has this symbol. */
+export function unitNamed(symbol: string, chain: number, catalog: Partial<Catalog>): Unit | undefined {
+  if (symbol === coinOf(chain, catalog)) return { symbol, decimals: COIN_DECIMALS };
+  return catalog.tokens?.find((token) => token.chain === chain && token.symbol === symbol);
+}
+
+/** Addresses that contracts take for the coin of the chain, where they expect a token (ERC-7528). */
+const COIN_ADDRESS = /^0x(0{40}|e{40})$/i;
+
+/** The listed token or the coin that an address stands for. */
+export function unitAt(address: string, chain: number, catalog: Partial<Catalog>): Unit | undefined {
+  const coin = COIN_ADDRESS.test(address) ? coinOf(chain, catalog) : undefined;
+  return coin === undefined ? tokenAt(catalog.tokens, chain, address) : unitNamed(coin, chain, catalog);
+}
 
 /** The largest amount that a contract can hold. As a permission it means: all, for ever. */
 const UNLIMITED = 2n ** 256n - 1n;
 
 /** An amount of a token, given in its smallest unit. */
-export const tokens = ({ symbol, decimals }: Token, value: bigint): string =>
+export const tokens = ({ symbol, decimals }: Unit, value: bigint): string =>
   `${value === UNLIMITED ? 'all' : decimal(value, decimals)} ${symbol}`;

@@ -5,6 +5,7 @@ import { type Json, readObject } from '../json.js';
 import { type Kind, one, publicKeyOf, refusal, type TextForm } from '../kind.js';
 import { chainName, chainText } from './assets.js';
 import { readDelegation } from './delegation.js';
+import { loadLibrary } from './library.js';
 
 /** The first byte of what is signed. No transaction has this type. */
 export const AUTHORIZATION = 0x05;
@@ -45,18 +46,15 @@ export const ethereumAuthorization: Kind = {
     },
   },
   read: async (message, context) => {
-    const [library, { keccak_256 }] = await Promise.all([
-      import('micro-eth-signer'),
-      import('@noble/hashes/sha3.js'),
-    ]);
+    const [library, { keccak_256 }] = await Promise.all([loadLibrary(), import('@noble/hashes/sha3.js')]);
     const { chain, address, nonce } = partsOf(message);
     const signer = library.addr.fromPublicKey(publicKeyOf(context));
     const scene = { chain, signer, account: signer, context, library };
     const delegate = library.addr.addChecksum(toHex(address));
     const { what, fields, facts, grave } = readDelegation({ authority: signer, delegate, nonce }, scene);
     return {
-      summary: `${what} on ${chainName(chain)}`,
-      fields: [...fields, { name: 'chain', value: chainText(chain) }],
+      summary: `${what} on ${chainName(chain, context)}`,
+      fields: [...fields, { name: 'chain', value: chainText(chain, context) }],
       facts: { chain, ...facts },
       grave,
       signer,

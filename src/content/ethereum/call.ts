@@ -1,78 +1,97 @@
-/** One call: a payment in the coin of the chain, or a function of a listed token. */
-import { bytesToBigint, toHex } from '../../core/bytes.js';
-import { decimal } from '../amount.js';
-import type { Token } from '../catalog.js';
-import { refusal } from '../kind.js';
-import type { Action, Call, Library, Scene } from './action.js';
-import { chainText, coinAmount, coinOf, coins, tokenAt, tokens } from './assets.js';
+/** One call: a payment, a function of a listed token or contract, or a function that is built in. */
+import type { MpcError } from '../../core/errors.js';
+import type { ListedFunction } from '../catalog.js';
+import { countOf, refusal } from '../kind.js';
+import { selectorOf } from './abi.js';
+import type { Action, Call, Scene } from './action.js';
+import { chainText, contractAt, tokenAt } from './assets.js';
+import { builtInsOf, type Callee, PERMIT2 } from './built-in.js';
+import { FACTORY, readFactoryCall } from './deployment.js';
+import { signatureOf } from './entry.js';
+import { readListedCall } from './listed-call.js';
+import { readCoinPayment, readTokenCall, TOKEN_FUNCTIONS } from './payment.js';
+import { MAX_REFERENCE, referenceIn } from './shown.js';
 
-/** Reads a payment, or a call that has no other calls inside. */
-export function readCall({ to, value, data }: Call, { chain, context, library }: Scene): Action {
-  const token = tokenAt(context.tokens, chain, to);
-  if (data.length === 0) {
-    const receiver = token === undefined ? to : `${to}, the contract of ${token.symbol}`;
-    return {
-      what: `a payment of ${coins(chain, value)} to ${receiver}`,
-      fields: [
-        { name: 'to', value: receiver },
-        { name: 'amount', value: coins(chain, value) },
-      ],
-      facts: { asset: coinOf(chain), function: 'transfer', to: [to], amount: coinAmount(value) },
-    };
-  }
-  if (token === undefined)
-    throw refusal(
-      `the transaction calls the contract ${to} on ${chainText(chain)}, which is not in the list of tokens`,
-      'if the contract is a token, add it to the list; calls of other contracts cannot be read',
-    );
-  if (value !== 0n)
-    throw refusal(
-      `the transaction attaches ${coins(chain, value)} to a call of ${token.symbol}, whose contract would keep it`,
-      'set the value to 0',
-    );
-  return callOf(token, data, library);
+/** Reads a payment, or a call that has no other calls inside. Throws `CONTENT` unless the lists say what it is. */
+export function readCall(call: Call, scene: Scene): Action {
+  const { chain, context } = scene;
+  if (call.data.length === 0) return readCoinPayment(call, undefined, scene);
+  if (call.to === FACTORY) return readFactoryCall(call, scene);
+  const token = tokenAt(context.tokens, chain, call.to);
+  const contract = contractAt(context.contracts, chain, call.to);
+  const name = contract?.name ?? token?.symbol ?? (call.to === PERMIT2 ? 'Permit2' : undefined);
+  if (name !== undefined) return readFunction(call, { name, token, contract }, scene);
+  const reference = call.value === 0n ? undefined : referenceIn(call.data);
+  if (reference === undefined) throw unlistedContract(call, scene);
+  return readCoinPayment(call, reference, scene);
 }
 
-/** The functions of a token (ERC-20) that can be called, by the first four bytes of the call in hex. */
-const FUNCTIONS: Readonly<Record<string, 'transfer' | 'transferFrom' | 'approve'>> = {
-  a9059cbb: 'transfer',
-  '23b872dd': 'transferFrom',
-  '095ea7b3': 'approve',
-};
+function readFunction(call: Call, callee: Callee, scene: Scene): Action {
+  const { name, token, contract } = callee;
+  const selector = selectorOf(call.data);
+  const isCalled = (entry: ListedFunction): boolean => signatureOf(entry).selector === selector;
+  const listed = contract?.functions.find(isCalled);
+  // Another function can have the same selector.
+  const isListedAs = (entry: ListedFunction): boolean =>
+    listed !== undefined && signatureOf(listed).text === signatureOf(entry).text;
 
-/** A call: the name of the function, then addresses and last the amount, each in 32 bytes with zeros before it. */
-function callOf(token: Token, data: Uint8Array, { addr }: Library): Action {
-  const name = FUNCTIONS[toHex(data.subarray(0, 4))];
-  const starts = name === 'transferFrom' ? [4, 36] : [4];
-  const end = 4 + 32 * starts.length;
-  const isPadded = starts.every((start) => data.subarray(start, start + 12).every((byte) => byte === 0));
-  if (name === undefined || data.length !== end + 32 || !isPadded)
-    throw refusal(
-      `the call of ${token.symbol} is none of ${Object.values(FUNCTIONS).join(', ')}`,
-      'use one of these functions, as a library for Ethereum encodes it; other calls cannot be read',
-    );
-  const addresses = starts.map((start) => addr.addChecksum(toHex(data.subarray(start + 12, start + 32))));
-  const amount = bytesToBigint(data.subarray(end));
-  const [to = '', owner] = addresses.toReversed();
-  if (to.toLowerCase() === token.address.toLowerCase())
-    throw refusal(
-      `the call gives ${token.symbol} to its own contract, which would keep it`,
-      'name the receiver',
-    );
-  const sum = tokens(token, amount);
-  const fields = [
-    ...(owner === undefined ? [] : [{ name: 'out of', value: owner }]),
-    { name: name === 'approve' ? 'who may take' : 'to', value: to },
-    { name: 'amount', value: sum },
-    { name: 'token', value: `${token.symbol} (${token.address})` },
+  const ofToken = TOKEN_FUNCTIONS.find(isCalled);
+  if (token !== undefined && ofToken !== undefined)
+    return readTokenCall(call, token, isListedAs(ofToken) ? listed! : ofToken, scene);
+
+  const builtIn = builtInsOf(call, callee, scene).find(({ abi }) => isCalled(abi));
+  if (builtIn !== undefined && (listed === undefined || (isListedAs(builtIn.abi) && isBare(listed)))) {
+    const entry = listed ?? builtIn.abi;
+    const roles = builtIn.roles(signatureOf(entry).parameters.map((parameter) => parameter.name));
+    return readListedCall(call, name, { abi: entry.abi, ...roles }, scene, builtIn.meaning);
+  }
+  if (listed === undefined) throw unlistedFunction(call, callee, scene);
+  return readListedCall(call, name, listed, scene);
+}
+
+/** Whether an entry says nothing about its arguments. */
+const isBare = ({ asset, amount, to, units }: ListedFunction): boolean =>
+  [asset, amount, to, units].every((role) => role === undefined);
+
+const entryHint = (chain: number, address: string): string =>
+  `\`ecdsa-mpc contracts entry ABI-FILE --chain ${chain} --address ${address} --name NAME\` prints the entry`;
+
+function unlistedContract({ to, value, data }: Call, { chain, context }: Scene): MpcError {
+  const selector = selectorOf(data);
+  const isLikeToken = TOKEN_FUNCTIONS.some((entry) => signatureOf(entry).selector === selector);
+  const elsewhere = [...(context.tokens ?? []), ...(context.contracts ?? [])].find(
+    ({ address }) => address.toLowerCase() === to.toLowerCase(),
+  );
+  const hints = [
+    ...(elsewhere === undefined ? [] : [`the address is listed for chain ${elsewhere.chain} only`]),
+    isLikeToken
+      ? `if it is a token, add { "chain": ${chain}, "address": "${to}", "symbol": …, "decimals": … } to tokens; add any other contract to contracts`
+      : `add it to contracts, with the function ${selector}: ${entryHint(chain, to)}`,
+    ...(value === 0n
+      ? []
+      : [`the reference of a payment is a text on one line, of at most ${MAX_REFERENCE} bytes`]),
   ];
-  const what =
-    name === 'approve'
-      ? `a permission for ${to} to take ${sum}`
-      : `a payment of ${sum} to ${to}${owner === undefined ? '' : ` out of ${owner}`}`;
-  return {
-    what,
-    fields,
-    facts: { asset: token.symbol, function: name, to: [to], amount: decimal(amount, token.decimals) },
-  };
+  return refusal(
+    `the contract ${to} on ${chainText(chain, context)} is not in the list of tokens or of contracts, so its function ${selector} cannot be read`,
+    hints.join('; '),
+  );
+}
+
+function unlistedFunction(
+  { to, data }: Call,
+  { name, contract }: Callee,
+  { chain, context }: Scene,
+): MpcError {
+  const where = `${name} (${to}) on ${chainText(chain, context)}`;
+  if (data.length < 4)
+    return refusal(
+      `the call of ${where} has ${countOf(data.length, 'byte')}, too few to name a function`,
+      'encode the call with an Ethereum library',
+    );
+  return refusal(
+    `the function ${selectorOf(data)} of ${where} is not listed`,
+    contract === undefined
+      ? `add ${name} to contracts too, with this function: ${entryHint(chain, to)}`
+      : `add the function to those of ${name} in contracts: ${entryHint(chain, to)}`,
+  );
 }

@@ -10,6 +10,7 @@ import type { Library } from './action.js';
 import { chainName, chainText, coinAmount, coins } from './assets.js';
 import { AUTHORIZATION } from './authorization.js';
 import { readCall } from './call.js';
+import { loadLibrary } from './library.js';
 
 export const ethereum: Kind = {
   about: 'an unsigned Ethereum transaction: type 2, type 1, or legacy with chain id',
@@ -25,26 +26,24 @@ export const ethereum: Kind = {
     },
   },
   read: async (message, context) => {
-    const [library, { keccak_256 }] = await Promise.all([
-      import('micro-eth-signer'),
-      import('@noble/hashes/sha3.js'),
-    ]);
+    const [library, { keccak_256 }] = await Promise.all([loadLibrary(), import('@noble/hashes/sha3.js')]);
     const transaction = readTransaction(message, library);
     const { chain, fee, nonce, accessList } = transaction;
     const signer = library.addr.fromPublicKey(publicKeyOf(context));
     const scene = { chain, signer, account: signer, context, library };
-    const { what, fields, facts } = readCall(transaction, scene);
+    const { what, fields, facts, grave } = readCall(transaction, scene);
     return {
-      summary: `${what} on ${chainName(chain)}`,
+      summary: `${what} on ${chainName(chain, context)}`,
       fields: [
         { name: 'from', value: signer },
         ...fields,
-        { name: 'chain', value: chainText(chain) },
-        { name: 'gas', value: `at most ${coins(chain, fee)}` },
+        { name: 'chain', value: chainText(chain, context) },
+        { name: 'gas', value: `at most ${coins(chain, fee, context)}` },
         { name: 'nonce', value: String(nonce) },
         ...accessFields(accessList),
       ],
       facts: { chain, fee: coinAmount(fee), ...facts },
+      grave,
       signer,
       digests: one(keccak_256(message), context),
     };

@@ -16,6 +16,7 @@ import {
 } from '../kind.js';
 import type { Library } from './action.js';
 import { chainName } from './assets.js';
+import { loadLibrary } from './library.js';
 import { walletSignature } from './message.js';
 import { PERMIT2_TYPES } from './permit2.js';
 import { TOKEN_TYPES } from './permits.js';
@@ -48,7 +49,7 @@ export const ethereumTypedData: Kind = {
   signed: walletSignature,
   read: async (bytes, context) => {
     const [library, { keccak_256: keccak }] = await Promise.all([
-      import('micro-eth-signer'),
+      loadLibrary(),
       import('@noble/hashes/sha3.js'),
     ]);
     const data = parseTypedData(bytes);
@@ -96,7 +97,11 @@ function sceneOf(type: string, { domain, leaves }: Hashed, context: Context, lib
   } = domain as { name?: string; chainId?: bigint; verifyingContract?: string };
   const chain = Number.isSafeInteger(Number(chainId)) ? Number(chainId) : undefined;
   const where =
-    chainId === undefined ? 'any chain' : chain === undefined ? `chain ${chainId}` : chainName(chain);
+    chainId === undefined
+      ? 'any chain'
+      : chain === undefined
+        ? `chain ${chainId}`
+        : chainName(chain, context);
   // The name in the domain is the word of whoever asks. That of the list counts more.
   const title =
     (contract && contractName(contract, { chain, context })) ??

@@ -1,0 +1,178 @@
+/**
+ * The arguments of a call, by the ABI of Solidity. Only the canonical encoding is read: contracts differ in what they make
+ * of the others. The library decodes, and must encode the same bytes again.
+ */
+import { bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
+import type { MpcError } from '../../core/errors.js';
+import { refusal } from '../kind.js';
+import type { Library } from './library.js';
+import type { AbiType, Parameter, Signature } from './signature.js';
+
+/** An address is a text with checksum. A `string` is its bytes, which need not be UTF-8. Tuples and lists are arrays. */
+export type Value = string | bigint | boolean | Uint8Array | readonly Value[];
+
+/** A value that has no others inside: a plain one, or an empty list. */
+export interface Leaf {
+  /** `orders[2].receiver`. */
+  readonly path: string;
+  /** `orders.receiver`. */
+  readonly name: string;
+  /** `undefined`: an empty list. */
+  readonly type: string | undefined;
+  readonly value: Value;
+}
+
+export interface Decoded {
+  /** In the order of the parameters. */
+  readonly values: readonly Value[];
+  readonly leaves: readonly Leaf[];
+  /** The bytes after the arguments. */
+  readonly rest: Uint8Array;
+}
+
+/** Most bytes of arguments. Nodes take no larger transaction. Each value has 32 bytes, so this limits their number, too. */
+export const MAX_CALL_BYTES = 128 * 1024;
+const WORD = 32;
+
+/** The first four bytes of a call, as in a {@link Signature}. */
+export const selectorOf = (data: Uint8Array): string => `0x${toHex(data.subarray(0, 4))}`;
+
+/** The arguments of a call that has the selector of `signature`. Throws `CONTENT` unless they are canonical. */
+export const decodeCall = ({ parameters, text }: Signature, data: Uint8Array, library: Library): Decoded =>
+  decodeArguments(parameters, data.subarray(4), library, `the call of ${text}`);
+
+/** Like {@link decodeCall}, for bytes without a selector. `subject` begins a refusal. */
+export function decodeArguments(
+  parameters: readonly Parameter[],
+  bytes: Uint8Array,
+  library: Library,
+  subject = 'the encoding of the arguments',
+): Decoded {
+  if (bytes.length > MAX_CALL_BYTES)
+    throw refusal(`${subject} has more than ${MAX_CALL_BYTES} bytes`, 'make several shorter calls');
+  const refuse = (why: string, cause?: unknown): MpcError =>
+    refusal(
+      `${subject} ${why}`,
+      'encode the call with an Ethereum library, for exactly this function',
+      cause,
+    );
+  const end = endOfAll(parameters.length, (index) => parameters[index]!.type, 0, { bytes, refuse });
+  const encoded = bytes.subarray(0, end);
+  const coder = coderOf(parameters, library);
+  let decoded: readonly Value[];
+  try {
+    decoded = coder.decode(encoded);
+    if (!equalBytes(coder.encode(decoded), encoded)) throw new Error('another encoding');
+  } catch (error) {
+    throw refuse('has a value that does not fit its type, or padding that is not zero', error);
+  }
+  const leaves: Leaf[] = [];
+  const visit = (type: AbiType, value: Value, path: string, name: string): Value => {
+    const items = value as readonly Value[];
+    if (type.kind === 'tuple')
+      return type.members.map((member, index) =>
+        visit(member.type, items[index]!, `${path}.${member.name}`, `${name}.${member.name}`),
+      );
+    if (type.kind === 'list') {
+      if (items.length === 0) leaves.push({ path, name, type: undefined, value });
+      return items.map((item, index) => visit(type.item, item, `${path}[${index}]`, name));
+    }
+    const plain = typeof value === 'string' ? library.addr.addChecksum(value) : value;
+    leaves.push({ path, name, type: type.name, value: plain });
+    return plain;
+  };
+  const values = parameters.map(({ name, type }, index) => visit(type, decoded[index]!, name, name));
+  return { values, leaves, rest: bytes.subarray(end) };
+}
+
+/** A type as the library takes it. Without names, it gives tuples as arrays. */
+interface Component {
+  readonly type: string;
+  readonly components?: readonly Component[];
+}
+
+function componentOf(type: AbiType): Component {
+  if (type.kind === 'plain') return { type: type.name === 'string' ? 'bytes' : type.name };
+  if (type.kind === 'tuple')
+    return { type: 'tuple', components: type.members.map((member) => componentOf(member.type)) };
+  const item = componentOf(type.item);
+  return { ...item, type: `${item.type}[${type.length ?? ''}]` };
+}
+
+function coderOf(parameters: readonly Parameter[], { createContract }: Library) {
+  const inputs = parameters.map(({ type }) => componentOf(type));
+  const abi = [{ type: 'function', name: 'call', inputs, outputs: inputs }];
+  const { decodeOutput, encodeInput } = createContract(abi as never as ParsedAbi).call!;
+  // The library gives and takes a single value without a list around it.
+  const isSingle = inputs.length === 1;
+  return {
+    decode: (bytes: Uint8Array) => (isSingle ? [decodeOutput(bytes)] : decodeOutput(bytes)) as Value[],
+    encode: (values: readonly Value[]) => encodeInput(isSingle ? values[0] : values).subarray(4),
+  };
+}
+
+type ParsedAbi = ReturnType<typeof import('micro-eth-signer/abi.js').parseAbi>;
+
+interface Input {
+  readonly bytes: Uint8Array;
+  readonly refuse: (why: string) => MpcError;
+}
+
+const SHORT = 'ends before its arguments do';
+
+/** The bytes of each value of a type. `undefined`: they differ, and an offset points to the value. */
+function sizeOf(type: AbiType): number | undefined {
+  if (type.kind === 'plain') return type.name === 'bytes' || type.name === 'string' ? undefined : WORD;
+  if (!SIZES.has(type)) {
+    const parts = type.kind === 'list' ? [type.item] : type.members.map((member) => member.type);
+    const count = type.kind === 'list' ? (type.length ?? Number.NaN) : 1;
+    const size = count * parts.reduce((sum, part) => sum + (sizeOf(part) ?? Number.NaN), 0);
+    SIZES.set(type, Number.isNaN(size) ? undefined : size);
+  }
+  return SIZES.get(type);
+}
+
+const SIZES = new WeakMap<AbiType, number | undefined>();
+
+/** An offset or a length. No true one is larger than the input. */
+function numberAt(at: number, { bytes, refuse }: Input): number {
+  const number = bytesToBigint(bytes.subarray(at, at + WORD));
+  if (at + WORD > bytes.length || number > bytes.length) throw refuse(SHORT);
+  return Number(number);
+}
+
+/**
+ * Where `count` values end that begin at `start`. Each offset must point to the end of what is before it. So no byte is
+ * read twice, and the library never gets a count for which there are no bytes.
+ */
+function endOfAll(count: number, typeAt: (index: number) => AbiType, start: number, input: Input): number {
+  const pointers: (readonly [at: number, type: AbiType])[] = [];
+  let end = start;
+  for (let index = 0; index < count; index += 1) {
+    const size = sizeOf(typeAt(index));
+    if (size === undefined) pointers.push([end, typeAt(index)]);
+    end += size ?? WORD;
+    if (end > input.bytes.length) throw input.refuse(SHORT);
+  }
+  for (const [at, type] of pointers) {
+    if (start + numberAt(at, input) !== end)
+      throw input.refuse(
+        'is not in the canonical encoding: its arguments overlap, or have gaps or another order',
+      );
+    end = endOf(type, end, input);
+  }
+  return end;
+}
+
+/** Where the value ends that an offset points to. */
+function endOf(type: AbiType, start: number, input: Input): number {
+  if (type.kind === 'tuple')
+    return endOfAll(type.members.length, (index) => type.members[index]!.type, start, input);
+  if (type.kind === 'list')
+    return type.length === undefined
+      ? endOfAll(numberAt(start, input), () => type.item, start + WORD, input)
+      : endOfAll(type.length, () => type.item, start, input);
+  const end = start + WORD + WORD * Math.ceil(numberAt(start, input) / WORD);
+  if (end > input.bytes.length) throw input.refuse(SHORT);
+  return end;
+}

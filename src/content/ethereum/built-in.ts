@@ -1,0 +1,159 @@
+/** Functions that need no entry: those of the wrapped coin, of collections (ERC-721, ERC-1155), and `approve` of Permit2. */
+import type { Contract, ListedFunction, Token } from '../catalog.js';
+import { countOf } from '../kind.js';
+import type { Value } from './abi.js';
+import type { Call, Scene } from './action.js';
+import { amountText } from './arguments.js';
+import { COIN_DECIMALS, coinOf, coins } from './assets.js';
+import { signatureOf } from './entry.js';
+import type { Meaning } from './listed-call.js';
+import { addressInSummary } from './shown.js';
+
+export interface BuiltIn {
+  /** Says the roles of its parameters by their places, because the contract's entry may give them other names. */
+  readonly abi: ListedFunction;
+  readonly roles: (names: readonly string[]) => Omit<ListedFunction, 'abi'>;
+  readonly meaning: Meaning;
+}
+
+/** What the lists say about the address that is called. */
+export interface Callee {
+  readonly name: string;
+  readonly token: Token | undefined;
+  readonly contract: Contract | undefined;
+}
+
+/** Permit2 has this address on all chains. */
+export const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
+
+const DEPOSIT = { abi: 'deposit()' };
+const WITHDRAW = { abi: 'withdraw(uint256 amount)' };
+const PERMIT2_APPROVE = { abi: 'approve(address token, address spender, uint160 amount, uint48 expiration)' };
+const SAFE_TRANSFER = { abi: 'safeTransferFrom(address from, address to, uint256 tokenId)' };
+const SAFE_TRANSFER_WITH_DATA = {
+  abi: 'safeTransferFrom(address from, address to, uint256 tokenId, bytes data)',
+};
+const TRANSFER_SOME = {
+  abi: 'safeTransferFrom(address from, address to, uint256 id, uint256 value, bytes data)',
+};
+const TRANSFER_BATCH = {
+  abi: 'safeBatchTransferFrom(address from, address to, uint256[] ids, uint256[] values, bytes data)',
+};
+const APPROVE_ALL = { abi: 'setApprovalForAll(address operator, bool approved)' };
+/** Tokens (ERC-20) have these two, too, with an amount in the place of the item. */
+const TRANSFER_ITEM = { abi: 'transferFrom(address from, address to, uint256 tokenId)' };
+const APPROVE_ITEM = { abi: 'approve(address to, uint256 tokenId)' };
+
+/** The functions that are built in for a callee. */
+export function builtInsOf(call: Call, callee: Callee, scene: Scene): readonly BuiltIn[] {
+  const { token, contract, name } = callee;
+  const isPermit2 = call.to === PERMIT2 || (token === undefined && /permit.?2/i.test(name));
+  if (isPermit2) return [permit2(scene)];
+  if (isWrappedCoin(callee, scene)) return wrappedCoin(call, callee, scene);
+  return token === undefined && contract !== undefined ? collection(contract, scene) : [];
+}
+
+/** The wrapped coin is known by its name. WETH on a chain with another coin is a bridge's token, and its functions differ. */
+function isWrappedCoin({ token, name }: Callee, { chain, context }: Scene): boolean {
+  const coin = (coinOf(chain, context) ?? 'ETH').toUpperCase();
+  const coins = [coin, ...(coin === 'ETH' ? ['ETHER'] : []), ...(coin === 'POL' ? ['MATIC'] : [])];
+  const word = (token?.symbol ?? name).toUpperCase();
+  const isNamed = coins.some((text) => [`W${text}`, `W${text}9`, `WRAPPED ${text}`].includes(word));
+  return isNamed && (token === undefined || token.decimals === COIN_DECIMALS);
+}
+
+function wrappedCoin(
+  { value }: Call,
+  { token, name }: Callee,
+  { chain, context }: Scene,
+): readonly BuiltIn[] {
+  const coin = coinOf(chain, context);
+  return [
+    {
+      abi: DEPOSIT,
+      roles: () => ({ asset: coin }),
+      meaning: {
+        what: () => `a deposit that wraps ${coins(chain, value, context)} into ${name}`,
+        namesCoin: true,
+      },
+    },
+    {
+      abi: WITHDRAW,
+      roles: ([amount = '']) =>
+        token !== undefined ? { asset: token.symbol, amount } : { units: coin ? { [amount]: coin } : {} },
+      meaning: {
+        what: ([amount]) =>
+          `a withdrawal that unwraps ${coins(chain, amount as bigint, context)} out of ${name}`,
+        namesCoin: false,
+      },
+    },
+  ];
+}
+
+const permit2 = (scene: Scene): BuiltIn => ({
+  abi: PERMIT2_APPROVE,
+  roles: ([asset, to, amount, expiration = '']) => ({ asset, to, amount, units: { [expiration]: 'time' } }),
+  meaning: {
+    what: ([, spender, amount], { unit }) =>
+      `a permission for ${addressInSummary(spender as string, scene)} to take ${amountText(amount as bigint, unit, 'uint160')} through Permit2`,
+    namesCoin: false,
+  },
+});
+
+const ONLY_OF_COLLECTIONS = [
+  SAFE_TRANSFER,
+  SAFE_TRANSFER_WITH_DATA,
+  TRANSFER_SOME,
+  TRANSFER_BATCH,
+  APPROVE_ALL,
+];
+
+/** No function of a collection has `asset` or `amount`, so no rule for a token allows one. */
+function collection({ name, functions }: Contract, scene: Scene): readonly BuiltIn[] {
+  const listed = new Set(functions.map((entry) => signatureOf(entry).text));
+  const isListed = (entry: ListedFunction): boolean => listed.has(signatureOf(entry).text);
+  const isCollection = ONLY_OF_COLLECTIONS.some(isListed);
+  const who = (address: Value | undefined): string => addressInSummary(address as string, scene);
+  const transfer = (
+    abi: ListedFunction,
+    items: (values: readonly Value[]) => string,
+    remark?: string,
+  ): BuiltIn => ({
+    abi,
+    roles: ([, to]) => ({ to }),
+    meaning: {
+      what: ([from, to, ...values]) =>
+        `a transfer of ${items(values)} of ${name} to ${who(to)}${from === scene.account ? '' : ` out of ${who(from)}`}`,
+      remark,
+    },
+  });
+  const remark = isCollection
+    ? undefined
+    : `if ${name} is a token (ERC-20), the number is an amount in its smallest unit`;
+  const item = isCollection || functions.length === 0 ? 'item' : 'the item or amount';
+  const likeTokens: readonly BuiltIn[] = [
+    transfer(TRANSFER_ITEM, ([id]) => `${item} ${id}`, remark),
+    {
+      abi: APPROVE_ITEM,
+      roles: ([to]) => ({ to }),
+      meaning: { what: ([to, id]) => `a permission for ${who(to)} to take ${item} ${id} of ${name}`, remark },
+    },
+  ];
+  return [
+    transfer(SAFE_TRANSFER, ([id]) => `item ${id}`),
+    transfer(SAFE_TRANSFER_WITH_DATA, ([id]) => `item ${id}`),
+    transfer(TRANSFER_SOME, ([id, count]) => `${count} of item ${id}`),
+    transfer(TRANSFER_BATCH, ([ids]) =>
+      countOf((ids as readonly Value[]).length, 'kind').concat(' of items'),
+    ),
+    {
+      abi: APPROVE_ALL,
+      roles: ([to]) => ({ to }),
+      meaning: {
+        what: ([operator, approved]) =>
+          `${approved ? 'a permission' : 'the end of the permission'} for ${who(operator)} to take all items of ${name}`,
+      },
+    },
+    ...likeTokens.filter(({ abi }) => isCollection || !isListed(abi)),
+  ];
+}

@@ -1,0 +1,67 @@
+/** A new contract. Nobody can read its code here: the approver compares the code's hash with that of a build. */
+import { keccak_256 } from '@noble/hashes/sha3.js';
+import { bigintToBytes, concatBytes, fromHex, toHex } from '../../core/bytes.js';
+import { countOf, refusal } from '../kind.js';
+import type { Action, Call, Scene } from './action.js';
+import { coinAmount, coins } from './assets.js';
+import { hexText } from './shown.js';
+
+export interface Deployment extends Omit<Call, 'to'> {
+  /** Of the transaction. It decides the address of the contract. */
+  readonly nonce?: bigint | undefined;
+}
+
+/** Reads a transaction without a receiver. */
+export function readDeployment({ value, data, nonce }: Deployment, scene: Scene): Action {
+  const origin = nonce === undefined ? undefined : accountAndNonce(scene.account, nonce);
+  return deploymentOf(data, value, origin, scene);
+}
+
+/** The factory with which Foundry and others make contracts by CREATE2. No other code can be at its address on any chain. */
+export const FACTORY = '0x4e59b44847b379578588920cA78FbF26c0B4956C';
+
+/** Reads a call of the {@link FACTORY}: a salt of 32 bytes, then the code. */
+export function readFactoryCall({ to, value, data }: Call, scene: Scene): Action {
+  const [salt, code] = [data.subarray(0, 32), data.subarray(32)];
+  const origin = concatBytes(Uint8Array.of(0xff), fromHex(to.slice(2))!, salt, keccak_256(code));
+  const { what, fields, facts } = deploymentOf(code, value, origin, scene);
+  return {
+    what,
+    fields: [
+      ...fields,
+      { name: 'factory', value: `${to} (CREATE2)` },
+      { name: 'salt', value: hexText(salt) },
+    ],
+    facts: { ...facts, contract: to },
+    grave: ['calls', 'deployments'],
+  };
+}
+
+/** The hash of `origin` ends with the address of the contract. */
+function deploymentOf(code: Uint8Array, value: bigint, origin: Uint8Array | undefined, scene: Scene): Action {
+  const { chain, context, library } = scene;
+  if (code.length === 0)
+    throw refusal('the transaction creates a contract without code', 'name the receiver, or add the code');
+  const codeHash = hexText(keccak_256(code));
+  const size = countOf(code.length, 'byte');
+  const attached = value === 0n ? undefined : coins(chain, value, context);
+  const address = origin && library.addr.addChecksum(toHex(keccak_256(origin).subarray(12)));
+  return {
+    what: `a new contract of ${size}${attached === undefined ? '' : `, with ${attached} attached`}`,
+    fields: [
+      ...(address === undefined ? [] : [{ name: 'new contract', value: address }]),
+      { name: 'code', value: `${size}, with the arguments of its constructor` },
+      { name: 'codeHash', value: codeHash },
+      ...(attached === undefined ? [] : [{ name: 'attached', value: attached }]),
+    ],
+    facts: { codeHash, value: coinAmount(value) },
+    grave: ['deployments'],
+  };
+}
+
+/** The list of both in RLP. A nonce has at most 8 bytes (EIP-2681), so the list is a short one. */
+function accountAndNonce(account: string, nonce: bigint): Uint8Array {
+  const digits = nonce === 0n ? new Uint8Array() : bigintToBytes(nonce);
+  const number = nonce > 0n && nonce < 0x80n ? digits : Uint8Array.of(0x80 + digits.length, ...digits);
+  return Uint8Array.of(0xc0 + 21 + number.length, 0x80 + 20, ...fromHex(account.slice(2))!, ...number);
+}

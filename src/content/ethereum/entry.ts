@@ -1,0 +1,124 @@
+/** A listed function: its signature, and the arguments that its entry names. */
+import { MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
+import { quoted } from '../../core/untrusted.js';
+import type { Catalog, ListedFunction } from '../catalog.js';
+import type { Value } from './abi.js';
+import { coinOf, type Unit, unitNamed } from './assets.js';
+import { type AbiType, type Parameter, parseSignature, plainTypesOf, type Signature } from './signature.js';
+
+/** Throws `CONFIG` unless the entry declares a function. */
+export const signatureOf = memoized(({ abi }: ListedFunction): Signature => parseSignature(abi));
+
+/** The way to some values of a call. A step leads to a member or item, counted from the end if negative, or to all items. */
+export type Selection = readonly (number | 'all')[];
+
+/** What amounts are counted in: what the entry says, or the tokens that arguments name. */
+export type UnitSource = Unit | { readonly selection: Selection };
+
+/** What an entry says about the arguments of its function. */
+export interface Roles {
+  readonly asset: UnitSource | undefined;
+  /** `undefined` beside the coin as asset: the attached coin. */
+  readonly amount: Selection | undefined;
+  readonly to: Selection | undefined;
+  /** By the names of the arguments, without indices. */
+  readonly units: ReadonlyMap<string, UnitSource | 'time'>;
+}
+
+/** The values that a selection leads to. An index beyond the end of its list leads to `undefined`. */
+export const selected = (selection: Selection, values: readonly Value[]): readonly (Value | undefined)[] =>
+  selection.reduce<readonly (Value | undefined)[]>(
+    (found, step) =>
+      (found as readonly (readonly Value[] | undefined)[]).flatMap((items): readonly (Value | undefined)[] =>
+        step === 'all' ? (items ?? [undefined]) : [items?.at(step)],
+      ),
+    [values],
+  );
+
+/** Where `text` leads, such as `params.recipient`, `payments[].amount` or `path[-1]`. `undefined`: to no plain value. */
+function follow(text: string, parameters: readonly Parameter[]) {
+  const selection: (number | 'all')[] = [];
+  let type: AbiType = { kind: 'tuple', members: parameters };
+  for (const part of text.split('.')) {
+    const [, name, brackets = ''] = /^([\w$]+)((?:\[(?:-?\d{1,4})?\])*)$/.exec(part) ?? [];
+    if (type.kind !== 'tuple') return undefined;
+    const place: number = type.members.findIndex((member) => member.name === name);
+    if (place < 0) return undefined;
+    selection.push(place);
+    const indices = Array.from(brackets.matchAll(/\[(.*?)\]/g), ([, index]) =>
+      index ? Number(index) : 'all',
+    );
+    for (type = type.members[place]!.type; type.kind === 'list'; type = type.item) {
+      const index = indices.shift() ?? 'all';
+      const { length = Number.POSITIVE_INFINITY } = type;
+      if (index !== 'all' && (index >= length || index < -length)) return undefined;
+      selection.push(index);
+    }
+    if (indices.length > 0) return undefined;
+  }
+  return type.kind === 'plain' ? { selection, type: type.name } : undefined;
+}
+
+/** The message continues a sentence that begins with the entry's place in its file. */
+const fault = (field: string, text: string, message: string, hint: string): MpcError =>
+  new MpcError('CONFIG', `${field} ${quoted(text, 60)} ${message}`, { hint });
+
+/** The arguments whose type begins with `wanted`, for a hint. */
+function choices({ parameters, name }: Signature, wanted: string): string {
+  const names = [...plainTypesOf(parameters)]
+    .filter(([, type]) => type.startsWith(wanted))
+    .map(([path]) => path);
+  return names.length === 0
+    ? `${name} has no argument of type ${wanted}`
+    : `name an argument of type ${wanted}: ${names.slice(0, 12).join(', ')}`;
+}
+
+/** Throws `CONFIG` unless all that the entry names is there, and has the right type. */
+export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<Catalog>): Roles {
+  const signature = signatureOf(entry);
+  const argument = (field: string, text: string, wanted: 'address' | 'uint'): Selection => {
+    const found = follow(text, signature.parameters);
+    if (found?.type.startsWith(wanted)) return found.selection;
+    const why = found === undefined ? `names no value of ${signature.name}` : `is of type ${found.type}`;
+    throw fault(field, text, why, choices(signature, wanted));
+  };
+  const source = (field: string, text: string): UnitSource => {
+    const [unit, found] = [unitNamed(text, chain, catalog), follow(text, signature.parameters)];
+    if (unit !== undefined && found?.type === 'address')
+      throw fault(field, text, 'is both a symbol and an argument', 'rename the argument');
+    if (unit === undefined && found === undefined)
+      throw fault(
+        field,
+        text,
+        `is neither a token or the coin of chain ${chain}, nor an argument`,
+        `list the token in tokens, or the chain in chains; or ${choices(signature, 'address')}`,
+      );
+    return unit ?? { selection: argument(field, text, 'address') };
+  };
+  const { asset, amount, to } = entry;
+  if (amount !== undefined && asset === undefined)
+    throw fault('amount', amount, 'stands without asset', 'add the asset that the amount is counted in');
+  const isAttached =
+    amount !== undefined &&
+    ['value', 'msg.value'].includes(amount) &&
+    asset === coinOf(chain, catalog) &&
+    follow(amount, signature.parameters) === undefined;
+  const roles = {
+    asset: asset === undefined ? undefined : source('asset', asset),
+    amount: amount === undefined || isAttached ? undefined : argument('amount', amount, 'uint'),
+    to: to === undefined ? undefined : argument('to', to, 'address'),
+    units: new Map<string, UnitSource | 'time'>(),
+  };
+  const nameOf = (text: string): string => text.replaceAll('[]', '');
+  for (const [text, unit] of Object.entries(entry.units ?? {})) {
+    argument('units', text, 'uint');
+    if (nameOf(text).includes('['))
+      throw fault('units', text, 'names one item of a list', 'name the whole list');
+    if (nameOf(text) === nameOf(amount ?? ''))
+      throw fault('units', text, 'is the amount, which is counted in asset', 'remove it from units');
+    roles.units.set(nameOf(text), unit === 'time' ? unit : source(`units.${text}`, unit));
+  }
+  if (roles.asset !== undefined && roles.amount !== undefined) roles.units.set(nameOf(amount!), roles.asset);
+  return roles;
+}

@@ -1,0 +1,100 @@
+/** Payments: in the coin of the chain, and by the three functions of a listed token (ERC-20) that move it. */
+import { decimal } from '../amount.js';
+import type { ListedFunction, Token } from '../catalog.js';
+import type { GraveReading } from '../grave.js';
+import { excerpt, refusal } from '../kind.js';
+import { decodeCall } from './abi.js';
+import type { Action, Call, Scene } from './action.js';
+import { argumentFacts } from './arguments.js';
+import { coinAmount, coinOf, coins, tokenAt, tokens } from './assets.js';
+import { signatureOf } from './entry.js';
+import { addressInSummary, addressText, quotation, referenceIn, restFields } from './shown.js';
+
+/** A payment with more bytes is a call to whatever code receives them, even if they are a text. */
+const WITH_BYTES: readonly GraveReading[] = ['calls', 'unread-bytes'];
+
+/** Reads a payment in the coin of the chain. Its data is `reference`, or empty. */
+export function readCoinPayment({ to, value }: Call, reference: string | undefined, scene: Scene): Action {
+  const { chain, context } = scene;
+  const token = tokenAt(context.tokens, chain, to);
+  const contract = token === undefined ? undefined : `${to}, the contract of ${token.symbol}`;
+  const amount = coins(chain, value, context);
+  return {
+    what: `a payment of ${amount} to ${contract ?? addressInSummary(to, scene)}${referenceText(reference)}`,
+    fields: [
+      { name: 'to', value: contract ?? addressText(to, scene) },
+      { name: 'amount', value: amount },
+      ...(reference === undefined
+        ? []
+        : [
+            { name: 'reference', value: quotation(reference) },
+            { name: 'remark', value: 'a receiver that is a contract takes the reference for a call' },
+          ]),
+    ],
+    facts: {
+      asset: coinOf(chain, context),
+      function: 'transfer',
+      to: [to],
+      amount: coinAmount(value),
+      value: coinAmount(value),
+    },
+    grave: reference === undefined ? [] : WITH_BYTES,
+  };
+}
+
+const referenceText = (reference: string | undefined): string =>
+  reference === undefined ? '' : ` with the reference ${excerpt(reference)}`;
+
+/** Each function ends with the receiver and the amount. */
+export const TOKEN_FUNCTIONS: readonly ListedFunction[] = [
+  { abi: 'transfer(address to, uint256 amount)' },
+  { abi: 'transferFrom(address from, address to, uint256 amount)' },
+  { abi: 'approve(address spender, uint256 amount)' },
+];
+
+/** Reads the call of one of {@link TOKEN_FUNCTIONS}, whose arguments have the names of `entry`. */
+export function readTokenCall(call: Call, token: Token, entry: ListedFunction, scene: Scene): Action {
+  const { chain, context, library } = scene;
+  if (call.value !== 0n)
+    throw refusal(
+      `the call of ${token.symbol} attaches ${coins(chain, call.value, context)}, which the contract would keep`,
+      'set the value to 0',
+    );
+  const signature = signatureOf(entry);
+  const decoded = decodeCall(signature, call.data, library);
+  const [amount, to, owner] = decoded.values.toReversed() as [bigint, string, string?];
+  if (to === call.to)
+    throw refusal(
+      `the call gives ${token.symbol} to its own contract, which would keep it`,
+      'name the receiver',
+    );
+  const isPermission = signature.name === 'approve';
+  const { rest } = decoded;
+  const reference = isPermission ? undefined : referenceIn(rest);
+  const sum = tokens(token, amount);
+  const receiver = addressInSummary(to, scene);
+  const what = isPermission
+    ? `a permission for ${receiver} to take ${sum}`
+    : `a payment of ${sum} to ${receiver}${owner === undefined ? '' : ` out of ${addressInSummary(owner, scene)}`}`;
+  return {
+    what:
+      what + (rest.length > 0 && reference === undefined ? ', with unread bytes' : referenceText(reference)),
+    fields: [
+      ...(owner === undefined ? [] : [{ name: 'out of', value: addressText(owner, scene) }]),
+      { name: isPermission ? 'who may take' : 'to', value: addressText(to, scene) },
+      { name: 'amount', value: sum },
+      { name: 'token', value: `${token.symbol} (${token.address})` },
+      ...(reference === undefined ? restFields(rest) : [{ name: 'reference', value: quotation(reference) }]),
+    ],
+    facts: {
+      asset: token.symbol,
+      function: signature.name,
+      to: [to],
+      amount: decimal(amount, token.decimals),
+      contract: call.to,
+      value: '0',
+      arguments: argumentFacts(signature, decoded),
+    },
+    grave: rest.length === 0 ? [] : WITH_BYTES,
+  };
+}

@@ -1,0 +1,52 @@
+/** How the parts of a call are written for approvers. Nothing is cut, so different calls never look alike. */
+import { toHex } from '../../core/bytes.js';
+import { visible } from '../../core/untrusted.js';
+import { type Field, utf8 } from '../kind.js';
+import { listedName, withName } from '../names.js';
+import type { Scene } from './action.js';
+import { contractAt, tokenAt } from './assets.js';
+
+/** What is needed to name an address. */
+export type Place = Pick<Scene, 'chain' | 'signer' | 'context'> & Partial<Pick<Scene, 'account'>>;
+
+export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
+
+/** An address for a field, with all that the lists say about it. */
+export function addressText(address: string, { chain, signer, account, context }: Place): string {
+  const token = tokenAt(context.tokens, chain, address);
+  const name = token?.symbol ?? contractAt(context.contracts, chain, address)?.name;
+  const remarks = [
+    address === signer && 'this key',
+    address !== signer && address === account && 'the account that calls',
+    name !== undefined && `the ${token === undefined ? 'contract' : 'token'} ${name}`,
+  ].filter((remark) => remark !== false);
+  if (remarks.length === 0) return withName(address, context);
+  const listed = listedName(address, context);
+  return `${address} (${[...(listed === undefined || listed === name ? [] : [listed]), ...remarks].join(', ')})`;
+}
+
+/** An address for a summary: with its name, if it has one. */
+export function addressInSummary(address: string, { chain, signer, context }: Place): string {
+  const name =
+    listedName(address, context) ??
+    tokenAt(context.tokens, chain, address)?.symbol ??
+    contractAt(context.contracts, chain, address)?.name ??
+    (address === signer ? 'this key' : undefined);
+  return name === undefined ? address : `${address} (${name})`;
+}
+
+/** A text from a call. The quotes tell it from hex, and from the words of this program. */
+export const quotation = (text: string): string => `"${visible(text)}"`;
+
+/** Most bytes of the reference of a payment. */
+export const MAX_REFERENCE = 256;
+
+/** The text that `bytes` are, if it is short enough for the reference of a payment, and has no control characters. */
+export function referenceIn(bytes: Uint8Array): string | undefined {
+  const text = bytes.length > 0 && bytes.length <= MAX_REFERENCE ? utf8(bytes) : undefined;
+  return text === undefined || /\p{Cc}/u.test(text) ? undefined : text;
+}
+
+/** The bytes after the arguments of a call. */
+export const restFields = (rest: Uint8Array): readonly Field[] =>
+  rest.length === 0 ? [] : [{ name: 'unread bytes', value: hexText(rest) }];

@@ -1,0 +1,184 @@
+/**
+ * The signature of a contract's function, read from its declaration as Solidity, ethers, viem and cast write it. Files are
+ * checked while a party starts, so this loads none of the libraries for wallets.
+ */
+import { keccak_256 } from '@noble/hashes/sha3.js';
+import { toHex } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { quoted } from '../../core/untrusted.js';
+
+/** A type of the ABI. A list without `length` has any length. No type has the size 0. */
+export type AbiType =
+  | { readonly kind: 'plain'; readonly name: string }
+  | { readonly kind: 'list'; readonly item: AbiType; readonly length: number | undefined }
+  | { readonly kind: 'tuple'; readonly members: readonly Parameter[] };
+
+export interface Parameter {
+  /** A parameter without a name is called by its place: `arg0`, `arg1`, … */
+  readonly name: string;
+  readonly type: AbiType;
+}
+
+export interface Signature {
+  readonly name: string;
+  readonly parameters: readonly Parameter[];
+  /** `transfer(address,uint256)`. */
+  readonly text: string;
+  /** The first four bytes of a call: `0x` and 8 hex digits. */
+  readonly selector: string;
+}
+
+export const MAX_DECLARATION = 8192;
+/** Most tuples and lists around a value. */
+export const MAX_NESTING = 12;
+/** Most characters in the name of a function or parameter. */
+const MAX_NAME = 64;
+/** Most items in a list of fixed length. No transaction has room for more. */
+const MAX_LENGTH = 4096;
+
+const NAME = /^[A-Za-z_$][\w$]*$/;
+const LOCATIONS = ['calldata', 'memory', 'payable'];
+const ALIASES: ReadonlyMap<string, string> = new Map([
+  ['uint', 'uint256'],
+  ['int', 'int256'],
+]);
+const PLAIN: ReadonlySet<string> = new Set([
+  ...['address', 'bool', 'string', 'bytes', 'function'],
+  ...Array.from({ length: 32 }, (_, at) => [
+    `bytes${at + 1}`,
+    `uint${8 * at + 8}`,
+    `int${8 * at + 8}`,
+  ]).flat(),
+]);
+
+const EXAMPLE = 'write it like "function deposit(uint256 assets, address receiver)"';
+
+/** The message continues a sentence that begins with the declaration. */
+const fault = (message: string, hint = EXAMPLE): MpcError => new MpcError('CONFIG', message, { hint });
+
+/** The words and signs of a declaration that are not read yet, the next one last. */
+type Words = string[];
+
+/** Takes the next word, if it is `word`. */
+const take = (words: Words, word: string): boolean => words.at(-1) === word && words.pop() === word;
+
+function expect(words: Words, sign: string): void {
+  if (take(words, sign)) return;
+  const found = words.at(-1);
+  throw fault(
+    found === undefined ? `ends before "${sign}"` : `has ${quoted(found, 40)} in the place of "${sign}"`,
+  );
+}
+
+/** Throws `CONFIG` unless `declaration` is one function. What follows the parameters changes no call, and is passed over. */
+export function parseSignature(declaration: string): Signature {
+  if (declaration.length > MAX_DECLARATION)
+    throw fault(`has more than ${MAX_DECLARATION} characters`, 'shorten the names of its parameters');
+  const code = declaration.replace(/\/\*.*?(\*\/|$)|\/\/[^\n]*/gs, ' ');
+  const words = (code.match(/[\w$]+|\S/g) ?? []).reverse();
+  take(words, 'function');
+  const name = nameIn(words);
+  if (
+    name === undefined ||
+    (['event', 'error'].includes(name) && words.at(-1) !== '(') ||
+    name === 'constructor'
+  )
+    throw fault('is not a function');
+  const parameters = parametersIn(words, 0);
+  if (words.includes('function')) throw fault('has two functions', 'list each function by itself');
+  if (words.length > 0 && !/^[\w(;{]/.test(words.at(-1)!))
+    throw fault(`has ${quoted(words.at(-1)!)} after its parameters`);
+  if (nestingOf({ kind: 'tuple', members: parameters }) > MAX_NESTING + 1) throw tooDeep();
+  const text = name + typeText({ kind: 'tuple', members: parameters });
+  const selector = `0x${toHex(keccak_256(new TextEncoder().encode(text)).subarray(0, 4))}`;
+  return { name, parameters, text, selector };
+}
+
+const tooDeep = (): MpcError =>
+  fault(`has more than ${MAX_NESTING} tuples and lists in one another`, 'remove the function from the list');
+
+function nameIn(words: Words): string | undefined {
+  if (!NAME.test(words.at(-1) ?? '')) return undefined;
+  const name = words.pop()!;
+  if (name.length > MAX_NAME)
+    throw fault(`has a name of more than ${MAX_NAME} characters`, 'shorten the name');
+  return name;
+}
+
+function parametersIn(words: Words, depth: number): readonly Parameter[] {
+  if (depth > MAX_NESTING) throw tooDeep();
+  expect(words, '(');
+  if (take(words, ')')) return [];
+  const parameters = new Map<string, Parameter>();
+  do {
+    const type = typeIn(words, depth);
+    while (LOCATIONS.includes(words.at(-1) ?? '')) words.pop();
+    const name = nameIn(words) ?? `arg${parameters.size}`;
+    if (parameters.has(name))
+      throw fault(`has two parameters named ${name}`, 'rename one: names are no part of a call');
+    parameters.set(name, { name, type });
+  } while (take(words, ','));
+  expect(words, ')');
+  return [...parameters.values()];
+}
+
+function typeIn(words: Words, depth: number): AbiType {
+  let type = take(words, 'tuple') || words.at(-1) === '(' ? tupleIn(words, depth) : plainIn(words);
+  for (let lists = 1; take(words, '['); lists += 1) {
+    if (lists > MAX_NESTING) throw tooDeep();
+    const length = /^\d+$/.test(words.at(-1) ?? '') ? Number(words.pop()) : undefined;
+    if (length === 0 || (length ?? 0) > MAX_LENGTH)
+      throw fault(`has a list of ${length} items`, `a list of fixed length has 1 to ${MAX_LENGTH} items`);
+    expect(words, ']');
+    type = { kind: 'list', item: type, length };
+  }
+  return type;
+}
+
+function tupleIn(words: Words, depth: number): AbiType {
+  const members = words.at(-1) === '(' ? parametersIn(words, depth + 1) : [];
+  if (members.length === 0)
+    throw fault(
+      'has a tuple without members',
+      'write its members, like "(address to, uint256 amount) payment"',
+    );
+  return { kind: 'tuple', members };
+}
+
+function plainIn(words: Words): AbiType {
+  const word = words.pop();
+  if (word === undefined || !NAME.test(word)) throw fault('has a parameter without a type');
+  const name = ALIASES.get(word) ?? word;
+  if (!PLAIN.has(name))
+    throw fault(
+      `has the type ${quoted(word, 40)}, which the ABI does not have`,
+      'write address for a contract, uint8 for an enum, and the members of a struct in parentheses; `ecdsa-mpc contracts entry` does that',
+    );
+  if (name === 'address') take(words, 'payable');
+  return { kind: 'plain', name };
+}
+
+function nestingOf(type: AbiType): number {
+  if (type.kind === 'plain') return 0;
+  const inner = type.kind === 'list' ? [type.item] : type.members.map((member) => member.type);
+  return 1 + Math.max(0, ...inner.map(nestingOf));
+}
+
+/** A type as the selector covers it. */
+function typeText(type: AbiType): string {
+  if (type.kind === 'plain') return type.name;
+  if (type.kind === 'list') return `${typeText(type.item)}[${type.length ?? ''}]`;
+  return `(${type.members.map((member) => typeText(member.type)).join(',')})`;
+}
+
+/** The plain types of all values, by their names without indices: `orders.receiver`. */
+export function plainTypesOf(parameters: readonly Parameter[]): ReadonlyMap<string, string> {
+  const types = new Map<string, string>();
+  const visit = (type: AbiType, name: string): void => {
+    if (type.kind === 'plain') types.set(name, type.name);
+    else if (type.kind === 'list') visit(type.item, name);
+    else for (const member of type.members) visit(member.type, `${name}.${member.name}`);
+  };
+  for (const { name, type } of parameters) visit(type, name);
+  return types;
+}
