@@ -31,6 +31,17 @@ export function readObject(text: string, what: string, isClear = isShortest): Js
   return value;
 }
 
+/** The string that `text` is in JSON, if it is one that has only whole characters. */
+export function stringIn(text: string): string | undefined {
+  if (!/^\s*"/.test(text)) return undefined;
+  try {
+    const string = JSON.parse(text) as string;
+    return /\p{Surrogate}/u.test(string) ? undefined : string;
+  } catch {
+    return undefined;
+  }
+}
+
 function parse(text: string, what: string): Json {
   try {
     return JSON.parse(text) as Json;

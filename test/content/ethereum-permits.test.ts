@@ -95,6 +95,7 @@ test('a permission is known by its whole type, at a listed token only', async ()
     const reading = await read(PERMIT, domain, permit);
     assertUnknown(reading);
     assert.match(lines(reading).join(), /^warning: .* no listed token$/);
+    assert.match(reading.summary, /; warning: it may give tokens away$/);
   }
 });
 

@@ -2,7 +2,6 @@
  * A login at a site: Sign-In with Ethereum (EIP-4361). Sites differ in what they forgive. So only a text in the exact form,
  * for the account that signs, gives rules a `domain`.
  */
-import { isIPv6 } from 'node:net';
 import { visible } from '../../core/untrusted.js';
 import { countOf, excerpt, type Field, type Reading } from '../kind.js';
 import { chainText } from './assets.js';
@@ -75,11 +74,10 @@ export function readLogin(text: string, signer: string): Login | undefined {
 
 /** What the grammar above leaves open. */
 function isValid({ host, issued, start, end }: Parts): boolean {
-  const [, literal] = /^\[(.*)\]/.exec(host) ?? [];
   const isDay = (day: string): boolean => new Date(day).toJSON()?.startsWith(day) === true;
   return (
     host.length <= MAX_HOST &&
-    (literal === undefined || isIPv6(literal)) &&
+    (!host.startsWith('[') || URL.canParse(`http://${host}`)) &&
     [issued, start, end].every((time) => time === undefined || isDay(time.slice(0, 10)))
   );
 }

@@ -4,6 +4,7 @@
  */
 import { quoted, visible } from '../../core/untrusted.js';
 import { matches, TEXT } from '../forms.js';
+import { stringIn } from '../json.js';
 import {
   type Arguments,
   type Context,
@@ -31,13 +32,8 @@ const KNOWN_TYPES: readonly KnownType[] = [...TOKEN_TYPES, ...PERMIT2_TYPES];
 const JSON_STRING: TextForm = {
   name: 'a string of JSON',
   decode: (text) => {
-    if (!/^\s*"/.test(text)) return undefined;
-    try {
-      const inner: string = JSON.parse(text);
-      return /\p{Surrogate}/u.test(inner) ? undefined : TEXT.decode(inner);
-    } catch {
-      return undefined;
-    }
+    const inner = stringIn(text);
+    return inner === undefined ? undefined : TEXT.decode(inner);
   },
 };
 

@@ -195,7 +195,7 @@ function typesIn(types: Types, type: string): readonly string[] {
       if (types.has(item)) found.add(item);
       else if (!isElementary(item))
         throw refusal(
-          `${excerpt(member.type)}, the type of ${name}.${member.name}, is not known`,
+          `${excerpt(member.type)}, the type of ${name}.${member.name}, is not known${/^u?int$/.test(item) ? ': programs differ in how they hash it' : ''}`,
           'define the type, or write an elementary type in full, such as uint256',
         );
     }

@@ -62,7 +62,7 @@ export const addressInLine = (address: string, { context }: TypedScene): string 
 
 /** Typed data of a known type in an unknown place: no facts, and a warning. */
 export const warned = (warning: string, { plainSummary }: TypedScene): Meaning => ({
-  summary: plainSummary,
+  summary: `${plainSummary}; warning: it may give tokens away`,
   fields: [{ name: 'warning', value: warning }],
   facts: {},
 });
