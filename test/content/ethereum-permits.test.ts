@@ -102,7 +102,7 @@ test('a permission is known by its whole type, at a listed token only', async ()
 test('addresses and contracts are shown with their names', async () => {
   const names = new Map([[BOB, 'Acme Ltd']]);
   const reading = await read(PERMIT, at(USDC), { ...permit, owner: OTHER }, { names });
-  assert.match(reading.summary, /^a permission for Acme Ltd/);
+  assert.match(reading.summary, /^a permission for 0x\w+ \(Acme Ltd\)/);
   assert.deepEqual(lines(reading).slice(0, 2), [
     `out of: ${OTHER} (not in any list)`,
     `who may take: ${BOB} (Acme Ltd)`,

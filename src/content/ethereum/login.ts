@@ -3,7 +3,7 @@
  * for the account that signs, gives rules a `domain`.
  */
 import { visible } from '../../core/untrusted.js';
-import { countOf, excerpt, type Field, type Reading } from '../kind.js';
+import { type Context, countOf, excerpt, type Field, type Reading } from '../kind.js';
 import { chainText } from './assets.js';
 
 /** Parts of a URI (RFC 3986, appendix A). */
@@ -42,7 +42,7 @@ const MAX_HOST = 253 + 6;
 type Login = Pick<Reading, 'summary' | 'fields' | 'facts' | 'basicFacts'>;
 
 /** What `text` is as a login of the account `signer`. `undefined` for a text that does not look like a login. */
-export function readLogin(text: string, signer: string): Login | undefined {
+export function readLogin(text: string, signer: string, context: Context): Login | undefined {
   if (!/wants\s+you\s+to\s+sign\s+in\s+with/i.test(text)) return undefined;
   const parts = text.length > MAX_CHARACTERS ? undefined : (LOGIN.exec(text)?.groups as Parts | undefined);
   if (parts === undefined || !isValid(parts)) return doubtful(text, 'does not have the form of EIP-4361');
@@ -62,7 +62,7 @@ export function readLogin(text: string, signer: string): Login | undefined {
       { name: 'account', value: address },
       ...optional('statement', statement),
       { name: 'URI', value: uri },
-      { name: 'chain', value: chainText(chain) },
+      { name: 'chain', value: chainText(chain, context) },
       ...optional('valid from', start),
       { name: 'valid until', value: end ?? 'no end' },
       ...resources.map((value) => ({ name: 'resource', value })),

@@ -29,7 +29,7 @@ export const ethereumMessage: Kind = {
     const text = readText(message);
     const prefix = new TextEncoder().encode(`\x19Ethereum Signed Message:\n${message.length}`);
     const signer = addr.fromPublicKey(publicKeyOf(context));
-    const login = readLogin(text, signer);
+    const login = readLogin(text, signer, context);
     return {
       summary: login?.summary ?? `the message ${excerpt(text)} with its Ethereum account`,
       fields: [...(login?.fields ?? []), { name: 'message', value: visible(text) }],

@@ -4,11 +4,11 @@
  */
 import { decimal } from '../amount.js';
 import { countOf, type Facts, type Field } from '../kind.js';
-import { tokenAt, tokens } from './assets.js';
+import { contractAt, tokenAt, tokens } from './assets.js';
+import { PERMIT2 } from './built-in.js';
 import {
   addressInLine,
   addressShown,
-  contractName,
   dateOf,
   deadlineField,
   type KnownType,
@@ -16,8 +16,6 @@ import {
   type TypedScene,
   warned,
 } from './typed-meaning.js';
-
-const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
 
 /** What may be taken of one token. */
 interface Grant {
@@ -85,10 +83,9 @@ export const PERMIT2_TYPES: readonly KnownType[] = [
   { type: withWitness('PermitBatchWitnessTransferFrom(TokenPermissions[] permitted'), read: transfer },
 ];
 
-function isPermit2(scene: TypedScene): boolean {
-  const { chain, contract, domain } = scene;
+function isPermit2({ chain, contract, domain, context }: TypedScene): boolean {
   if (chain === undefined || contract === undefined || domain.name !== 'Permit2') return false;
-  return contract === PERMIT2 || contractName(contract, scene) !== undefined;
+  return contract === PERMIT2 || contractAt(context.contracts, chain, contract) !== undefined;
 }
 
 function read({ grants, spender, deadline, unlimited }: Permission, scene: TypedScene): Meaning | undefined {

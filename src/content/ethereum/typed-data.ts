@@ -16,13 +16,13 @@ import {
   type TextForm,
 } from '../kind.js';
 import type { Library } from './action.js';
-import { chainName } from './assets.js';
+import { chainName, contractAt } from './assets.js';
 import { loadLibrary } from './library.js';
 import { walletSignature } from './message.js';
 import { PERMIT2_TYPES } from './permit2.js';
 import { TOKEN_TYPES } from './permits.js';
 import { encodeType, parseTypedData } from './typed-json.js';
-import { addressShown, contractName, type KnownType, type TypedScene } from './typed-meaning.js';
+import { addressShown, type KnownType, type TypedScene } from './typed-meaning.js';
 import { type Hashed, hashTypedData, type Leaf } from './typed-values.js';
 
 /** A type is known by its whole text, never by its name: anybody can call a type `Permit`. */
@@ -100,7 +100,7 @@ function sceneOf(type: string, { domain, leaves }: Hashed, context: Context, lib
         : chainName(chain, context);
   // The name in the domain is the word of whoever asks. That of the list counts more.
   const title =
-    (contract && contractName(contract, { chain, context })) ??
+    contractAt(context.contracts, chain ?? 0, contract ?? '')?.name ??
     (name === undefined ? undefined : excerpt(name));
   const whose = title === undefined ? '' : ` for ${title}`;
   const at = contract === undefined ? '' : ` ${title === undefined ? 'for' : 'at'} ${contract}`;

@@ -1,8 +1,8 @@
 /** What the reader of one known type of typed data is given, and what it finds. typed-data.ts has the table of these types. */
 import type { GraveReading } from '../grave.js';
 import { type Context, type Facts, type Field, type InnerCall, timeText } from '../kind.js';
-import { listedName, withName } from '../names.js';
 import type { Library } from './action.js';
+import { addressInSummary, addressText, type Place } from './shown.js';
 import type { Struct } from './typed-values.js';
 
 /** For whom typed data is meant. Addresses have a checksum. */
@@ -44,21 +44,14 @@ export interface KnownType {
   readonly read: (message: Struct, scene: TypedScene) => Meaning | undefined | Promise<Meaning | undefined>;
 }
 
-type Place = Pick<TypedScene, 'chain' | 'context'>;
+/** No list has the chain 0, so typed data without a chain has no listed tokens and contracts. */
+const placeOf = ({ chain = 0, signer, context }: TypedScene): Place => ({ chain, signer, context });
 
-/** The name of the listed contract at `address`. */
-export const contractName = (address: string, { chain, context }: Place): string | undefined =>
-  context.contracts?.find(
-    (each) => each.chain === chain && each.address.toLowerCase() === address.toLowerCase(),
-  )?.name;
+export const addressShown = (address: string, scene: TypedScene): string =>
+  addressText(address, placeOf(scene));
 
-export function addressShown(address: string, scene: Place): string {
-  const name = contractName(address, scene);
-  return name === undefined ? withName(address, scene.context) : `${address} (${name})`;
-}
-
-export const addressInLine = (address: string, { context }: TypedScene): string =>
-  listedName(address, context) ?? address;
+export const addressInLine = (address: string, scene: TypedScene): string =>
+  addressInSummary(address, placeOf(scene));
 
 /** Typed data of a known type in an unknown place: no facts, and a warning. */
 export const warned = (warning: string, { plainSummary }: TypedScene): Meaning => ({
