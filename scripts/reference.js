@@ -10,6 +10,7 @@ import { buildProgram } from '../dist/cli/program.js';
 import { clusterSchema } from '../dist/config/cluster.js';
 import { OPERATION_NAMES } from '../dist/config/operations.js';
 import { settingsSchema } from '../dist/config/settings.js';
+import { GRAVE_READINGS } from '../dist/content/grave.js';
 import { ERROR_CODES } from '../dist/core/errors.js';
 import { STEPS } from '../dist/party/events.js';
 import { operationOf } from '../dist/party/operations/table.js';
@@ -197,6 +198,12 @@ function orders() {
 
 // The pages
 
+const grave = () =>
+  table(
+    ['name', 'what is grave'],
+    Object.entries(GRAVE_READINGS).map(([name, what]) => [`\`${name}\``, what]),
+  );
+
 /** The generated parts of each page, by the names that their marks have. */
 const PAGES = {
   'reference.md': {
@@ -210,6 +217,9 @@ const PAGES = {
   'approvals.md': {
     file: () => fieldTable(approvalPolicySchema, ['tokens', 'rules', 'tests']),
     people: () => fieldTable(personSchema),
+  },
+  'rules.md': {
+    grave,
     rules: () => fieldTable(ruleSchema),
     tests: () => fieldTable(testSchema, ['request']),
   },

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { readApprovalPolicy } from '#src/approvals/rules.js';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { policyFile } from './support/approvals/approvals.js';
 
@@ -67,15 +67,15 @@ test('docs/deciding.md lists what a program that decides is given', () => {
     assert.ok(given.includes(`\`${field}\``), field);
 });
 
-test('the rules and tests in docs/approvals.md are sound', () => {
+test('the rules and tests in docs/rules.md are sound', () => {
   const examples = (title: string): unknown[] =>
-    [...section('docs/approvals.md', title).matchAll(/^```json\n(.*?)^```/gms)].flatMap(([, json = '']) =>
-      JSON.parse(`[${json.replaceAll('}\n{', '},{').replace(/^"tests": /, '')}]`).flat(),
+    [...section('docs/rules.md', title).matchAll(/^```json\n(.*?)^```/gms)].flatMap(([, json = '']) =>
+      JSON.parse(`[${json.replaceAll('}\n{', '},{').replace(/^"(tests|arguments)": /, '')}]`).flat(),
     );
   const file = {
     ...policyFile(),
     groups: { treasury: ['ann', 'bea'], operators: ['cleo'] },
-    rules: examples('## Rules'),
+    rules: [...examples('## A rule'), ...examples('## Calls').slice(0, 2)],
     tests: examples('## Tests'),
   };
   const policy = readApprovalPolicy(JSON.stringify(file), 'approvals.json');

@@ -8,7 +8,8 @@ import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { memoized } from '../core/memoized.js';
-import { expand, itemsOf } from './comparisons.js';
+import { BASIC_FUNCTIONS } from './call-conditions.js';
+import { expand, itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './conditions.js';
 import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
 
@@ -193,6 +194,13 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
     yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove the field' };
   if (rule.wildcards !== undefined && rule.names === undefined)
     yield { what: `${field}.wildcards stands without names`, hint: 'add the names, such as "*.example.com"' };
+  const called =
+    rule.allow === undefined ? rule.function?.find((name) => !BASIC_FUNCTIONS.includes(name)) : undefined;
+  if (called !== undefined)
+    yield {
+      what: `${field}.function has ${show(called)}, and the rule has no allow`,
+      hint: `use ${BASIC_FUNCTIONS.join(', ')}; or add "allow": ["calls"] for the function of a listed contract`,
+    };
   if (client !== undefined && from === undefined)
     yield {
       what: `${field}.client stands without from`,
@@ -211,44 +219,59 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
 const LISTED = CONTENT_ROWS.filter(({ lists }) => lists !== undefined).map(({ field }) => field);
 const ADDRESSES = CONTENT_ROWS.filter(({ lists }) => lists === 'addresses').map(({ field }) => field);
 
+/** Conditions in which `@own` means something. */
+const WITH_OWN: readonly ConditionName[] = [...ADDRESSES, 'arguments'];
+
 type Fields = { readonly [K in ConditionName]?: unknown };
 
 /** The texts in a field of a rule, or of the request of a test. */
 const textsOf = (fields: Fields, name: ConditionName): readonly string[] =>
-  [fields[name]].flat().filter((value) => typeof value === 'string');
+  (name === 'arguments' ? Object.values(fields[name] ?? {}) : [fields[name]])
+    .flat()
+    .filter((value) => typeof value === 'string');
 
 /** The conditions of a rule that may name a list, with their texts. */
 export const listedOf = (rule: Rule): readonly (readonly [name: ConditionName, texts: readonly string[]])[] =>
   LISTED.filter((name) => rule[name] !== undefined).map((name) => [name, textsOf(rule, name)]);
 
+const BITCOINS = ['BTC', 'tBTC'];
+
+/** Whether the rule is about Bitcoin. A token of another chain could have such a symbol. */
+export const isForBitcoin = ({ asset = '', chain }: Rule): boolean =>
+  chain === undefined && BITCOINS.includes(asset);
+
 /** Amounts need to say of what. */
-function* assetFaults(
-  { asset, chain, amount, perDay, fee }: Rule,
-  field: string,
-  { tokens, chains }: ApprovalPolicy,
-): Generator<Fault> {
-  const sum = Object.entries({ amount, perDay, fee }).find(([, value]) => value !== undefined);
+function* assetFaults(rule: Rule, field: string, policy: ApprovalPolicy): Generator<Fault> {
+  const { asset, chain } = rule;
+  const { tokens } = policy;
   if (asset === undefined) {
+    // A fee is in the coin of the chain, whatever the call moves.
+    const sums = [
+      'amount',
+      'perDay',
+      ...(chain === undefined ? (['fee', 'feesPerDay'] as const) : []),
+    ] as const;
+    const sum = sums.find((name) => rule[name] !== undefined);
     if (sum !== undefined)
       yield {
-        what: `${field}.${sum[0]} stands without asset`,
-        hint: 'add the asset that the limit is counted in',
+        what: `${field}.${sum} stands without asset`,
+        hint: `add the ${sum.startsWith('fee') ? 'chain or the asset' : 'asset'} that the limit is counted in`,
       };
     return;
   }
   if (chain === undefined) {
-    if (asset !== 'BTC')
+    if (!isForBitcoin(rule))
       yield { what: `${field}.asset ${show(asset)} stands without chain`, hint: 'add its chain, such as 1' };
     return;
   }
   const known = [
-    coinOf(chain, { chains }),
+    coinOf(chain, policy),
     ...tokens.filter((token) => token.chain === chain).map(({ symbol }) => symbol),
   ];
   if (!known.includes(asset))
     yield {
       what: `${field}.asset ${show(asset)} is not known on chain ${chain}`,
-      hint: `list the token in tokens, or use ${known.filter(Boolean).join(', ') || 'another chain'}`,
+      hint: `list the token in tokens, or ${known[0] === undefined ? 'the chain with its coin in chains' : `use ${known.join(', ')}`}`,
     };
 }
 
@@ -262,7 +285,11 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
       };
   for (const [name, texts] of listedOf(rule))
     for (const text of texts)
-      if (text.startsWith('@') && !lists.has(text.slice(1)))
+      if (
+        text.startsWith('@') &&
+        !lists.has(text.slice(1)) &&
+        !(WITH_OWN.includes(name) && meansOwn(text, lists))
+      )
         yield {
           what: `${field}.${name} names ${show(text)}, which is not in lists`,
           hint: 'correct the name',
@@ -306,7 +333,7 @@ export function* checksumFaults({ lists, tokens, rules, tests }: ApprovalPolicy)
     // Base58 has no prefix of its own: in a list of users or subjects, a text such as an id may look like it.
     const isOfTexts = named.has(`@${list}`) && !namedForAddresses.has(`@${list}`);
     for (const [index, item] of items.entries())
-      if (!(isOfTexts && /^[13]/.test(item)) && hasWrongChecksum(item))
+      if (!(isOfTexts && !/^(0x|bc1)/i.test(item)) && hasWrongChecksum(item))
         yield checksumFault(`lists.${list}[${index}]`, item);
   }
   yield* tokenFaults(tokens);
@@ -316,7 +343,9 @@ export function* checksumFaults({ lists, tokens, rules, tests }: ApprovalPolicy)
 }
 
 function* addressFaults(fields: Fields, field: string): Generator<Fault> {
-  for (const name of ADDRESSES)
+  // A number in an argument may look like an address of Bitcoin.
+  for (const name of WITH_OWN)
     for (const address of textsOf(fields, name))
-      if (hasWrongChecksum(address)) yield checksumFault(`${field}.${name}`, address);
+      if ((name !== 'arguments' || address.startsWith('0x')) && hasWrongChecksum(address))
+        yield checksumFault(`${field}.${name}`, address);
 }

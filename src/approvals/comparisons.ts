@@ -43,6 +43,17 @@ export const asName: Comparison = {
   allowed: (text) => [text],
   forms: (name) => [name, name.replace(/^[\w-]+(?=\.)/, '*')],
 };
+/** The site of a login, whose case means nothing. */
+export const asSite: Comparison = {
+  allowed: (text) => [text.toLowerCase()],
+  forms: (site) => asName.forms(site.toLowerCase()),
+};
+/** The value of an argument. Case means nothing in hex, and an address must have the right checksum. */
+export const asValue: Comparison = {
+  allowed: (text, lists) => (isHex(text) && isMistyped(lists, text) ? [] : asValue.forms(text)),
+  forms: (value) => [isHex(value) ? value.toLowerCase() : value],
+};
+const isHex = (text: string): boolean => /^0x[0-9a-fA-F]*$/.test(text);
 /** A certificate for any purpose serves TLS, too. Other purposes must be named: it cannot answer about revocation, for one. */
 export const asPurpose: Comparison = {
   allowed: (text) =>
@@ -75,16 +86,29 @@ function distinct(values: readonly string[]): ReadonlySet<string> {
 
 export const NO_LISTS: Lists = new Map();
 
+/** Stands for the account that pays, unless the policy has a list of that name. */
+export const OWN = '@own';
+
+export const meansOwn = (text: string, lists: Lists): boolean => text === OWN && !lists.has(OWN.slice(1));
+
+const isOwn = (value: string, own: string | undefined, allowed: readonly string[], lists: Lists): boolean =>
+  value.toLowerCase() === own?.toLowerCase() && allowed.some((text) => meansOwn(text, lists));
+
+/** `own` is the address for which {@link OWN} stands. */
 export function* mustBeOne(
   title: string,
   value: string | undefined,
   allowed: readonly string[] | undefined,
   lists = NO_LISTS,
   comparison = exactly,
+  own: string | undefined = undefined,
 ): Generator<string> {
   if (allowed === undefined) return;
   if (value === undefined) yield `the ${title} is not known`;
-  else if (!comparison.forms(value).some((form) => allowedBy(allowed, lists, comparison).has(form)))
+  else if (
+    !isOwn(value, own, allowed, lists) &&
+    !comparison.forms(value).some((form) => allowedBy(allowed, lists, comparison).has(form))
+  )
     yield `the ${title} ${shown(value)} is not ${shownAll(allowed)}`;
 }
 
@@ -95,11 +119,12 @@ export function* mustAllBe(
   allowed: readonly string[] | undefined,
   lists: Lists,
   comparison = exactly,
+  own: string | undefined = undefined,
 ): Generator<string> {
   if (allowed === undefined) return;
   if (values === undefined || values.length === 0) yield `there is no ${title}`;
   for (const value of distinct(values ?? []))
-    for (const reason of mustBeOne(title, value, allowed, lists, comparison)) {
+    for (const reason of mustBeOne(title, value, allowed, lists, comparison, own)) {
       yield reason;
       return;
     }
@@ -107,7 +132,7 @@ export function* mustAllBe(
 
 /** Texts of others. */
 export const shown = (text: string): string => (/^[-\w.:*/=@]{1,100}$/.test(text) ? text : quoted(text, 60));
-const shownAll = (texts: readonly string[]): string =>
+export const shownAll = (texts: readonly string[]): string =>
   texts.length > 5 ? `one of ${texts.length}` : texts.map(shown).join(', ');
 
 const DAY_MILLIS = 24 * 60 * 60 * 1000;

@@ -3,104 +3,36 @@
  * no rule can have a condition that nothing judges. A condition does not hold when its fact is not known.
  */
 import { z } from 'zod';
-import { sumOf, unitsOf } from '../content/amount.js';
-import { GRAVE_READING_NAMES, type GraveReading } from '../content/grave.js';
 import type { Facts } from '../content/kind.js';
 import { TLS_PURPOSES } from '../content/purposes.js';
-import type { PartyName } from '../core/errors.js';
+import { account, allow, callArguments, calledFunction, codeHash } from './call-conditions.js';
 import {
   asAddress,
   asName,
   asPurpose,
+  asSite,
   daysOf,
-  exactly,
   isSubset,
   isWithin,
-  type Lists,
   mustAllBe,
   mustBeOne,
   NO_LISTS,
   shown,
+  shownAll,
 } from './comparisons.js';
 import {
-  amount,
-  hoursSchema,
-  keyName,
-  kindName,
-  oneOf,
-  partyName,
-  personName,
-  purpose,
-  text,
-} from './fields.js';
-
-/** What conditions see of a request. */
-export interface ReadRequest {
-  readonly from: PartyName;
-  readonly client?: string | undefined;
-  readonly operation: string;
-  /** Id of the key, hex. */
-  readonly key?: string | undefined;
-  /** The name by which this party judges the key: see `namesOf`. */
-  readonly keyName?: string | undefined;
-  readonly messages: readonly Message[];
-}
-
-interface Message {
-  readonly kind: string;
-  readonly facts: Facts;
-  readonly grave?: readonly GraveReading[] | undefined;
-}
-
-/** The fields of a rule that change the meaning of another field. */
-interface Neighbours {
-  readonly name: string;
-  readonly chain?: number | undefined;
-  readonly names?: readonly string[] | undefined;
-}
-
-/** A request with all that the conditions of one rule judge it by. */
-export interface Judged {
-  readonly rule: Neighbours;
-  readonly request: ReadRequest;
-  readonly lists: Lists;
-  /** Without a time, rules with hours refuse. */
-  readonly now: Date | undefined;
-  /** The amount that counts for a rule in the last 24 hours, as a decimal number. */
-  readonly spent: (rule: string) => string;
-}
-
-/** A field of rules, whose value is of the type `V`. The value is `undefined` in a rule without the field. */
-interface Condition<V, S extends z.ZodType = z.ZodType> {
-  /** The field in a rule. Its description is that of docs/approvals.md. */
-  readonly schema: S;
-  /** The reasons why the request does not meet the condition. */
-  refusals(wanted: V, judged: Judged): Iterable<string>;
-  /** Whether the value `wide` allows all that `narrow` allows. */
-  covers(wide: V, narrow: V, rules: { readonly wide: Neighbours; readonly narrow: Neighbours }): boolean;
-  /** The condition in a summary. By default: the name of the field, and its value. */
-  words?(wanted: NonNullable<V>): string;
-  /** The value is the most that the condition allows. */
-  readonly isLimit?: true;
-  /** The value may name lists of this sort. */
-  readonly lists?: 'texts' | 'addresses';
-  /** The condition limits what a signature is good for. A kind does not, nor does a contract: it may move any amount. */
-  readonly narrowsUse?: true;
-}
-
-/** A row. The types of its functions follow from its schema. */
-const condition = <S extends z.ZodType>(row: Condition<z.output<S>, S>): Condition<z.output<S>, S> => row;
-
-/** The reasons of all messages of a request. */
-function* ofEach({ request }: Judged, refusals: (message: Message) => Iterable<string>): Generator<string> {
-  for (const message of request.messages) yield* refusals(message);
-}
-
-const coversTexts = (wide: readonly string[] | undefined, narrow: readonly string[] | undefined): boolean =>
-  isSubset(narrow, wide);
-
-const coversAmount = (wide: string | undefined, narrow: string | undefined): boolean =>
-  wide === undefined || (narrow !== undefined && unitsOf(narrow) <= unitsOf(wide));
+  allTexts,
+  type Condition,
+  condition,
+  coversTexts,
+  type Judged,
+  ofEach,
+  oneText,
+} from './condition.js';
+import { hoursSchema, keyName, kindName, oneOf, partyName, personName, purpose, text } from './fields.js';
+import { movesOnlyCoin } from './parts.js';
+import { isAtPath, pathPattern, pathText } from './paths.js';
+import { attachedCoin, dailySum, limitedSum } from './sum-conditions.js';
 
 /** Who asks, for which key, and when. */
 export const REQUEST_CONDITIONS = {
@@ -133,87 +65,16 @@ export const REQUEST_CONDITIONS = {
   }),
 };
 
-/** The names of the facts whose values are of the type `T`. */
-type FactOf<T> = { [K in keyof Facts]-?: Facts[K] extends T | undefined ? K : never }[keyof Facts];
-
-/** A fact that is one text, which must be among those of the rule. Reasons call the fact `title`. */
-const oneText = <K extends FactOf<string>>(
-  fact: K,
-  title: string,
-  description: string,
-  comparison = exactly,
-) => ({
-  fact,
-  example: text.optional(),
-  ...condition({
-    schema: oneOf(text).optional().describe(description),
-    refusals: (wanted, judged) =>
-      ofEach(judged, ({ facts }) => mustBeOne(title, facts[fact], wanted, judged.lists, comparison)),
-    covers: coversTexts,
-    lists: comparison === asAddress ? 'addresses' : 'texts',
-  }),
-});
-
-/** A fact that is a list of texts, which must all be among those of the rule. */
-const allTexts = <K extends FactOf<readonly string[]>>(
-  fact: K,
-  title: string,
-  description: string,
-  comparison = exactly,
-) => ({
-  fact,
-  example: oneOf(text).optional(),
-  ...condition({
-    schema: oneOf(text).optional().describe(description),
-    refusals: (wanted, judged) =>
-      ofEach(judged, ({ facts }) => mustAllBe(title, facts[fact], wanted, judged.lists, comparison)),
-    covers: coversTexts,
-    lists: comparison === asAddress ? 'addresses' : 'texts',
-  }),
-});
-
-/** The sum of a fact over all messages; `undefined` when one message lacks the fact. */
-const sumOfFact = ({ messages }: ReadRequest, fact: 'amount' | 'fee'): string | undefined =>
-  messages.some(({ facts }) => facts[fact] === undefined)
-    ? undefined
-    : sumOf(messages.map(({ facts }) => facts[fact]!));
-
-/** The amount of all messages that have one. */
-export const amountOf = ({ messages }: ReadRequest): string =>
-  sumOf(messages.map(({ facts }) => facts.amount ?? '0'));
-
-/** A fact that is an amount, whose sum over the whole request is limited. */
-const limitedSum = <K extends 'amount' | 'fee'>(fact: K, description: string) => ({
-  fact,
-  example: amount.optional(),
-  ...condition({
-    schema: amount.optional().describe(description),
-    *refusals(most, { request }) {
-      if (most === undefined) return;
-      const sum = sumOfFact(request, fact);
-      if (sum === undefined) yield `the ${fact} is not known`;
-      else if (unitsOf(sum) > unitsOf(most)) yield `the ${fact} ${sum} is above ${most}`;
-    },
-    covers: coversAmount,
-    isLimit: true,
-  }),
-});
-
-const functionName = z.enum(['transfer', 'transferFrom', 'approve', 'permit']);
-
 /**
  * Every fact needs a row of its own name, with the schema by which a test of the policy writes the fact. Only `expires` has none:
- * `days` judges it. Three conditions are about no single fact.
+ * `days` judges it. Some conditions are about no single fact.
  */
 export type ContentConditions = {
-  readonly [K in Exclude<
-    keyof Facts,
-    'expires' | 'account' | 'value' | 'arguments' | 'codeHash' | 'domain'
-  >]: Condition<unknown> & {
+  readonly [K in Exclude<keyof Facts, 'expires'>]: Condition<unknown> & {
     readonly fact: K;
     readonly example: z.ZodType<Facts[K]>;
   };
-} & Record<'kind' | 'allow' | 'perDay' | 'wildcards', Condition<unknown>>;
+} & Record<'kind' | 'path' | 'allow' | 'perDay' | 'feesPerDay' | 'wildcards', Condition<unknown>>;
 
 /** What is signed. These conditions are of use in rules for `sign` only. */
 export const CONTENT_CONDITIONS = {
@@ -229,14 +90,20 @@ export const CONTENT_CONDITIONS = {
       ),
     covers: (wide, narrow) => (wide === undefined ? !narrow?.includes('digest') : isSubset(narrow, wide)),
   }),
-  allow: condition({
-    schema: z.array(z.enum(GRAVE_READING_NAMES)).optional().describe('what may be grave about a message'),
-    refusals: (allowed, judged) =>
-      ofEach(judged, ({ grave = [] }) =>
-        grave.filter((name) => !allowed?.includes(name)).map((name) => `the rule does not allow ${name}`),
-      ),
-    covers: (wide, narrow) => narrow === undefined || (wide !== undefined && isSubset(narrow, wide)),
+  path: condition({
+    schema: oneOf(pathPattern)
+      .optional()
+      .describe('[derived keys](#derived-keys) that may sign and get change, such as `7/*`'),
+    refusals: (wanted, judged) =>
+      ofEach(judged, function* ({ paths }) {
+        if (wanted === undefined) return;
+        const other = paths.find((path) => !isAtPath(wanted, path));
+        if (paths.length === 0) yield 'the path is not known';
+        else if (other !== undefined) yield `the path ${pathText(other)} is not ${shownAll(wanted)}`;
+      }),
+    covers: coversTexts,
   }),
+  allow,
   chain: {
     fact: 'chain',
     example: z.int().min(1).optional(),
@@ -254,11 +121,13 @@ export const CONTENT_CONDITIONS = {
     fact: 'asset',
     example: text.optional(),
     ...condition({
-      schema: text.optional().describe('`BTC`, the coin of the chain, or the symbol of a token of this file'),
+      schema: text
+        .optional()
+        .describe('`BTC`, `tBTC`, the coin of the chain, or the symbol of a token of this file'),
       refusals: (wanted, judged) =>
         ofEach(judged, function* ({ facts }) {
           if (wanted === undefined) return;
-          yield* mustBeOne('asset', facts.asset, [wanted]);
+          if (!movesOnlyCoin(facts, judged.rule, judged)) yield* mustBeOne('asset', facts.asset, [wanted]);
           // The token of an Ethereum-like chain could be called BTC.
           if (judged.rule.chain === undefined && facts.chain !== undefined)
             yield `the asset is on chain ${facts.chain}, and the rule names none`;
@@ -267,34 +136,26 @@ export const CONTENT_CONDITIONS = {
         wide === undefined || (narrow === wide && rules.narrow.chain === rules.wide.chain),
     }),
   },
-  function: {
-    fact: 'function',
-    example: functionName.optional(),
-    ...condition({
-      schema: oneOf(functionName).optional().describe('`transfer`, `transferFrom`, `approve` or `permit`'),
-      refusals: (wanted, judged) =>
-        ofEach(judged, ({ facts }) => mustBeOne('function', facts.function, wanted)),
-      covers: coversTexts,
-    }),
-  },
+  account,
+  function: calledFunction,
   to: allTexts('to', 'recipient', 'addresses; everybody who gets something must be among them', asAddress),
   amount: limitedSum('amount', 'the most that one request may move, over all its messages'),
-  perDay: condition({
-    schema: amount.optional().describe('the most that this rule may move in 24 hours'),
-    *refusals(most, { rule, request, spent }) {
-      if (most === undefined) return;
-      const sum = sumOfFact(request, 'amount');
-      const total = sum && sumOf([sum, spent(rule.name)]);
-      if (total === undefined) yield 'the amount is not known';
-      else if (unitsOf(total) > unitsOf(most))
-        yield `the amount ${sum} would make ${total} in 24 hours, above ${most}`;
-    },
-    // Each rule has a sum of its own.
-    covers: (wide) => wide === undefined,
-    isLimit: true,
-  }),
+  perDay: dailySum('amount', 'the most that this rule may move in 24 hours'),
   fee: limitedSum('fee', 'the most that one request may cost, in the coin of the chain'),
-  contract: oneText('contract', 'contract', 'contract for which typed data is meant', asAddress),
+  feesPerDay: dailySum('fee', 'the most that the requests of this rule may cost in 24 hours'),
+  value: attachedCoin,
+  contract: oneText(
+    'contract',
+    'contract',
+    'contract for which typed data is meant; with `allow` also the contract that is called, or the delegate',
+    asAddress,
+  ),
+  arguments: callArguments,
+  codeHash,
+  domain: {
+    ...oneText('domain', 'site', 'site of a login (EIP-4361); `*.example.com` stands for one label', asSite),
+    narrowsUse: true,
+  },
   type: oneText('type', 'type', 'type of typed data'),
   names: {
     ...allTexts(
@@ -415,3 +276,11 @@ export const EXAMPLE_FACTS = Object.fromEntries(
 
 export const REQUEST_ROWS = rowsOf(REQUEST_CONDITIONS);
 export const CONTENT_ROWS = rowsOf(CONTENT_CONDITIONS);
+
+/** The reasons why the parts do not meet the conditions of `rule` on what is signed. */
+export function* contentRefusals(
+  rule: { readonly [K in ConditionName]?: unknown },
+  judged: Judged,
+): Generator<string> {
+  for (const row of CONTENT_ROWS) yield* row.refusals(rule[row.field], judged);
+}

@@ -8,6 +8,7 @@ import { toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
+import { rangeSchema } from './call-conditions.js';
 import { checksumFaults, faultsOf } from './checks.js';
 import { hoursSchema } from './fields.js';
 import { listFaults, namedItemSchema, namesIn, textsIn } from './lists.js';
@@ -29,6 +30,7 @@ const words: FileWords = {
     if (field === 'people') return Object.keys((passkey === undefined ? personSchema : passkeySchema).shape);
     if (field === 'lists') return Object.keys(namedItemSchema.shape);
     if (field === 'tests') return Object.keys((part === undefined ? testSchema : testRequestSchema).shape);
+    if (part === 'arguments') return Object.keys(rangeSchema.shape);
     return catalogFieldsAt(path) ?? Object.keys((part === undefined ? ruleSchema : hoursSchema).shape);
   },
   size: (field, issue) =>
@@ -40,7 +42,7 @@ const words: FileWords = {
 
 /**
  * The approval policy that `content` is. Errors call the file `shown`. Throws `CONFIG`, one line that names the field and
- * the fix. Does not run the tests of the file: see `readApprovalPolicy` in rules.ts.
+ * the fix. Does not run the tests of the file: see `readApprovalPolicy` in flaws.ts.
  */
 export function parseApprovalPolicy(content: string, shown: string): ApprovalPolicy {
   const policy = parseAcceptedPolicy(content, shown);

@@ -10,6 +10,7 @@ import { RULE_OPERATIONS } from '../config/operations.js';
 import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/terms.js';
+import { graveList } from './call-conditions.js';
 import {
   CONTENT_CONDITIONS,
   type ConditionName,
@@ -32,13 +33,14 @@ import {
   title,
 } from './fields.js';
 import { listItem } from './lists.js';
+import { pathPattern } from './paths.js';
 
 export const APPROVALS_FILE = 'approvals.json';
 export const MAX_POLICY_BYTES = 128 * 1024;
 /** Also most tests. Each is judged by all rules, when a peer proposes the file. */
 const MAX_RULES = 100;
 
-// The schema. Its descriptions are those of docs/approvals.md.
+// The schema. Its descriptions are those of docs/approvals.md and docs/rules.md.
 
 export const passkeySchema = z.strictObject({
   id: base64url.describe('id of the credential, base64url'),
@@ -91,13 +93,20 @@ export const testRequestSchema = z.strictObject({
     'use lower-case letters, digits and hyphens',
   ).optional(),
   kind: kindName.optional(),
+  /** Of all keys that sign or get change. */
+  path: oneOf(
+    pathPattern.refine((path) => !path.includes('*'), rule('is a pattern', 'write one path, such as "7/0"')),
+  ).optional(),
+  grave: graveList.optional(),
+  /** The address of the key. */
+  signer: text.optional(),
   ...EXAMPLE_FACTS,
 });
 
 export const testSchema = z.strictObject({
   name: title.describe('title, for errors'),
   request: testRequestSchema.describe(
-    '`operation`, `from`, and what else is known of the request, named as in rules',
+    '`operation`, `from`, and what else is known of the request, named as in rules; also `grave`, and the key’s address as `signer`',
   ),
   approvals: z
     .record(personName, oneOf(partyName))
@@ -108,6 +117,7 @@ export const testSchema = z.strictObject({
     .optional()
     .describe('time of the request, such as `2026-03-02T09:30:00+01:00`; rules with `hours` need it'),
   spent: amount.default('0').describe('what was signed in the 24 hours before, for rules with `perDay`'),
+  feesSpent: amount.default('0').describe('what that has cost, for rules with `feesPerDay`'),
   expect: z
     .enum(['approved', 'waiting', 'rejected'])
     .describe('`approved`, `waiting` (for more approvals) or `rejected`'),

@@ -4,7 +4,8 @@
  */
 import type { Facts } from '../content/kind.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
-import { CONTENT_ROWS, type Judged, REQUEST_ROWS } from './conditions.js';
+import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
+import { judgedBy } from './division.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
 /** What a log tells of an open request. */
@@ -22,7 +23,7 @@ const RECORDING_MILLIS = 60_000;
 /** Why the request did not meet the conditions of `rule` at `time`. Empty if it may have. */
 export function unmetConditions(
   rule: Rule,
-  { lists }: ApprovalPolicy,
+  { lists, chains }: ApprovalPolicy,
   { request: { from, client, operation, key, items = [] }, keyNames, facts }: ToldRequest,
   time: number,
 ): readonly string[] {
@@ -36,7 +37,7 @@ export function unmetConditions(
   for (const now of [new Date(time), new Date(time - RECORDING_MILLIS)])
     for (const keyName of keyNames ?? [undefined]) {
       const request = { from, client, operation, key, keyName, messages };
-      const judged: Judged = { rule, request, lists, now, spent: () => '0' };
+      const judged = judgedBy(rule, { request, lists, chains, now, spent: () => '0' });
       reasons = rows.flatMap((row) => [...row.refusals(rule[row.field], judged)]);
       if (reasons.length === 0) return [];
     }

@@ -3,15 +3,16 @@
  * or cannot be judged because something is not known. Otherwise it allows the request, once enough people have approved.
  */
 
-import { type Fault, faultyFile } from '../config/json-file.js';
-import { OPERATION_ROWS, ruleOperationOf } from '../config/operations.js';
+import { ruleOperationOf } from '../config/operations.js';
+import { DIGITS, decimal } from '../content/amount.js';
 import type { PartyName } from '../core/errors.js';
-import { isKeyName } from '../storage/keystore/terms.js';
-import { approversOf, checksumFaults, consolesOf } from './checks.js';
-import { amountOf, CONTENT_ROWS, type Judged, REQUEST_ROWS, type ReadRequest } from './conditions.js';
-import { guardedNames, namesOf } from './key-names.js';
-import { parseAcceptedPolicy } from './parse.js';
-import type { ApprovalPolicy, PolicyTest, Rule } from './policy.js';
+import { approversOf, consolesOf } from './checks.js';
+import type { Judged, ReadRequest, SumName } from './condition.js';
+import { contentRefusals, REQUEST_ROWS } from './conditions.js';
+import { Divider, hasDailyLimit, judgedBy, type Setting } from './division.js';
+import { guardedNames } from './key-names.js';
+import { type Part, partsOf, type Totals } from './parts.js';
+import type { ApprovalPolicy, Rule } from './policy.js';
 
 /** What rules see of a request. An `ApprovalRequest` with the names of its key is one. */
 export interface JudgedRequest extends ReadRequest {
@@ -42,6 +43,8 @@ export interface RuleVerdict {
 /** What has to be counted before anything is signed. */
 export interface Count {
   readonly rule: string;
+  /** Default: the amount. */
+  readonly sum?: SumName | undefined;
   readonly amount: string;
   /** The most that the rule allows in 24 hours. */
   readonly perDay: string;
@@ -49,10 +52,12 @@ export interface Count {
 
 export interface Judgement {
   readonly decision: 'approved' | 'waiting' | 'rejected';
-  /** The rule that allows the request. */
+  /** The first of `rules`. */
   readonly rule?: string | undefined;
-  /** Where that rule has a limit per day. */
-  readonly count?: Count | undefined;
+  /** The rule that allows the request, or the rules that allow its calls together. */
+  readonly rules: readonly string[];
+  /** Where those rules have limits per day. */
+  readonly counts: readonly Count[];
   readonly verdicts: readonly RuleVerdict[];
   /** People who could still approve the request. */
   readonly people: readonly string[];
@@ -77,39 +82,130 @@ export function judge(
   { now, spent, suspended }: Circumstances,
 ): Judgement {
   const asked: Case = { policy, request, given, now, spent, suspended };
-  const judged = policy.rules.map((rule) => ({ rule, ...judgeBy(rule, asked) }));
-  const verdicts = judged.map(({ rule: { name }, state, reasons }) => ({ rule: name, state, reasons }));
+  const judged = policy.rules.map((rule): Verdict => ({ rule, ...judgeBy(rule, asked) }));
   const allowing = judged.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
   // A rule without a limit per day leaves those of others untouched.
-  const chosen = allowing.find(({ perDay }) => perDay === undefined) ?? allowing[0];
-  if (chosen !== undefined) {
-    const { name, perDay } = chosen;
-    const count = perDay === undefined ? undefined : { rule: name, amount: amountOf(request), perDay };
-    return { decision: 'approved', rule: name, count, verdicts, people: [] };
-  }
-  const people = new Set<string>();
-  for (const each of judged) for (const person of each.people) people.add(person);
-  return { decision: people.size > 0 ? 'waiting' : 'rejected', verdicts, people: [...people] };
+  const chosen = allowing.find((rule) => !hasDailyLimit(rule)) ?? allowing[0];
+  if (chosen !== undefined) return approvedBy([[chosen, judgedBy(chosen, settingOf(asked)).totals]], judged);
+  const hasCalls = request.messages.some(({ calls }) => calls !== undefined);
+  return hasCalls && partsOf(request.messages, { allow: [] }).length > 1
+    ? judgeCalls(asked, judged)
+    : notApproved(judged);
 }
 
 export type RuleJudgement = Omit<RuleVerdict, 'rule'> & { readonly people: readonly string[] };
+type Verdict = RuleJudgement & { readonly rule: Rule };
 
-/** The reasons why the conditions of `rule` do not hold. */
-function* refusals(rule: Rule, { policy, request, now, spent }: Case): Generator<string> {
-  if (ruleOperationOf(request.operation) !== rule.operation) {
+const verdictsOf = (judged: readonly Verdict[]): readonly RuleVerdict[] =>
+  judged.map(({ rule: { name }, state, reasons }) => ({ rule: name, state, reasons }));
+
+function approvedBy(
+  shares: readonly (readonly [Rule, () => Totals])[],
+  judged: readonly Verdict[],
+): Judgement {
+  const counts = shares.flatMap(([{ name, perDay, feesPerDay }, totals]) => {
+    const count = (sum: SumName, most: string | undefined): Count[] =>
+      most === undefined ? [] : [{ rule: name, sum, amount: decimal(totals()[sum]!, DIGITS), perDay: most }];
+    return [...count('amount', perDay), ...count('fee', feesPerDay)];
+  });
+  const rules = shares.map(([{ name }]) => name);
+  return { decision: 'approved', rule: rules[0], rules, counts, verdicts: verdictsOf(judged), people: [] };
+}
+
+function notApproved(judged: readonly Verdict[]): Judgement {
+  const people = [...new Set(judged.flatMap((each) => each.people))];
+  const decision = people.length > 0 ? 'waiting' : 'rejected';
+  return { decision, rules: [], counts: [], verdicts: verdictsOf(judged), people };
+}
+
+/** Judges a request whose calls may meet different rules. `whole` is what each rule says of all calls together. */
+function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
+  const setting = settingOf(asked);
+  const people = new Map(
+    asked.policy.rules
+      .filter(
+        (rule) =>
+          rule.allow !== undefined && [...requestRefusals(rule, judgedBy(rule, setting))].length === 0,
+      )
+      .map((rule) => [rule, judgeApprovals(rule, asked)]),
+  );
+  const divider = new Divider([...people.keys()], setting);
+  const now = divider.among((rule) => people.get(rule)!.state === 'allows');
+  const { left } =
+    now.left === undefined ? now : divider.among((rule) => people.get(rule)!.state !== 'refuses');
+  const judged = whole.map((verdict): Verdict => {
+    const { rule } = verdict;
+    const own = people.get(rule);
+    if (own === undefined || verdict.state !== 'refuses') return verdict;
+    if (left !== undefined) {
+      const reasons = firstOf(left.reasons(rule));
+      const told = (reasons.length > 0 ? reasons : own.reasons).map(
+        (reason) => `${placeOf(left.part, asked)}: ${reason}`,
+      );
+      return { ...verdict, reasons: told };
+    }
+    const parts = now.left === undefined ? (now.shares.get(rule)?.parts ?? []) : divider.partsFor(rule);
+    return parts.length === 0
+      ? verdict
+      : { rule, ...own, reasons: [`only for ${placesOf(parts, asked)}`, ...own.reasons] };
+  });
+  if (now.left !== undefined) return notApproved(judged);
+  return approvedBy(
+    Array.from(now.shares, ([rule, { totals }]) => [rule, () => totals]),
+    judged,
+  );
+}
+
+/** Such as `call 2`, or `call 2 of message 1`. */
+function placeOf({ message, call }: Part, { request }: Case): string {
+  if (call === undefined) return `message ${message + 1}`;
+  return request.messages.length === 1 ? `call ${call + 1}` : `call ${call + 1} of message ${message + 1}`;
+}
+
+function placesOf(parts: readonly Part[], asked: Case): string {
+  const places = parts.slice(0, 3).map((part) => placeOf(part, asked));
+  return `${places.join(', ')}${parts.length > places.length ? ` and ${parts.length - places.length} more` : ''}`;
+}
+
+const settingOf = ({ policy: { lists, chains }, request, now, spent }: Case): Setting => ({
+  request,
+  lists,
+  chains,
+  now,
+  spent,
+});
+
+/** The reasons why the conditions of `rule` on who asks for what, for which key and when, do not hold. */
+function* requestRefusals(rule: Rule, judged: Judged): Generator<string> {
+  if (ruleOperationOf(judged.request.operation) !== rule.operation) {
     yield `the rule is for ${rule.operation}`;
     return;
   }
-  const judged: Judged = { rule, request, lists: policy.lists, now, spent };
   for (const row of REQUEST_ROWS) yield* row.refusals(rule[row.field], judged);
-  if (rule.operation !== 'sign') return;
+}
+
+/** The reasons why the conditions of `rule` do not hold. */
+function* refusals(rule: Rule, asked: Case): Generator<string> {
+  const judged = judgedBy(rule, settingOf(asked));
+  yield* requestRefusals(rule, judged);
+  if (rule.operation !== 'sign' || asked.request.operation !== 'sign') return;
   // Every condition would hold for each of no messages.
-  if (request.messages.length === 0) yield 'there is nothing to sign';
-  for (const row of CONTENT_ROWS) yield* row.refusals(rule[row.field], judged);
+  if (judged.parts.length === 0) yield 'there is nothing to sign';
+  yield* contentRefusals(rule, judged);
+}
+
+/** A batch can have a thousand calls, each with a reason of its own. */
+const MAX_REASONS = 20;
+
+/** The first reasons, each once. */
+function firstOf(reasons: Iterable<string>): readonly string[] {
+  const first = new Set<string>();
+  for (const reason of reasons) if (first.add(reason).size === MAX_REASONS) break;
+  return [...first];
 }
 
 function judgeBy(rule: Rule, asked: Case): RuleJudgement {
-  const reasons = [...new Set(refusals(rule, asked))];
+  const reasons = firstOf(refusals(rule, asked));
   if (reasons.length > 0) return { state: 'refuses', reasons, people: [] };
   const own = judgeApprovals(rule, asked);
   const names = guardedNames(asked.policy, rule, asked.request.names);
@@ -214,63 +310,4 @@ function independent(given: readonly Given[]): number {
     });
   for (const person of new Set(given.map((each) => each.person))) find(person, new Set());
   return owners.size;
-}
-
-/**
- * The approval policy that `content` is, for a new file: it must have no flaws. Errors call the file `shown`. Throws `CONFIG`,
- * one line that names the field or test and the fix.
- */
-export function readApprovalPolicy(content: string, shown: string): ApprovalPolicy {
-  const policy = parseAcceptedPolicy(content, shown);
-  checkFlawless(policy, shown);
-  return policy;
-}
-
-/** Throws `CONFIG` for the first flaw. */
-export function checkFlawless(policy: ApprovalPolicy, shown: string): void {
-  for (const flaw of flawsOf(policy)) throw faultyFile(shown, flaw);
-}
-
-/**
- * Addresses with a wrong checksum, and tests that the rules decide otherwise than expected. A file that an earlier version has
- * accepted may have such flaws, and stays in force with them.
- */
-export function* flawsOf(policy: ApprovalPolicy): Generator<Fault> {
-  yield* checksumFaults(policy);
-  for (const [index, test] of policy.tests.entries()) {
-    const { decision, rule, verdicts } = judgeTest(policy, test);
-    if (decision !== test.expect)
-      yield {
-        what: `tests[${index}] ("${test.name}") expects ${test.expect}, and the rules say ${decision}`,
-        hint: `correct the test or the rules: ${rule === undefined ? explained(policy, verdicts, test.request.operation) : `"${rule}" allows the request`}`,
-      };
-  }
-}
-
-/** Why no rule allows the request. Rules for other operations say nothing about that. */
-const explained = ({ rules }: ApprovalPolicy, verdicts: readonly RuleVerdict[], operation: string): string =>
-  verdicts
-    .filter((_, index) => rules[index]!.operation === operation)
-    .map(({ rule, reasons }) => `"${rule}": ${reasons.join(', ')}`)
-    .join('; ') || `there is no rule for ${operation}`;
-
-function judgeTest(policy: ApprovalPolicy, { request, approvals, at, spent }: PolicyTest): Judgement {
-  const { operation, from, client, key, name, kind, ...facts } = request;
-  // A test calls its key by the name or by the id.
-  const stored = key === undefined ? undefined : { name: isKeyName(key) ? key : null };
-  const asked = {
-    operation,
-    from,
-    client,
-    key,
-    ...namesOf(stored, operation, OPERATION_ROWS[operation].keyName === 'freed' ? null : name),
-    messages: kind === undefined ? [] : [{ kind, facts }],
-  };
-  const given = Object.entries(approvals).flatMap(([person, places]) =>
-    [...new Set(places)].map((place) => ({ person, console: place })),
-  );
-  return judge(policy, asked, given, {
-    now: at === undefined ? undefined : new Date(at),
-    spent: () => spent,
-  });
 }

@@ -1,15 +1,17 @@
 /**
- * What this daemon has co-signed in the last 24 hours by each rule with a limit per day. An amount is written to the state
+ * What this daemon has co-signed in the last 24 hours by each rule with a limit per day, and its fees. An amount is written to the state
  * folder before a share of its signature leaves, and survives restarts. It is taken back only when the signing has failed, or
  * was cut off, and no share has left: otherwise somebody may have the signature.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { DIGITS, decimal, sumOf, unitsOf } from '../content/amount.js';
+import { coinOf } from '../content/ethereum/assets.js';
 import { invariant, MpcError } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
+import type { SumName } from './condition.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import type { Count } from './rules.js';
 
@@ -53,37 +55,51 @@ const firstSchema = z.strictObject({
 /** A rule, as entries know it. */
 interface Account {
   readonly rule: string;
-  /** `BTC`, or the chain and then its coin or the address of a token: a token stays the same under another symbol. */
+  /**
+   * `BTC`, or the chain and then its coin or the address of a token: a token stays the same under another symbol. For fees, `BTC`
+   * or the chain, and then {@link FEES}.
+   */
   readonly asset: string;
   /** A hash of all of the rule but its title. It shows that a rule has got another title. */
   readonly conditions: string;
   readonly hasLimit: boolean;
 }
 
-/** The rules that name an asset, by their titles. */
-const accountsOf = memoized(({ rules, tokens }: ApprovalPolicy): ReadonlyMap<string, Account> => {
-  const describe = ({ name, ...conditions }: Rule): Account => {
-    const { chain, asset = '', perDay } = conditions;
-    const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
-    return {
-      rule: name,
-      asset: chain === undefined ? asset : `${chain} ${token?.address.toLowerCase() ?? asset}`,
-      conditions: createHash('sha256').update(JSON.stringify(conditions)).digest('hex').slice(0, 16),
-      hasLimit: perDay !== undefined,
-    };
-  };
-  return new Map(rules.filter(({ asset }) => asset !== undefined).map((rule) => [rule.name, describe(rule)]));
-});
+const FEES = ' (fees)';
 
-function accountOf(policy: ApprovalPolicy, rule: string): Account {
-  const account = accountsOf(policy).get(rule);
+const sumIn = ({ asset }: Entry): SumName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
+
+/** The rules that can have the sum, by their titles. */
+const accountsOf = memoized(
+  ({ rules, tokens }: ApprovalPolicy, sum: SumName): ReadonlyMap<string, Account> => {
+    const assetOf = ({ chain, asset = '' }: Omit<Rule, 'name'>): string => {
+      if (sum === 'fee') return `${chain ?? asset}${FEES}`;
+      if (chain === undefined) return asset;
+      const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
+      // The coin of a listed chain, too, stays the same under another symbol.
+      return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}`;
+    };
+    const describe = ({ name, ...conditions }: Rule): Account => ({
+      rule: name,
+      asset: assetOf(conditions),
+      conditions: createHash('sha256').update(JSON.stringify(conditions)).digest('hex').slice(0, 16),
+      hasLimit: conditions[sum === 'fee' ? 'feesPerDay' : 'perDay'] !== undefined,
+    });
+    const hasSum = ({ asset, chain }: Rule): boolean =>
+      asset !== undefined || (sum === 'fee' && chain !== undefined);
+    return new Map(rules.filter(hasSum).map((rule) => [rule.name, describe(rule)]));
+  },
+);
+
+function accountOf(policy: ApprovalPolicy, rule: string, sum: SumName): Account {
+  const account = accountsOf(policy, sum).get(rule);
   invariant(account !== undefined, 'a sum was asked of a rule without an asset');
   return account;
 }
 
 /** Whether the rule that has made `entry` is still in the file, under its title and with a limit. */
 function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
-  const accounts = accountsOf(policy);
+  const accounts = accountsOf(policy, sumIn(entry));
   const titled = accounts.get(entry.rule);
   if (!titled?.hasLimit) return false;
   if (entry.asset === undefined) return true;
@@ -94,10 +110,12 @@ function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
 }
 
 /** An entry counts for its rule. If that rule is gone or renamed, it counts for every rule that may be about its asset. */
-function spentIn(entries: readonly Entry[], policy: ApprovalPolicy, rule: string): string {
-  const { asset } = accountOf(policy, rule);
+function spentIn(entries: readonly Entry[], policy: ApprovalPolicy, rule: string, sum: SumName): string {
+  const { asset } = accountOf(policy, rule, sum);
   const counts = (entry: Entry): boolean =>
-    (entry.asset ?? asset) === asset && (entry.rule === rule || !hasRule(entry, policy));
+    sumIn(entry) === sum &&
+    (entry.asset ?? asset) === asset &&
+    (entry.rule === rule || !hasRule(entry, policy));
   return sumOf(entries.filter(counts).map(({ amount }) => amount));
 }
 
@@ -147,15 +165,18 @@ export class Spending {
   }
 
   /** What counts for `rule` of the 24 hours before `now`, as a decimal number. */
-  spent(policy: ApprovalPolicy, rule: string, now: Date): string {
-    return spentIn(this.#since(now), policy, rule);
+  spent(policy: ApprovalPolicy, rule: string, now: Date, sum: SumName = 'amount'): string {
+    return spentIn(this.#since(now), policy, rule, sum);
   }
 
   /** Whether the limits of their rules allow all of these amounts together. */
   allows(policy: ApprovalPolicy, counts: readonly Count[], now: Date): boolean {
-    return [...new Map(counts.map(({ rule, perDay }) => [rule, perDay]))].every(([rule, perDay]) => {
-      const amounts = counts.filter((count) => count.rule === rule).map(({ amount }) => amount);
-      return unitsOf(sumOf([this.spent(policy, rule, now), ...amounts])) <= unitsOf(perDay);
+    const totals = new Map<string, bigint>();
+    return counts.every(({ rule, sum = 'amount', amount, perDay }) => {
+      const name = `${sum} ${rule}`;
+      const total = (totals.get(name) ?? unitsOf(this.spent(policy, rule, now, sum))) + unitsOf(amount);
+      totals.set(name, total);
+      return total <= unitsOf(perDay);
     });
   }
 
@@ -163,8 +184,8 @@ export class Spending {
   count(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): Counted {
     if (counts.length === 0) return NOTHING_COUNTED;
     const until = (Math.floor(now.getTime() / SLOT_MILLIS) + 1) * SLOT_MILLIS;
-    const added = counts.map(({ id, rule, amount }): Addition => {
-      const { asset, conditions } = accountOf(policy, rule);
+    const added = counts.map(({ id, rule, sum = 'amount', amount }): Addition => {
+      const { asset, conditions } = accountOf(policy, rule, sum);
       return { id, rule, asset, conditions, until, amount };
     });
     const entries = added.reduce((all, each) => changed(all, each, 1n), this.#since(now));

@@ -2,10 +2,11 @@
 import { OPERATION_ROWS } from '../config/operations.js';
 import type { Policy, PolicyNode } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
-import { approversOf, consolesOf, listedOf } from './checks.js';
-import { itemsOf } from './comparisons.js';
+import { approversOf, consolesOf, isForBitcoin, listedOf } from './checks.js';
+import { itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 import { freesOwnNames } from './key-names.js';
+import { hasCoin, isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
 /**
@@ -47,7 +48,7 @@ function* namesakes(names: readonly string[]): Generator<string> {
 }
 
 function* warningsOfRule(rule: Rule, policy: ApprovalPolicy, signers: Policy | undefined): Generator<string> {
-  const { operation, approvals, amount, perDay, fee, kind } = rule;
+  const { operation, approvals, amount, perDay, fee, feesPerDay, kind } = rule;
   const people = approversOf(rule, policy).length;
   const consoles = consolesOf(rule);
   if (approvals > people) yield `can never be met: it needs ${approvals} people, and ${people} can approve`;
@@ -56,13 +57,39 @@ function* warningsOfRule(rule: Rule, policy: ApprovalPolicy, signers: Policy | u
   else if (operation === 'sign' && consoles > fewestOf(signers))
     yield `can never be met with a key that ${fewestOf(signers)} parties sign: it needs ${consoles} consoles, and a request is shown only at the consoles of its signers`;
   for (const [, texts] of listedOf(rule))
-    if (itemsOf(texts, policy.lists).length === 0) yield `allows nothing: ${texts.join(', ')} is empty`;
+    if (
+      texts.length > 0 &&
+      itemsOf(texts, policy.lists).length === 0 &&
+      !texts.some((text) => meansOwn(text, policy.lists))
+    )
+      yield `allows nothing: ${texts.join(', ')} is empty`;
   const isPermit =
-    rule.function?.every((name) => name === 'permit') || kind?.join() === 'ethereum-typed-data';
-  if ((amount ?? perDay) !== undefined && fee === undefined && !isPermit)
+    rule.function?.every((name) => name === 'permit') ||
+    rule.type !== undefined ||
+    kind?.join() === 'ethereum-typed-data';
+  if ((amount ?? perDay) !== undefined && (fee ?? feesPerDay) === undefined && !isPermit)
     yield 'limits the amount and not the fee, which can cost as much: add fee';
-  if (rule.asset !== undefined && rule.asset !== 'BTC' && rule.function === undefined)
+  if (rule.asset !== undefined && !isForBitcoin(rule) && rule.function === undefined)
     yield `also lets somebody take ${rule.asset} later, by approve and permit: add function`;
+  yield* warningsOfCalls(rule, policy);
+}
+
+function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+  const { allow, account, codeHash, contract, kind, asset, value, approvals } = rule;
+  const isOfOthers = account?.some((text) => !meansOwn(text, policy.lists));
+  if (allow === undefined && isOfOthers)
+    yield 'sees no calls of other accounts: add allow, which may be empty';
+  if (allow === undefined && contract !== undefined && kind?.join() === 'ethereum')
+    yield 'sees no contract of a transaction: add allow, which may be empty';
+  if (codeHash !== undefined && !allow?.includes('deployments'))
+    yield 'can never be met: add deployments to allow';
+  if (allow?.includes('delegations') && contract === undefined)
+    yield 'allows no delegation: add contract, with the delegates';
+  if (approvals > 0) return;
+  const takeover = allow?.find((name) => name === 'self-calls' || name === 'delegations');
+  if (takeover !== undefined) yield `allows ${takeover} without a person, which can give an account away`;
+  if (asset !== undefined && !isForCoin(rule, policy) && hasCoin({ value }))
+    yield `attaches coin without a person, as often as anybody asks: perDay counts ${asset} only`;
 }
 
 /** The size of the smallest quorum. Any key needs two parties. */
@@ -108,7 +135,7 @@ function mayMeet(some: ReadonlySet<string>, others: readonly string[]): boolean 
 
 /** Whether a rule says what may be signed. Recipients alone do not: they could be sent anything. */
 const hasContent = (rule: Rule): boolean =>
-  rule.kind !== undefined || listedOf(rule).some(([field]) => field !== 'to');
+  rule.kind !== undefined || listedOf(rule).some(([field]) => field !== 'to' && field !== 'account');
 
 /** Who can change the file can do everything else. */
 function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {

@@ -1,8 +1,9 @@
 /** Files refuse an address with a wrong checksum, and say where it stands. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseAcceptedPolicy, parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
+import { judge } from '#src/approvals/rules.js';
 import { parseCluster } from '#src/config/cluster.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CONTENT_ROWS, REQUEST_ROWS } from '#src/approvals/conditions.js';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { ruleSchema } from '#src/approvals/policy.js';
-import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
+import { judge } from '#src/approvals/rules.js';
 import { policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
@@ -22,7 +23,17 @@ test('every condition refuses a request whose fact is not known', () => {
   for (const { field, schema } of [...REQUEST_ROWS, ...CONTENT_ROWS]) {
     // A switch allows more, and has a test of its own.
     if (schema.safeParse(true).success || field === 'allow') continue;
-    const values = ['wanted', '1', 1, 'jwt', 'permit', 'codeSigning', HOURS];
+    const values = [
+      'wanted',
+      '1',
+      1,
+      'jwt',
+      'permit',
+      'codeSigning',
+      HOURS,
+      `0x${'ab'.repeat(32)}`,
+      { to: '1' },
+    ];
     const decisions = values.flatMap((value) => decisionBy({ [field]: value }) ?? []);
     assert.deepEqual([...new Set(decisions)], ['rejected'], field);
   }

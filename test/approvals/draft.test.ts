@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { firstDraft, nextDraft } from '#src/approvals/draft.js';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { readApprovalPolicy } from '#src/approvals/rules.js';
 import { Authenticator, policyFile } from '../support/approvals/approvals.js';
 
 const read = (text: string) => readApprovalPolicy(text, 'approvals.json');

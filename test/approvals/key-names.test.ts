@@ -1,9 +1,10 @@
 /** A key takes or gives up a name that a rule mentions only with the people of a rule for approvals. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { namesOf } from '#src/approvals/key-names.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge, readApprovalPolicy } from '#src/approvals/rules.js';
+import { judge } from '#src/approvals/rules.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../support/approvals/named-keys.js';
 import { policyWith } from '../support/approvals/people.js';

@@ -1,13 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import {
-  type Circumstances,
-  type Given,
-  type JudgedRequest,
-  judge,
-  readApprovalPolicy,
-} from '#src/approvals/rules.js';
+import { type Circumstances, type Given, type JudgedRequest, judge } from '#src/approvals/rules.js';
 import type { Facts } from '#src/content/kind.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
@@ -226,15 +221,13 @@ test('a limit per day counts what was signed before', () => {
     'rejected',
     'the amount 100 would make 1000.01 in 24 hours, above 1000',
   ]);
-  assert.deepEqual(judge(policy, request(), [], circumstances()).count, {
-    rule: 'rule 0',
-    amount: '100',
-    perDay: '1000',
-  });
+  assert.deepEqual(judge(policy, request(), [], circumstances()).counts, [
+    { rule: 'rule 0', sum: 'amount', amount: '100', perDay: '1000' },
+  ]);
   // Where another rule allows it as well, nothing is counted.
   const free = rules(limited, { asset: 'USDC', chain: 1, amount: '100', approvals: 0 });
-  const { rule, count } = judge(free, request(), [], circumstances());
-  assert.deepEqual([rule, count], ['rule 1', undefined]);
+  const { rule, counts } = judge(free, request(), [], circumstances());
+  assert.deepEqual([rule, counts], ['rule 1', []]);
 });
 
 test('hours are those of their place, in summer and winter', () => {

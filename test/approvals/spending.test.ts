@@ -180,3 +180,31 @@ test('amounts are judged together', () => {
   assert.equal(spending.allows(policy, [payment('600'), payment('400'), payment('1', 'others')], NOW), true);
   assert.equal(spending.allows(policy, [payment('1'), payment('1001', 'others')], NOW), false);
 });
+
+test('fees have sums of their own, which count for every rule of their chain once their rule is gone', () => {
+  const limited = { feesPerDay: '1000' };
+  const calls = { operation: 'sign', chain: 1, approvals: 0, ...limited };
+  const rules = { payments: { ...RULES.payments, ...limited }, base: { ...RULES.base, ...limited }, calls };
+  const fee = (amount: string, rule: string) => ({ ...payment(amount, rule), sum: 'fee' as const });
+  const fees = (file: ApprovalPolicy): string[] =>
+    ['payments', 'base'].map((name) => spending.spent(file, name, NOW, 'fee'));
+  const folder = folderInMemory();
+  const file = policyOf(rules);
+  new Spending(folder).count(file, [payment('7'), fee('999', 'payments'), fee('0.5', 'calls')], NOW);
+  const spending = new Spending(folder);
+  assert.deepEqual([sums(spending, file), fees(file)], [['payments 7'], ['999', '0']]);
+  assert.equal(spending.allows(file, [payment('993'), fee('1', 'payments')], NOW), true);
+  assert.equal(spending.allows(file, [fee('1', 'payments'), fee('0.1', 'payments')], NOW), false);
+  assert.deepEqual(fees(policyOf({ ...rules, calls: undefined })), ['999.5', '0']);
+});
+
+test('the coin of a listed chain keeps its sum under another symbol', () => {
+  const fileWith = (coin: string): ApprovalPolicy =>
+    policyOf(
+      { listed: { ...ETH, chain: 59144, asset: coin } },
+      { chains: [{ chain: 59144, name: 'Linea', coin }] },
+    );
+  const spending = new Spending(folderInMemory());
+  spending.count(fileWith('ETH'), [payment('3', 'listed')], NOW);
+  assert.deepEqual(sums(spending, fileWith('Ether')), ['listed 3']);
+});

@@ -1,7 +1,7 @@
 /** `ecdsa-mpc approvals check`: what a file with an approval policy allows. Needs no daemon. */
 
+import { readApprovalPolicy } from '../../approvals/flaws.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { readApprovalPolicy } from '../../approvals/rules.js';
 import { summaryOf } from '../../approvals/summary.js';
 import { warningsOf } from '../../approvals/warnings.js';
 import { loadCluster } from '../../config/cluster.js';

@@ -212,7 +212,7 @@ export class PolicyApprovals {
       .map(({ approval: { person }, console }) => ({ person, console }));
     return judge(policy, { ...request, ...this.#namesOf(request) }, given, {
       now,
-      spent: (rule) => this.#spending.spent(policy, rule, now),
+      spent: (rule, sum) => this.#spending.spent(policy, rule, now, sum),
       suspended: this.people.suspended,
     });
   }
@@ -229,7 +229,7 @@ export class PolicyApprovals {
       if (this.#isMisread(this.#decisions.of(request.id))) throw refused(MISREAD);
       const judgement = this.judge(request);
       if (judgement.decision !== 'approved') throw notAnyMore(whyNot(judgement));
-      return judgement.count === undefined ? [] : [{ ...judgement.count, id: request.id }];
+      return judgement.counts.map((count) => ({ ...count, id: request.id }));
     });
     const [policy, now] = [this.#policy(), this.#context.clock.now()];
     // Also before the session: then the requests that fit can run again without the others.
@@ -293,13 +293,13 @@ export class PolicyApprovals {
     return catalog !== this.catalog && JSON.stringify(catalog) !== JSON.stringify(this.catalog);
   }
 
-  /** Judges the request `id` if it waits. Returns the number of its messages. */
+  /** Judges the request `id` if it waits. Returns the number of its messages and their calls. */
   #judgeAgain(id: string): number {
     const open = this.#decisions.find(id);
     if (open?.request === undefined || !this.isWaiting(id)) return 0;
     const decision = this.#decide(open, open.request);
     if (decision !== undefined) this.#waiting.decide(id, decision);
-    return open.request.messages.length;
+    return open.request.messages.reduce((sum, { calls }) => sum + (calls?.length ?? 1), 0);
   }
 }
 

@@ -9,9 +9,9 @@
  * an earlier version may have accepted it, and no upgrade may stop a daemon.
  */
 import { z } from 'zod';
+import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
-import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/rules.js';
 import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';

@@ -239,6 +239,9 @@ const describeItem = ({ kind, path, message }: Item): string =>
     ' ',
   );
 
+/** The most inner calls of one request. Each rule judges each call. */
+const MAX_CALLS = 1000;
+
 /**
  * Reads all messages for the key of `sharing`. Throws `CONTENT` for one that cannot be read completely or whose digest
  * anybody can sign, `USAGE` for a derived key that does not exist, and when they need too many signatures.
@@ -254,6 +257,11 @@ async function readItems(
     if (readings.length > 0) await new Promise((resolve) => setImmediate(resolve));
     readings.push(await readItem(item, sharing, cluster));
   }
+  const calls = readings.reduce((sum, { calls = [] }) => sum + calls.length, 0);
+  if (calls > MAX_CALLS)
+    throw new MpcError('USAGE', `the messages have ${calls} calls inside, and ${MAX_CALLS} are allowed`, {
+      hint: 'divide the messages among several requests',
+    });
   const count = readings.flatMap(({ digests }) => digests).length;
   if (count <= MAX_ITEMS) return readings;
   throw new MpcError('USAGE', `${count} signatures in one request, and ${MAX_ITEMS} are allowed`, {

@@ -2,9 +2,9 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { freezeRecord, type Lifting, liftingRecord, requestIdOf } from '#src/approvals/freeze.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
-import { readApprovalPolicy } from '#src/approvals/rules.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { freezesOf, latestOf, MAX_KEPT_APPROVALS, MOST } from '#src/party/freezes/freezes.js';
 import { unfreeze } from '#src/party/operations/unfreeze.js';

@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'tests of a new file may fail',
-    file: 'approvals/rules',
+    file: 'approvals/flaws',
     edits: [['if (decision !== test.expect)', 'if (false)']],
     test: 'approvals/rules',
     named: 'a file is accepted only if its rules decide its tests',
@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rule allows other operations',
     file: 'approvals/rules',
-    edits: [['if (ruleOperationOf(request.operation) !== rule.operation)', 'if (false)']],
+    edits: [['if (ruleOperationOf(judged.request.operation) !== rule.operation)', 'if (false)']],
     test: 'approvals/rules',
     named: 'a rule for the terms of keys allows no deletion',
   },
@@ -88,8 +88,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'only the first message is judged',
-    file: 'approvals/conditions',
-    edits: [['of request.messages)', 'of request.messages.slice(0, 1))']],
+    file: 'approvals/condition',
+    edits: [['of parts)', 'of parts.slice(0, 1))']],
     test: 'approvals/rules',
     named: 'all messages of a request are judged',
   },
@@ -109,7 +109,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'recipients are not judged',
-    file: 'approvals/conditions',
+    file: 'approvals/condition',
     edits: [
       [
         'mustAllBe(title, facts[fact], wanted,',
@@ -121,22 +121,22 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the amount is not limited',
-    file: 'approvals/conditions',
-    edits: [['unitsOf(sum) > unitsOf(most)', "fact !== 'amount' && unitsOf(sum) > unitsOf(most)"]],
+    file: 'approvals/sum-conditions',
+    edits: [['sum > unitsOf(most)', "fact !== 'amount' && sum > unitsOf(most)"]],
     test: 'approvals/rules',
     named: 'all messages of a request are judged',
   },
   {
     name: 'the fee is not limited',
-    file: 'approvals/conditions',
-    edits: [['unitsOf(sum) > unitsOf(most)', "fact !== 'fee' && unitsOf(sum) > unitsOf(most)"]],
+    file: 'approvals/sum-conditions',
+    edits: [['sum > unitsOf(most)', "fact !== 'fee' && sum > unitsOf(most)"]],
     test: 'approvals/rules',
     named: 'every condition must hold',
   },
   {
     name: 'what was spent is not added',
-    file: 'approvals/conditions',
-    edits: [['[sum, spent(rule.name)]', '[sum]']],
+    file: 'approvals/sum-conditions',
+    edits: [['sum + unitsOf(spent(rule.name, fact))', 'sum']],
     test: 'approvals/rules',
     named: 'a limit per day counts what was signed before',
   },
@@ -199,7 +199,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a mistyped address in force is paid',
     file: 'approvals/comparisons',
-    edits: [['isMistyped(lists, text) ?', 'false ?']],
+    edits: [['(isMistyped(lists, text) ?', '(false ?']],
     test: 'approvals/address-checksums',
     named: 'a wrong checksum allows nothing',
   },
@@ -226,7 +226,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a new policy may have wrong checksums',
-    file: 'approvals/rules',
+    file: 'approvals/flaws',
     edits: [['yield* checksumFaults(policy);', '']],
     test: 'approvals/address-checksums',
     named: 'an approval policy with a wrong checksum',

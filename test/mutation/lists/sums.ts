@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a new symbol begins a new sum',
     file: 'approvals/spending',
-    edits: [['token?.address.toLowerCase() ?? asset', 'asset']],
+    edits: [["token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'", 'asset']],
     test: 'approvals/spending',
     named: 'a token under another symbol',
   },

@@ -1,0 +1,215 @@
+/** The rows of the conditions on calls of contracts: what may be grave, who pays, the function and its arguments. */
+import { z } from 'zod';
+import { rule } from '../config/json-file.js';
+import { GRAVE_READING_NAMES } from '../content/grave.js';
+import type { Arguments } from '../content/kind.js';
+import { memoized } from '../core/memoized.js';
+import { asAddress, asValue, isSubset, mustAllBe, mustBeOne, shown } from './comparisons.js';
+import { condition, coversTexts, type Judged, ofEach } from './condition.js';
+import { oneOf, text, textField } from './fields.js';
+import type { Part } from './parts.js';
+
+export const graveList = z.preprocess(
+  (value) => (typeof value === 'string' ? [value] : value),
+  z.array(z.enum(GRAVE_READING_NAMES)).max(100),
+);
+
+export const allow = condition({
+  schema: graveList
+    .optional()
+    .describe(
+      'what may be [grave](#grave-readings) about a message. Even if empty, the rule sees all facts and inner calls',
+    ),
+  refusals: (allowed, judged) =>
+    ofEach(judged, function* ({ grave }) {
+      const others = grave.filter((name) => !allowed?.includes(name));
+      if (others.length > 0) yield `the rule does not allow ${others.join(', ')}`;
+      // A delegate can do all that the key can do, for ever.
+      else if (grave.includes('delegations') && judged.rule.contract === undefined)
+        yield 'the rule does not name the contract of the delegation';
+    }),
+  covers: (wide, narrow, rules) =>
+    narrow === undefined ||
+    (wide !== undefined &&
+      isSubset(narrow, wide) &&
+      (rules.wide.contract !== undefined || !narrow.includes('delegations'))),
+  words: (allowed) => (allowed.length === 0 ? 'with all facts' : `also ${allowed.join(', ')}`),
+});
+
+/** The limits of a rule are about the key's own money, unless the rule says whose else. */
+export const account = {
+  fact: 'account' as const,
+  example: text.optional(),
+  ...condition({
+    schema: oneOf(text)
+      .optional()
+      .describe('who pays, such as a Safe; by default the key itself, which is `@own`'),
+    refusals: (wanted, judged) =>
+      ofEach(judged, ({ facts, own }) => {
+        if (wanted !== undefined)
+          return mustBeOne('account', own, wanted, judged.lists, asAddress, facts.account ? undefined : own);
+        return facts.account === undefined
+          ? []
+          : [`the account ${facts.account} pays, and the rule names none`];
+      }),
+    covers: (wide, narrow) => (wide === undefined ? narrow === undefined : isSubset(narrow, wide)),
+    lists: 'addresses',
+  }),
+};
+
+/** The functions that a rule without `allow` can meet. */
+export const BASIC_FUNCTIONS: readonly string[] = ['transfer', 'transferFrom', 'approve', 'permit'];
+
+const functionName = textField(
+  (name) => /^[A-Za-z_$][\w$]{0,99}$/.test(name),
+  'is not the name of a function',
+  'write the name alone, such as "deposit"',
+);
+
+export const calledFunction = {
+  fact: 'function' as const,
+  example: functionName.optional(),
+  ...condition({
+    schema: oneOf(functionName)
+      .optional()
+      .describe(
+        '`transfer`, `transferFrom`, `approve` or `permit`; with `allow` also the name of any other function',
+      ),
+    refusals: (wanted, judged) =>
+      ofEach(judged, ({ facts }) => mustBeOne('function', facts.function, wanted)),
+    covers: coversTexts,
+  }),
+};
+
+const hash = textField(
+  (value) => /^0x[0-9a-fA-F]{64}$/.test(value),
+  'is not a hash',
+  'write 0x and 64 hex digits, as the approver reads them',
+);
+
+export const codeHash = {
+  fact: 'codeHash' as const,
+  example: hash.optional(),
+  ...condition({
+    schema: oneOf(hash)
+      .optional()
+      .describe('Keccak-256 of the code that makes a new contract, with its arguments'),
+    refusals: (wanted, judged) =>
+      ofEach(judged, ({ facts }) =>
+        mustBeOne('hash of the code', facts.codeHash, wanted, judged.lists, asValue),
+      ),
+    covers: coversTexts,
+  }),
+};
+
+const INTEGER = /^(0|-?[1-9]\d{0,77})$/;
+
+/** Numbers and truth values stand for their texts. */
+const asText = (value: unknown): unknown =>
+  typeof value === 'boolean' || Number.isSafeInteger(value) ? String(value) : value;
+
+const integer = z.preprocess(
+  asText,
+  textField(
+    (value) => INTEGER.test(value),
+    'is not an integer',
+    'write it in the smallest unit, such as "1000000"',
+  ),
+);
+
+export const rangeSchema = z.strictObject({ min: integer.optional(), max: integer.optional() });
+
+const values = z.preprocess(
+  (value) => [value].flat().map(asText),
+  z.array(z.string().max(1000)).min(1).max(1000),
+);
+
+/** The values that an argument may have, or a range. */
+type Wanted = string[] | z.output<typeof rangeSchema>;
+
+const range = rangeSchema
+  .refine(({ min, max }) => (min ?? max) !== undefined, rule('is empty', 'give min, max or both'))
+  .refine(
+    ({ min, max }) => !INTEGER.test(`${min}`) || !INTEGER.test(`${max}`) || BigInt(min!) <= BigInt(max!),
+    rule('has a min above its max', 'correct the numbers'),
+  );
+
+/** Not a union, whose error would name no cause. */
+const wanted = z.unknown().transform((value, context): Wanted => {
+  const isRange = typeof value === 'object' && value !== null && !Array.isArray(value);
+  const { data, error } = (isRange ? range : values).safeParse(value, { reportInput: true });
+  if (error !== undefined) context.issues.push(...(error.issues as z.core.$ZodRawIssue[]));
+  return data ?? z.NEVER;
+});
+
+const argumentName = textField(
+  (name) => /^[\w$]+(\.[\w$]+)*$/.test(name) && name.length <= 256,
+  'is not the name of an argument',
+  'write for example "receiver", or "order.receiver" for a member; a list has one name, without indices',
+);
+
+/** The values of the argument `name`, or else of all members of that name. */
+const valuesOf = memoized((given: Arguments, name: string): readonly string[] =>
+  Object.hasOwn(given, name)
+    ? given[name]!
+    : Object.entries(given).flatMap(([other, all]) => (other.endsWith(`.${name}`) ? all : [])),
+);
+
+function* mustMeet(
+  name: string,
+  allowed: Wanted,
+  { facts, own }: Part,
+  { lists }: Judged,
+): Generator<string> {
+  const title = `argument ${name}`;
+  const given = facts.arguments === undefined ? [] : valuesOf(facts.arguments, name);
+  if (Array.isArray(allowed)) return yield* mustAllBe(title, given, allowed, lists, asValue, own);
+  if (given.length === 0) return yield `there is no ${title}`;
+  const { min, max } = allowed;
+  for (const value of given) {
+    if (!INTEGER.test(value)) return yield `the ${title} ${shown(value)} is no integer`;
+    if (min !== undefined && BigInt(value) < BigInt(min))
+      return yield `the ${title} ${value} is below ${min}`;
+    if (max !== undefined && BigInt(value) > BigInt(max))
+      return yield `the ${title} ${value} is above ${max}`;
+  }
+}
+
+function coversArgument(wide: Wanted, narrow: Wanted | undefined): boolean {
+  if (Array.isArray(wide)) return Array.isArray(narrow) && isSubset(narrow, wide);
+  if (narrow === undefined || Array.isArray(narrow)) return false;
+  return (
+    (wide.min === undefined || (narrow.min !== undefined && BigInt(narrow.min) >= BigInt(wide.min))) &&
+    (wide.max === undefined || (narrow.max !== undefined && BigInt(narrow.max) <= BigInt(wide.max)))
+  );
+}
+
+const wantedText = (allowed: Wanted): string =>
+  Array.isArray(allowed)
+    ? allowed.map(shown).join(' or ')
+    : [allowed.min && `from ${allowed.min}`, allowed.max && `up to ${allowed.max}`].filter(Boolean).join(' ');
+
+export const callArguments = {
+  fact: 'arguments' as const,
+  example: z.record(argumentName, values).optional(),
+  ...condition({
+    schema: z
+      .record(argumentName, wanted)
+      .refine((all) => Object.keys(all).length <= 100, rule('has more than 100 names', 'name fewer'))
+      .optional()
+      .describe('what [arguments](#arguments) of a call, or values of typed data, must be'),
+    *refusals(all = {}, judged) {
+      for (const [name, allowed] of Object.entries(all))
+        yield* ofEach(judged, (part) => mustMeet(name, allowed, part, judged));
+    },
+    covers: (wide = {}, narrow = {}) =>
+      Object.entries(wide).every(([name, allowed]) =>
+        coversArgument(allowed, Object.hasOwn(narrow, name) ? narrow[name] : undefined),
+      ),
+    words: (all) =>
+      Object.entries(all)
+        .map(([name, allowed]) => `${name} ${wantedText(allowed)}`)
+        .join(', ') || 'any arguments',
+    lists: 'texts',
+  }),
+};

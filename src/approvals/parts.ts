@@ -1,0 +1,147 @@
+/** What a rule judges of a request: its messages, or the calls inside them, and what these move and cost together. */
+import { unitsOf } from '../content/amount.js';
+import type { Catalog } from '../content/catalog.js';
+import { coinOf } from '../content/ethereum/assets.js';
+import type { GraveReading } from '../content/grave.js';
+import type { Facts, Reading } from '../content/kind.js';
+import { memoized } from '../core/memoized.js';
+import type { Path } from '../crypto/curve/derivation.js';
+
+/** A message as it was read. */
+export interface Message
+  extends Pick<Reading, 'facts' | 'basicFacts' | 'grave' | 'calls' | 'signer' | 'change'> {
+  readonly kind: string;
+  readonly digests?: readonly { readonly path: Path }[] | undefined;
+}
+
+/** A message, or one call inside a message. */
+export interface Part {
+  readonly kind: string;
+  readonly facts: Facts;
+  readonly grave: readonly GraveReading[];
+  /** The address of the account that pays. */
+  readonly own: string | undefined;
+  /** Of all keys that sign the message or get its change. Empty: not known. */
+  readonly paths: readonly Path[];
+  /** The place of the message in the request. Its parts share one fee. */
+  readonly message: number;
+  /** The place of the call in the message. */
+  readonly call: number | undefined;
+  /** Parts with the same purse share their attached coin. */
+  readonly purse: string;
+}
+
+/** The fields of a rule that decide how it sees a part. */
+export interface Viewer {
+  readonly allow?: readonly GraveReading[] | undefined;
+  readonly chain?: number | undefined;
+  readonly asset?: string | undefined;
+  readonly contract?: readonly string[] | undefined;
+}
+
+function partsIn(message: Message, at: number, isWhole: boolean): readonly Part[] {
+  const { kind, facts, basicFacts = facts, grave = [], calls, signer, digests = [], change = [] } = message;
+  const paths = digests.length === 0 ? [] : [...digests.map(({ path }) => path), ...change];
+  const part = (seen: Pick<Part, 'facts' | 'grave'>, call?: number, purse = `call ${call}`): Part => ({
+    kind,
+    facts: seen.facts,
+    grave: seen.grave,
+    own: seen.facts.account ?? signer,
+    paths,
+    message: at,
+    call,
+    purse: `${at} ${purse}`,
+  });
+  if (!isWhole) return [part({ facts: basicFacts, grave })];
+  if (calls === undefined || calls.length === 0) return [part({ facts, grave })];
+  return calls.map((call, index) => part(call, index, call.purse?.toString()));
+}
+
+const viewOf = memoized((messages: readonly Message[], view: 'basic' | 'whole') =>
+  messages.flatMap((message, at) => partsIn(message, at, view === 'whole')),
+);
+
+/**
+ * The parts that a rule judges. A rule without `allow` sees no calls inside a message, and only its basic facts: the rule's
+ * authors may never have heard of the others.
+ */
+export const partsOf = (messages: readonly Message[], { allow }: Viewer): readonly Part[] =>
+  viewOf(messages, allow === undefined ? 'basic' : 'whole');
+
+/** Whether the asset of a rule is the coin of its chain. */
+export const isForCoin = ({ chain, asset }: Viewer, catalog: Pick<Catalog, 'chains'>): boolean =>
+  chain !== undefined && asset !== undefined && asset === coinOf(chain, catalog);
+
+export const hasCoin = ({ value = '0' }: Facts): boolean => /[1-9]/.test(value);
+
+/**
+ * Whether the attached coin is all that a rule for the coin learns of what a call moves. The rule must name the contract: any
+ * other contract could take tokens besides.
+ */
+export const movesOnlyCoin = (facts: Facts, rule: Viewer, catalog: Pick<Catalog, 'chains'>): boolean =>
+  facts.asset === undefined && hasCoin(facts) && rule.contract !== undefined && isForCoin(rule, catalog);
+
+/** Sums in the units of `unitsOf`. `undefined`: a part lacks the fact. */
+export type Totals = Readonly<Record<'amount' | 'fee' | 'value', bigint | undefined>>;
+
+interface Purse {
+  readonly amount: bigint;
+  readonly value: bigint;
+}
+
+const unitsIn = memoized((facts: Facts, name: keyof Totals): bigint => unitsOf(facts[name] ?? '0'));
+
+/** Adds up the parts that one rule allows. */
+export class Tally {
+  #totals: Totals = { amount: 0n, fee: 0n, value: 0n };
+  readonly #messages = new Set<number>();
+  readonly #purses = new Map<string, Purse>();
+
+  constructor(
+    private readonly rule: Viewer,
+    private readonly catalog: Pick<Catalog, 'chains'>,
+  ) {}
+
+  get totals(): Totals {
+    return this.#totals;
+  }
+
+  /** The totals if `part` were added. */
+  with(part: Part): Totals {
+    const { facts } = part;
+    const { amount, fee, value } = this.#totals;
+    const [before = { amount: 0n, value: 0n }, after] = [this.#purses.get(part.purse), this.#purseWith(part)];
+    const hasAmount = facts.amount !== undefined || movesOnlyCoin(facts, this.rule, this.catalog);
+    const plus = (total: bigint | undefined, isKnown: boolean, more: bigint): bigint | undefined =>
+      total !== undefined && isKnown ? total + more : undefined;
+    return {
+      amount: plus(amount, hasAmount, this.#moved(after) - this.#moved(before)),
+      fee: plus(fee, facts.fee !== undefined, this.#messages.has(part.message) ? 0n : unitsIn(facts, 'fee')),
+      value: plus(value, facts.value !== undefined, after.value - before.value),
+    };
+  }
+
+  add(part: Part): void {
+    this.#totals = this.with(part);
+    this.#purses.set(part.purse, this.#purseWith(part));
+    this.#messages.add(part.message);
+  }
+
+  #purseWith({ purse, facts }: Part): Purse {
+    const { amount = 0n, value = 0n } = this.#purses.get(purse) ?? {};
+    return { amount: amount + unitsIn(facts, 'amount'), value: larger(value, unitsIn(facts, 'value')) };
+  }
+
+  /** Attached coin counts as moved, whatever the arguments say. */
+  #moved({ amount, value }: Purse): bigint {
+    return isForCoin(this.rule, this.catalog) ? larger(amount, value) : amount;
+  }
+}
+
+const larger = (a: bigint, b: bigint): bigint => (a > b ? a : b);
+
+export function totalsOf(parts: readonly Part[], rule: Viewer, catalog: Pick<Catalog, 'chains'>): Totals {
+  const tally = new Tally(rule, catalog);
+  for (const part of parts) tally.add(part);
+  return tally.totals;
+}

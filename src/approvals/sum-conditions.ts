@@ -1,0 +1,80 @@
+/** The rows of the conditions that limit a sum: over one request, or over a day. */
+import { DIGITS, decimal, unitsOf } from '../content/amount.js';
+import { condition, type Judged, ofEach, type SumName } from './condition.js';
+import { amount } from './fields.js';
+import { hasCoin, isForCoin, type Totals } from './parts.js';
+
+const TITLES: Readonly<Record<keyof Totals, string>> = {
+  amount: 'amount',
+  fee: 'fee',
+  value: 'attached coin',
+};
+
+const coversAmount = (wide: string | undefined, narrow: string | undefined): boolean =>
+  wide === undefined || (narrow !== undefined && unitsOf(narrow) <= unitsOf(wide));
+
+function* mustNotExceed(fact: keyof Totals, most: string | undefined, judged: Judged): Generator<string> {
+  if (most === undefined) return;
+  const sum = judged.totals()[fact];
+  if (sum === undefined) yield `the ${TITLES[fact]} is not known`;
+  else if (sum > unitsOf(most)) yield `the ${TITLES[fact]} ${decimal(sum, DIGITS)} is above ${most}`;
+}
+
+/** A fact that is an amount, whose sum over the whole request is limited. */
+export const limitedSum = <K extends SumName>(fact: K, description: string) => ({
+  fact,
+  example: amount.optional(),
+  ...condition({
+    schema: amount.optional().describe(description),
+    refusals: (most, judged) => mustNotExceed(fact, most, judged),
+    covers: coversAmount,
+    isLimit: true,
+  }),
+});
+
+/** The limit of a fact's sum over 24 hours. */
+export const dailySum = (fact: SumName, description: string) =>
+  condition({
+    schema: amount.optional().describe(description),
+    *refusals(most, { rule, totals, spent }) {
+      if (most === undefined) return;
+      const sum = totals()[fact];
+      if (sum === undefined) yield `the ${fact} is not known`;
+      else {
+        const total = sum + unitsOf(spent(rule.name, fact));
+        if (total > unitsOf(most))
+          yield `the ${fact} ${decimal(sum, DIGITS)} would make ${decimal(total, DIGITS)} in 24 hours, above ${most}`;
+      }
+    },
+    // Each rule has a sum of its own.
+    covers: (wide) => wide === undefined,
+    isLimit: true,
+  });
+
+/** The limits of a rule for a token say nothing of coin. So such a rule allows none beside the token, unless it says how much. */
+export const attachedCoin = {
+  fact: 'value' as const,
+  example: amount.optional(),
+  ...condition({
+    schema: amount
+      .optional()
+      .describe(
+        'the most coin that one request may attach to its calls; in a rule for a token, by default none',
+      ),
+    *refusals(most, judged) {
+      const { rule } = judged;
+      yield* mustNotExceed('value', most, judged);
+      if (most === undefined && rule.asset !== undefined && !isForCoin(rule, judged))
+        yield* ofEach(judged, ({ facts }) =>
+          facts.asset === rule.asset && hasCoin(facts)
+            ? [`the call has coin attached beside ${rule.asset}, and the rule has no value`]
+            : [],
+        );
+    },
+    covers: (wide, narrow, rules) =>
+      wide === undefined
+        ? narrow === undefined || rules.wide.asset === undefined
+        : coversAmount(wide, narrow),
+    isLimit: true,
+  }),
+};
