@@ -20,6 +20,7 @@ const SLOW = [
   'daemon/approvals/processes',
   'daemon/change-of-multiplication',
   'daemon/joining',
+  'daemon/keys/network',
   'daemon/processes',
   'daemon/starting',
   'daemon/upgrade',

@@ -2,6 +2,7 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { KindName } from '../content/content.js';
+import { NETWORK_NAMES, type NetworkName, networkNamed } from '../core/bitcoin-networks.js';
 import { parseDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
@@ -30,6 +31,7 @@ export const KIND_NAMES = Object.keys({
   'ethereum-typed-data': true,
   'ethereum-authorization': true,
   bitcoin: true,
+  'bitcoin-message': true,
   digest: true,
 } satisfies Record<KindName, true>) as readonly KindName[];
 
@@ -182,6 +184,18 @@ export const kindsOption = (otherwise: string): Option =>
     '--kinds <kinds>',
     `kinds of content that the key signs, separated by commas, of ${KIND_NAMES.join(', ')} (default: ${otherwise})`,
   ).argParser(kindsArgument);
+
+function networkArgument(text: string): NetworkName {
+  const network = networkNamed(text);
+  if (network !== undefined) return network;
+  throw new InvalidArgumentError(`choose from ${NETWORK_NAMES.join(', ')}`);
+}
+
+export const networkOption = (otherwise: string): Option =>
+  new Option(
+    '--network <network>',
+    `Bitcoin network of the key, which never changes: ${NETWORK_NAMES.join(', ')} (default: ${otherwise})`,
+  ).argParser(networkArgument);
 
 /** The options of `run` and `demo` that give the values of {@link CeremonyOptions}. */
 export const ceremonyOptions = (): Option[] =>

@@ -2,7 +2,9 @@
  * Private keys in the files of other programs: PKCS #8 and SEC 1 as OpenSSL writes them, in PEM or DER; a key of OpenSSH; 64 hex
  * digits; an Ethereum keystore of version 3; a WIF key of Bitcoin; an extended private key of BIP-32.
  */
+
 import { createPrivateKey, type KeyObject } from 'node:crypto';
+import { NETWORKS } from '../content/networks.js';
 import { Secret, toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { jsonSlip } from '../core/json-slips.js';
@@ -14,7 +16,7 @@ import type { CurveName } from '../crypto/curve/curve.js';
 import { jsonIn, readBytes } from '../storage/files/files.js';
 import { opensshKey } from './openssh-key.js';
 import type { Prompt } from './prompt.js';
-import { looksLikeWif, wifKey } from './wif-key.js';
+import { looksLikeWif, WRITTEN_NETWORKS, type WrittenNetwork, wifKey } from './wif-key.js';
 
 export interface PrivateKeyFile extends Disposable {
   /** 32 bytes. Wiped when the whole is disposed. */
@@ -23,8 +25,10 @@ export interface PrivateKeyFile extends Disposable {
   readonly curve?: CurveName;
   /** 32 bytes, hex: of a key from which others are derived. */
   readonly chainCode?: string;
+  /** The Bitcoin network, if the file names one. `testnet` stands for all test networks. */
+  readonly network?: WrittenNetwork;
   /** What the user must know before they destroy the file. */
-  readonly warning?: string;
+  readonly warning?: string | undefined;
 }
 
 const FORMS =
@@ -53,7 +57,7 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
       throw unreadable(`the file has ${count} private keys`, 'give a file with only the key that you mean');
     const word = unwrapped(text);
     if (/^(?:0x)?[0-9a-f]{64}$/i.test(word)) return found(Secret.own(savedHex(word)!));
-    if (word.startsWith('xprv')) return await extendedKey(word);
+    if (/^[xztv]prv/.test(word)) return await extendedKey(word);
     if (looksLikeWif(word)) return bitcoinKey(word);
     if (word.startsWith('{')) return await ethereumKey(keystoreIn(text, path), ask);
     if (text.includes('-----BEGIN OPENSSH PRIVATE KEY-----')) {
@@ -75,7 +79,8 @@ function hintFor(word: string): string {
   if (digits !== undefined) return `the file has ${digits.length} hex digits, and a private key has 64`;
   if (/^(?:ssh-|ecdsa-sha2-|[xyztuv]pub|-----BEGINPUBLICKEY)/.test(word))
     return 'the file has a public key: give the private key';
-  if (/^[yztuv]prv/.test(word)) return 'an extended private key must be an xprv: export the key in that form';
+  if (/^[yuYZUV]prv/.test(word))
+    return 'an extended private key must be an xprv, zprv, tprv or vprv: export the key in that form';
   if (/^6P\w{56}$/.test(word)) return 'the key is encrypted by BIP-38: have its wallet export it as WIF';
   return FORMS;
 }
@@ -96,7 +101,7 @@ async function unlocked<T>(
 
 const found = (
   privateKey: Secret,
-  more: Pick<PrivateKeyFile, 'curve' | 'chainCode' | 'warning'> = {},
+  more: Pick<PrivateKeyFile, 'curve' | 'chainCode' | 'network' | 'warning'> = {},
 ): PrivateKeyFile => ({
   privateKey,
   ...more,
@@ -162,15 +167,24 @@ function openKey(
   return isEncrypted ? 'encrypted' : undefined;
 }
 
+const MASTER_KEY =
+  "this is a master key. Most wallets keep their coins below hardened steps, such as m/84'/0'/0', and this program cannot sign " +
+  'for those. If yours does, import the extended private key of the account, or move the coins before you destroy the key';
+
 async function extendedKey(text: string): Promise<PrivateKeyFile> {
   const { HDKey } = await import('@scure/bip32');
+  const network = WRITTEN_NETWORKS[/^[xz]/.test(text) ? 0 : 1];
   try {
-    const key = HDKey.fromExtendedKey(text);
+    const key = HDKey.fromExtendedKey(text, NETWORKS[network][/^[xt]/.test(text) ? 'xpub' : 'zpub']);
     const privateKey = Secret.own(Uint8Array.from(key.privateKey!));
     key.wipePrivateData();
-    return found(privateKey, { curve: 'secp256k1', chainCode: toHex(key.chainCode!) });
+    const warning = key.depth === 0 ? MASTER_KEY : undefined;
+    return found(privateKey, { curve: 'secp256k1', chainCode: toHex(key.chainCode!), network, warning });
   } catch {
-    throw unreadable('the extended private key is damaged', 'copy the whole text that begins with xprv');
+    throw unreadable(
+      'the extended private key is damaged',
+      `copy the whole text that begins with ${text.slice(0, 4)}`,
+    );
   }
 }
 
@@ -179,11 +193,8 @@ const UNCOMPRESSED =
   'public key. This program cannot spend from the old address: move those coins with the old wallet before you destroy the key';
 
 function bitcoinKey(word: string): PrivateKeyFile {
-  const { privateKey, isCompressed } = wifKey(word);
-  return found(
-    privateKey,
-    isCompressed ? { curve: 'secp256k1' } : { curve: 'secp256k1', warning: UNCOMPRESSED },
-  );
+  const { privateKey, isCompressed, network } = wifKey(word);
+  return found(privateKey, { curve: 'secp256k1', network, warning: isCompressed ? undefined : UNCOMPRESSED });
 }
 
 /** The JSON of a keystore, with plain hex. No field that counts has white space, so wrapped lines can be joined. */

@@ -1,11 +1,15 @@
 /** Private keys in Bitcoin's wallet import format (WIF): Base58Check of a network's byte, the key, and 1 if it is compressed. */
+
 import { createHash } from 'node:crypto';
+import { NETWORKS } from '../content/networks.js';
 import { bigintToBytes, equalBytes, Secret } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 
 const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
-/** The main network, and the test networks. */
-const NETWORKS = [0x80, 0xef];
+/** The networks that a written key can tell apart: all test networks write theirs alike. */
+export const WRITTEN_NETWORKS = ['mainnet', 'testnet'] as const;
+export type WrittenNetwork = (typeof WRITTEN_NETWORKS)[number];
+
 /** Wider than a sound key, so that a slip of the pen is named. Electrum puts the type of the address in front. */
 const WIF = /^(?:p2[a-z0-9-]+:)?([59KLc][0-9A-Za-z]{47,54})$/;
 
@@ -15,6 +19,7 @@ export interface WifKey {
   /** 32 bytes. The caller disposes them. */
   readonly privateKey: Secret;
   readonly isCompressed: boolean;
+  readonly network: WrittenNetwork;
 }
 
 const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest();
@@ -28,11 +33,12 @@ export function wifKey(word: string): WifKey {
   if (!equalBytes(sha256(sha256(payload)).subarray(0, 4), decoded.bytes.subarray(-4)))
     throw mistyped('has a wrong checksum');
   const isCompressed = payload.length === 34 && payload[33] === 1;
-  if (!NETWORKS.includes(payload[0]!) || !(isCompressed || payload.length === 33))
+  const network = WRITTEN_NETWORKS.find((name) => NETWORKS[name].prefixes.wif === payload[0]);
+  if (network === undefined || !(isCompressed || payload.length === 33))
     throw new MpcError('FILE', 'the WIF key is not for Bitcoin or its test networks', {
       hint: 'give the key as 64 hex digits',
     });
-  return { privateKey: Secret.own(payload.slice(1, 33)), isCompressed };
+  return { privateKey: Secret.own(payload.slice(1, 33)), isCompressed, network };
 }
 
 const mistyped = (what: string): MpcError =>

@@ -1,20 +1,25 @@
 /** How wallets and block explorers name a key: addresses on Ethereum and Bitcoin, and extended public keys. */
+
 import type { Point } from '../crypto/curve/curve.js';
 import type { ExtendedKey, Path } from '../crypto/curve/derivation.js';
+import { type NetworkName, networkOf } from './networks.js';
 
 export interface Addresses {
   /** `0x` and 40 hex digits, whose case is a checksum (EIP-55). */
   readonly ethereum: string;
-  /** Main network, P2WPKH (BIP-141, BIP-173): `bc1q…`. */
+  /** P2WPKH (BIP-141, BIP-173): `bc1q…` on the main network. */
   readonly bitcoin: string;
 }
 
 /** The addresses of a public key; `undefined` on other curves than secp256k1. */
-export async function addressesOf(publicKey: Point): Promise<Addresses | undefined> {
+export async function addressesOf(publicKey: Point, network?: NetworkName): Promise<Addresses | undefined> {
   if (publicKey.curve.name !== 'secp256k1') return undefined;
   const [{ addr }, { p2wpkh }] = await Promise.all([import('micro-eth-signer'), import('@scure/btc-signer')]);
   const bytes = publicKey.toBytes();
-  return { ethereum: addr.fromPublicKey(bytes), bitcoin: p2wpkh(bytes).address };
+  return {
+    ethereum: addr.fromPublicKey(bytes),
+    bitcoin: p2wpkh(bytes, networkOf({ network }).prefixes).address,
+  };
 }
 
 /**
@@ -22,15 +27,11 @@ export async function addressesOf(publicKey: Point): Promise<Addresses | undefin
  * without being able to spend: for receiving it derives 0/0, 0/1, … below the key, for change 1/0, 1/1, …
  */
 export interface ExtendedPublicKeys {
-  /** `xpub…`. Does not say which kind of address belongs to the key: choose native SegWit in the wallet. */
+  /** `xpub…` or `tpub…`. Does not say which kind of address belongs to the key: choose native SegWit in the wallet. */
   readonly xpub: string;
-  /** `zpub…` (SLIP-0132), for wallets that offer no choice and take an `xpub` for old addresses (`1…`). */
+  /** `zpub…` or `vpub…` (SLIP-0132), for wallets that offer no choice and take an `xpub` for old addresses (`1…`). */
   readonly zpub: string;
 }
-
-/** Version bytes of SLIP-0132. */
-const XPUB = { private: 0x0488ade4, public: 0x0488b21e };
-const ZPUB = { private: 0x04b2430c, public: 0x04b24746 };
 
 /**
  * The extended public keys at `path` below `root`; `undefined` on other curves than secp256k1. The root has depth 0, no
@@ -39,11 +40,13 @@ const ZPUB = { private: 0x04b2430c, public: 0x04b24746 };
 export async function extendedPublicKeysOf(
   root: ExtendedKey,
   path: Path,
+  network?: NetworkName,
 ): Promise<ExtendedPublicKeys | undefined> {
   if (root.publicKey.curve.name !== 'secp256k1') return undefined;
   const { HDKey } = await import('@scure/bip32');
   const [publicKey, chainCode] = [root.publicKey.toBytes(), root.chainCode];
-  const [xpub, zpub] = [XPUB, ZPUB].map((versions) =>
+  const forms = networkOf({ network });
+  const [xpub, zpub] = [forms.xpub, forms.zpub].map((versions) =>
     path.reduce((key, index) => key.deriveChild(index), new HDKey({ versions, publicKey, chainCode })),
   );
   return { xpub: xpub!.publicExtendedKey, zpub: zpub!.publicExtendedKey };

@@ -14,6 +14,7 @@
 import { MpcError } from '../core/errors.js';
 import { block, folded, WIDTH } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
+import { bitcoinMessage } from './bitcoin/message.js';
 import { bitcoin } from './bitcoin/psbt.js';
 import { bytes } from './bytes.js';
 import { certificate } from './certificate.js';
@@ -44,6 +45,7 @@ export const KINDS = {
   'ethereum-typed-data': ethereumTypedData,
   'ethereum-authorization': ethereumAuthorization,
   bitcoin,
+  'bitcoin-message': bitcoinMessage,
   digest,
 } satisfies Readonly<Record<string, Kind>>;
 

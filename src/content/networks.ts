@@ -1,11 +1,7 @@
-/** The Bitcoin networks that a key can belong to, and how each writes addresses and keys. */
+/** How each Bitcoin network writes addresses and keys. */
+import { MAIN_NETWORK, type NetworkName } from '../core/bitcoin-networks.js';
 
-export const NETWORK_NAMES = ['mainnet', 'testnet', 'testnet4', 'signet', 'regtest'] as const;
-
-export type NetworkName = (typeof NETWORK_NAMES)[number];
-
-/** The network of every key that names no other. */
-export const MAIN_NETWORK = 'mainnet' satisfies NetworkName;
+export { MAIN_NETWORK, NETWORK_NAMES, type NetworkName } from '../core/bitcoin-networks.js';
 
 /** The first four bytes of extended keys. */
 export interface Versions {

@@ -22,6 +22,7 @@ import {
   signalOf,
 } from './arguments.js';
 import type {
+  Descriptors,
   DetachedRequest,
   Door,
   HttpsAddress,
@@ -36,7 +37,14 @@ import { socketDoor } from './socket.js';
 
 export { MpcError } from '../core/errors.js';
 export { Signature } from '../crypto/curve/ecdsa.js';
-export type { DetachedRequest, HttpsAddress, LastingRequest, RequestFilter, RequestState } from './door.js';
+export type {
+  Descriptors,
+  DetachedRequest,
+  HttpsAddress,
+  LastingRequest,
+  RequestFilter,
+  RequestState,
+} from './door.js';
 
 /** The control socket of a daemon on this machine. Its user can do everything. */
 export interface SocketAddress {
@@ -181,6 +189,35 @@ export class Key {
   /** The Ethereum address of a key on secp256k1. */
   get ethereumAddress(): `0x${string}` | undefined {
     return this.#facts.ethereum as `0x${string}` | undefined;
+  }
+
+  /** The Bitcoin network of a key on secp256k1: `mainnet`, `testnet`, `testnet4`, `signet` or `regtest`. */
+  get network(): string | undefined {
+    return this.#facts.network;
+  }
+
+  /** The P2WPKH address of a key on secp256k1, on its network. */
+  get bitcoinAddress(): string | undefined {
+    return this.#facts.bitcoin;
+  }
+
+  /** The extended public key (BIP-32): `xpub…`, or `tpub…` on a test network. */
+  get xpub(): string | undefined {
+    return this.#facts.xpub;
+  }
+
+  /** The `masterFingerprint` for PSBTs, 8 hex digits. A derived key has that of the key that it comes from. */
+  get fingerprint(): string | undefined {
+    return this.#facts.fingerprint;
+  }
+
+  get descriptors(): Descriptors | undefined {
+    return this.#facts.descriptors;
+  }
+
+  /** `[fingerprint/path]xpub`: the key as a cosigner of a multisig wallet. */
+  get keyExpression(): string | undefined {
+    return this.#facts.keyExpression;
   }
 
   /** The key derived at `path`, such as `0/5`. A path always starts at the stored key, also if this key is a derived one. */

@@ -81,6 +81,24 @@ export interface KeyFacts {
   readonly pem: string;
   readonly path?: string | undefined;
   readonly ethereum?: string | undefined;
+  readonly bitcoin?: string | undefined;
+  readonly network?: string | undefined;
+  readonly xpub?: string | undefined;
+  readonly fingerprint?: string | undefined;
+  readonly descriptors?: Descriptors | undefined;
+  readonly keyExpression?: string | undefined;
+}
+
+/** Output descriptors with their checksums, from which a Bitcoin wallet watches a key. A key of version 0.1.0 has only `address`. */
+export interface Descriptors {
+  /** The keys 0/0, 0/1, … below the key. */
+  readonly receive?: string | undefined;
+  /** The keys 1/0, 1/1, … */
+  readonly change?: string | undefined;
+  /** Both in one descriptor (BIP-389). */
+  readonly wallet?: string | undefined;
+  /** The one address of the key itself. */
+  readonly address: string;
 }
 
 export interface SignOrder {

@@ -32,13 +32,20 @@ const PROXY_AWAY_MILLIS = 3_500;
 
 // A later daemon may answer with more fields.
 const scalar = z.string().regex(/^[0-9a-f]{64}$/);
+const text = z.string().optional();
 const keyFacts = z.looseObject({
   keyId: z.string(),
   curve: z.enum(['P-256', 'secp256k1']),
   publicKey: z.string().regex(/^04[0-9a-f]{128}$/),
   pem: z.string(),
   path: z.string().optional(),
-  ethereum: z.string().optional(),
+  ethereum: text,
+  bitcoin: text,
+  network: text,
+  xpub: text,
+  fingerprint: text,
+  descriptors: z.looseObject({ receive: text, change: text, wallet: text, address: z.string() }).optional(),
+  keyExpression: text,
 });
 const signatures = z.array(z.looseObject({ r: scalar, s: scalar, recovery: z.int().min(0).max(3) })).min(1);
 const requestId = z.string().regex(/^[\w-]{1,100}$/);
@@ -49,7 +56,6 @@ const progress = z.union([
   z.object({ request: requestId, state: z.string().optional() }),
 ]);
 const detached = z.object({ request: requestId, state });
-const text = z.string().optional();
 const lastingRequest = z.object({
   ...{ id: requestId, state, operation: z.string(), summary: z.string(), since: z.string() },
   ...{ key: text, client: text, note: text, idempotencyKey: text, ended: text, until: text },

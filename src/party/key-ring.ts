@@ -117,7 +117,7 @@ export class KeyRing {
   }
 
   /** Records who holds a new or reshared key, before this party can use its share. */
-  #recordHolders({ keyId, shid, epoch, parties, policy }: Sharing): void {
+  #recordHolders({ keyId, shid, epoch, parties, policy, history }: Sharing): void {
     const key = this.store.key(keyId);
     const info = key?.sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));
     if (key === undefined || info === undefined || info.confirmed) return;
@@ -130,6 +130,7 @@ export class KeyRing {
       origin,
       name: name ?? undefined,
       kinds: [...kinds],
+      network: history?.network,
       epoch,
       holders: [...parties],
       policy: formatPolicy(policy),

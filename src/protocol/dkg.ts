@@ -2,6 +2,7 @@
  * Distributed key generation (docs/protocol.md §5). All parties commit to a Feldman sharing before they open it, so
  * that no party chooses its part after it has seen the others'. All confirm the key before anybody uses or shows it.
  */
+import { type NetworkName, onNetwork } from '../core/bitcoin-networks.js';
 import { Secret } from '../core/bytes.js';
 import type { Curve } from '../crypto/curve/curve.js';
 import { chainCodeOf } from '../crypto/curve/derivation.js';
@@ -11,7 +12,10 @@ import { makeKeyShare, makeSharing } from './key-share.js';
 import type { AnyRound, Run } from './session/run.js';
 import { shareProofRound, storeAndConfirm } from './share-proof.js';
 
-type DkgParams = Omit<DealingParams, 'step'>;
+interface DkgParams extends Omit<DealingParams, 'step'> {
+  /** Default: the main network. */
+  readonly network?: NetworkName | undefined;
+}
 
 const proofRound = (curve: Curve) => shareProofRound(curve, 'keygen');
 
@@ -38,6 +42,7 @@ export async function dkg(
       sid: run.sid,
       chainCode: chainCodeOf(publicKey, rid),
       onceWhole: false,
+      ...onNetwork(params.network),
     },
   );
   const share = makeKeyShare(sharing, run.self, Secret.fromBigint(x, 32));

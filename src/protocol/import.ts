@@ -2,7 +2,9 @@
  * Import of a private key from elsewhere (docs/protocol.md §5): the importer shares it among all parties, and the others share 0.
  * Everybody knows X = x·G beforehand, so the importer cannot share another key, and nobody else can change it.
  */
+
 import { z } from 'zod';
+import { type NetworkName, onNetwork } from '../core/bitcoin-networks.js';
 import { Secret } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
@@ -26,6 +28,8 @@ export interface ImportParams {
   readonly publicKey: Point;
   /** 32 bytes; null: the parties make one. */
   readonly chainCode: Uint8Array | null;
+  /** Default: the main network. */
+  readonly network?: NetworkName | undefined;
 }
 
 /** What this party brings along. */
@@ -77,7 +81,12 @@ export async function importKey(
   const { share: x, publicShares, rid } = await deal(run, dealingOf(params), privateKey?.toBigint());
   const sharing = makeSharing(
     { curve, policy, epoch, publicKey, publicShares },
-    { sid: run.sid, chainCode: params.chainCode ?? chainCodeOf(publicKey, rid), onceWhole: true },
+    {
+      sid: run.sid,
+      chainCode: params.chainCode ?? chainCodeOf(publicKey, rid),
+      onceWhole: true,
+      ...onNetwork(params.network),
+    },
   );
   const share = makeKeyShare(sharing, run.self, Secret.fromBigint(x, 32));
   const confirmation = await storeAndConfirm(run, confirm, 'holding', share, share, store);

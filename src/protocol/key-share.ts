@@ -3,6 +3,7 @@
  * §5, §9).
  */
 
+import type { TestNetwork } from '../core/bitcoin-networks.js';
 import type { Secret } from '../core/bytes.js';
 import { toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
@@ -21,6 +22,8 @@ export interface SharingHistory {
   readonly chainCode: Uint8Array;
   /** Whether the private key has ever existed in one piece: then a copy of it may still sign alone. */
   readonly onceWhole: boolean;
+  /** The Bitcoin network of the key, unless that is the main one. Every sharing of a key has the same. */
+  readonly network?: TestNetwork;
 }
 
 /** Proofs of all parties of a sharing, made in one session, that each has stored its share. */
@@ -82,6 +85,7 @@ export function makeSharing(
     history.chainCode,
     Uint8Array.of(history.onceWhole ? 1 : 0),
     history.sid,
+    ...(history.network === undefined ? [] : [history.network]),
   ]);
   const keyId = keyIdOf(curve, publicKey);
   return { curve, policy, parties, keyId, epoch, shid, publicKey, publicShares, history };

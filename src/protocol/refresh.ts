@@ -3,6 +3,7 @@
  * key. The parties also make a new pairwise set-up. Each party stores both before it confirms them.
  */
 
+import { onNetwork } from '../core/bitcoin-networks.js';
 import { disposeOnFailure, Secret } from '../core/bytes.js';
 import { isConsistent } from '../crypto/access/sharing.js';
 import type { Curve } from '../crypto/curve/curve.js';
@@ -75,6 +76,7 @@ async function refreshShare(run: Run, old: KeyShare): Promise<KeyShare> {
       sid: run.sid,
       chainCode: history?.chainCode ?? chainCodeOf(publicKey, dealt.rid),
       onceWhole: history?.onceWhole ?? false,
+      ...onNetwork(history?.network),
     },
   );
   const x = Secret.fromBigint(curve.mod(old.x.toBigint() + dealt.share), 32);

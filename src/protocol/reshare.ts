@@ -5,7 +5,9 @@
  * All participants note the new sharing before anybody stores a share of it, and the old shares are erased only when all new
  * ones are proved. succession.ts says who must be there.
  */
+
 import { z } from 'zod';
+import { onNetwork } from '../core/bitcoin-networks.js';
 import { disposeOnFailure, Secret } from '../core/bytes.js';
 import { memoized } from '../core/memoized.js';
 import { leaves } from '../crypto/access/policy.js';
@@ -117,6 +119,7 @@ export async function reshare(
       sid: run.sid,
       chainCode: old.history?.chainCode ?? chainCodeOf(old.publicKey, dealt.rid),
       onceWhole: old.history?.onceWhole ?? false,
+      ...onNetwork(old.history?.network),
     },
   );
   steps.note(sharing);

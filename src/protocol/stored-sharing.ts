@@ -1,7 +1,9 @@
 /**
  * A sharing in files and messages: its record, the same at all of its parties (docs/protocol.md §9).
  */
+
 import { z } from 'zod';
+import { TEST_NETWORKS } from '../core/bitcoin-networks.js';
 import { equalBytes } from '../core/bytes.js';
 import { bytesField, decode, decodeAs, encodeAs, UndecodableError } from '../core/codec.js';
 import { leaves, MAX_PARTIES, policyBytes, policyFromPlain } from '../crypto/access/policy.js';
@@ -15,6 +17,7 @@ export const historySchema = z.strictObject({
   sid: bytesField(32),
   chainCode: bytesField(32),
   onceWhole: z.boolean(),
+  network: z.enum(TEST_NETWORKS).exactOptional(),
 }) satisfies z.ZodType<SharingHistory>;
 
 /** A field whose bytes `decode` reads and `encode` writes. What `decode` refuses fits no schema. */

@@ -2,6 +2,8 @@
 
 import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
+import { watchedKeyOf } from '../content/descriptors.js';
+import { signingKeyOf } from '../content/signing-key.js';
 import { equalBytes, toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
@@ -14,6 +16,7 @@ import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
 import type { PeerFacts } from '../network/tls-transport.js';
 import type { MadeBackupFile } from '../party/backups/stored-backup.js';
 import { checkComplete } from '../party/choose-key.js';
+import { networkOfSharing } from '../party/key-network.js';
 import { inForce, isPending } from '../party/key-ring.js';
 import type { Outcome } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
@@ -69,8 +72,11 @@ export async function describePublicKey(
   const { curve } = sharing;
   const indices = path === undefined ? [] : parsePath(path);
   const { publicKey } = indices.length === 0 ? sharing : deriveKey(rootKeyOf(sharing), indices);
-  const addresses = await addressesOf(publicKey);
-  const extended = sharing.history && (await extendedPublicKeysOf(rootKeyOf(sharing), indices));
+  const network = networkOfSharing(sharing);
+  const addresses = await addressesOf(publicKey, network);
+  const extended = sharing.history && (await extendedPublicKeysOf(rootKeyOf(sharing), indices, network));
+  const root = signingKeyOf(sharing.publicKey, sharing.history?.chainCode);
+  const watched = addresses && { network, ...(await watchedKeyOf(root, indices, extended?.xpub)) };
   return {
     event: 'public-key',
     party,
@@ -81,6 +87,7 @@ export async function describePublicKey(
     pem: publicKeyPem(curve, publicKey),
     ...addresses,
     ...extended,
+    ...watched,
   };
 }
 
@@ -109,6 +116,7 @@ export function describeKey(key: StoredKey): KeyDescription {
     ...facts,
     name: terms.name ?? undefined,
     kinds: [...terms.kinds],
+    network: used.sharing.curve.name === 'secp256k1' ? networkOfSharing(used.sharing) : undefined,
     state: terms.state,
     deletedAt: terms.deletedAt ?? undefined,
     share,

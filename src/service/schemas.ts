@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { personalDecisionSchema } from '../approvals/assertion.js';
 import { firstUse, passkeyField, personField } from '../approvals/people.js';
+import { NETWORK_NAMES } from '../core/bitcoin-networks.js';
 import { backupField } from '../party/backups/backup-field.js';
 import { keyField } from '../party/operations/fields.js';
 import { madeBackupField, resultHead, sharingFields } from '../party/operations/results.js';
@@ -27,11 +28,18 @@ const key = z.string().max(80).optional();
 /** A public key: SEC 1 uncompressed, hex. */
 const publicKey = z.string();
 
+/** The Bitcoin network of a key on secp256k1. */
+const network = z.enum(NETWORK_NAMES).optional();
+
+/** A descriptor of derived keys. A key without a chain code has none. */
+const ranged = z.string().optional();
+
 const keyDescription = z.strictObject({
   ...sharingFields,
   name: z.string().optional(),
   /** Kinds of content that the key signs. */
   kinds: z.array(z.string()),
+  network,
   /** The public key is missing while the key is pending: nobody may use it yet. */
   publicKey: publicKey.optional(),
   /** Only an enabled key signs. */
@@ -240,6 +248,13 @@ export const COMMANDS = {
       /** Extended public keys, for wallets that watch the key and those derived from it. */
       xpub: z.string().optional(),
       zpub: z.string().optional(),
+      network,
+      /** From these a Bitcoin wallet watches the key: see content/descriptors.ts. */
+      fingerprint: z.string().optional(),
+      descriptors: z
+        .strictObject({ receive: ranged, change: ranged, wallet: ranged, address: z.string() })
+        .optional(),
+      keyExpression: z.string().optional(),
     }),
   },
   status: { order: nothing, result: status },

@@ -278,3 +278,30 @@ test('a file with two private keys is refused, also if one of them is quoted', a
   for (const first of [make(), make().replace(/^(?=.)/gm, '> ')])
     assert.match(await refusal(first + make()), /the file has 2 private keys/);
 });
+
+test('WIF keys and extended keys name their network, and a master key has a warning', async () => {
+  const seed = new Uint8Array(32).fill(7);
+  const factsIn = async (text: string) => {
+    writeFileSync(join(cwd, 'network'), text);
+    using file = await readPrivateKey(join(cwd, 'network'), undefined);
+    return [file.network, toHex(file.privateKey.bytes), /master key/.test(file.warning ?? '')];
+  };
+  for (const [prefix, network, version] of [
+    ['xprv', 'mainnet', 0x0488ade4],
+    ['zprv', 'mainnet', 0x04b2430c],
+    ['tprv', 'testnet', 0x04358394],
+    ['vprv', 'testnet', 0x045f18bc],
+  ] as const)
+    for (const path of ['m', "m/84'/1'/0'"]) {
+      const key = HDKey.fromMasterSeed(seed, { private: version, public: 0 }).derive(path);
+      assert.ok(key.privateExtendedKey.startsWith(prefix));
+      assert.deepEqual(await factsIn(key.privateExtendedKey), [
+        network,
+        toHex(key.privateKey!),
+        path === 'm',
+      ]);
+    }
+  assert.deepEqual(await factsIn(wifOf(TEST_NETWORK).encode(seed)), ['testnet', toHex(seed), false]);
+  assert.deepEqual(await factsIn(wifOf().encode(seed)), ['mainnet', toHex(seed), false]);
+  assert.deepEqual(await factsIn(toHex(seed)), [undefined, toHex(seed), false]);
+});

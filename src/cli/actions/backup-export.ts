@@ -50,8 +50,11 @@ export async function exportKey(
   } finally {
     for (const share of shares.values()) share.dispose();
   }
-  if (json) return printJson({ exported: true, keyId, out });
+  const network = subject.history?.network;
+  if (json) return printJson({ exported: true, keyId, out, network });
   printLine(`✓ The key ${keyId} is in ${out}`);
+  if (network !== undefined)
+    printLine(`  The file does not name the key's network: import it with --network ${network}`);
 }
 
 /** The share in the backup, opened with the matching key of `keys`, or by its trustees. */

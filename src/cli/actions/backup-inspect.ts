@@ -12,11 +12,13 @@ export async function inspect(file: string, { json }: SharedOptions): Promise<vo
 }
 
 function descriptionLines(backup: BackupDescription): string[] {
+  const network = backup.history?.network;
   const fields: [string, string][] = [
     ['Label', backup.label],
     ['Party', backup.party],
     ['Public key', backup.publicKey],
     ['Curve', backup.curve],
+    ...(network === undefined ? [] : [['Network', network] as [string, string]]),
     ['Key ID', backup.keyId],
     ['Epoch', String(backup.epoch)],
     ['Sharing', backup.shid],

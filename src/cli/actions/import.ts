@@ -1,6 +1,7 @@
 /** `ecdsa-mpc import`: a private key from elsewhere becomes a key of all parties. */
 
 import type { KindName } from '../../content/content.js';
+import { MAIN_NETWORK, type NetworkName } from '../../core/bitcoin-networks.js';
 import { MpcError } from '../../core/errors.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
 import { requireDaemon } from '../daemon.js';
@@ -17,6 +18,7 @@ interface ImportOptions extends SharedOptions {
   readonly curve?: CurveName;
   readonly policy?: string;
   readonly kinds?: readonly KindName[];
+  readonly network?: NetworkName;
 }
 
 export async function importKey(
@@ -37,6 +39,7 @@ export async function importKey(
       curve: curveOf(file, read.curve, options.curve),
       policy: policy && parseJson(policy),
       kinds: kinds && [...kinds],
+      network: networkOf(file, read.network, options.network),
     };
     const result = await runOperation('import', order, { self, options, context, emit });
     if (result !== undefined)
@@ -58,5 +61,22 @@ function curveOf(file: string, read: CurveName | undefined, named: CurveName | u
   if (curve !== undefined) return curve;
   throw new MpcError('USAGE', `${file} does not say on which curve its key is`, {
     hint: 'add --curve secp256k1 for Ethereum and Bitcoin, or --curve P-256',
+  });
+}
+
+/** The network that the file or the user names. Keys of all test networks are written alike, so the user may name any of them. */
+function networkOf(
+  file: string,
+  read: NetworkName | undefined,
+  named: NetworkName | undefined,
+): NetworkName | undefined {
+  if (read === undefined || named === undefined || (read === MAIN_NETWORK) === (named === MAIN_NETWORK))
+    return named ?? read;
+  const [of, risk] =
+    read === MAIN_NETWORK
+      ? ['the main network', 'approvers would take its real coins for test coins']
+      : ['a test network', 'a key from tests is seldom kept secret enough for real coins'];
+  throw new MpcError('USAGE', `${file} has a key of ${of}, not of ${named}`, {
+    hint: `leave out --network, or make a new key: ${risk}`,
   });
 }

@@ -1,6 +1,7 @@
 /** `ecdsa-mpc keygen`: a key of all parties, kept in their state folders. */
 
 import type { KindName } from '../../content/content.js';
+import type { NetworkName } from '../../core/bitcoin-networks.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
@@ -12,13 +13,14 @@ interface KeygenOptions extends SharedOptions {
   readonly curve?: CurveName;
   readonly policy?: string;
   readonly kinds?: readonly KindName[];
+  readonly network?: NetworkName;
 }
 
 export async function keygen(options: KeygenOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
-  const { name, curve, policy, kinds } = options;
+  const { name, curve, policy, kinds, network } = options;
   await asParty(self, options, async (emit) => {
-    const order = { name, curve, policy: policy && parseJson(policy), kinds: kinds && [...kinds] };
+    const order = { name, curve, policy: policy && parseJson(policy), kinds: kinds && [...kinds], network };
     const result = await runOperation('keygen', order, { self, options, context, emit, create: true });
     if (result !== undefined) tellResult(result, [], options);
   });

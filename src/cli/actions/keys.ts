@@ -1,5 +1,6 @@
 /** `ecdsa-mpc keys`: what the state folder holds. */
 
+import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import type { PartyName } from '../../core/errors.js';
 import type { CommandOrder, CommandResult, KeyDescription } from '../../service/schemas.js';
 import { displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
@@ -37,7 +38,8 @@ async function printAll(self: PartyName, { json, all }: ListOptions, party: Part
     keys.push(...list.keys);
   } while (list.moreKeys !== undefined);
   const { damagedKeys = [] } = list;
-  const listed = keys.filter(({ state }) => all || state !== 'archived');
+  const listed: ListedKey[] = [];
+  for (const key of keys) if (all || key.state !== 'archived') listed.push(await withWallet(key, party));
   if (json) return printJson({ event: 'keys', party: self, keys: listed, damagedKeys: list.damagedKeys });
   if (keys.length + damagedKeys.length === 0)
     printLine(withSelf('no keys yet: make one with `ecdsa-mpc keygen`', self));
@@ -46,26 +48,60 @@ async function printAll(self: PartyName, { json, all }: ListOptions, party: Part
   for (const fault of damagedKeys) printLine(`${'Damaged:'.padEnd(14)} ${fault}`);
 }
 
+/** What a Bitcoin wallet needs to watch a key. */
+type WalletFacts = Pick<CommandResult<'public-key'>, 'fingerprint' | 'descriptors' | 'keyExpression'>;
+type ListedKey = KeyDescription & WalletFacts;
+
+/** The list has the descriptors of those keys that pay on Bitcoin. */
+async function withWallet(key: KeyDescription, party: PartyKeys): Promise<ListedKey> {
+  if (!key.kinds.includes('bitcoin') || key.share === 'pending') return key;
+  const { fingerprint, descriptors, keyExpression } = await party.run('public-key', { key: key.keyId });
+  return { ...key, fingerprint, descriptors, keyExpression };
+}
+
+/** A line without a value is left out. */
+type Line = readonly [name: string, value: string | undefined];
+
+const textOf = (lines: readonly Line[]): string[] =>
+  lines.flatMap(([name, value]) => (value === undefined ? [] : `${`${name}:`.padEnd(14)} ${value}`));
+
+/** Most keys on secp256k1 have nothing to do with Bitcoin. So only a test network is named. */
+const networkLine = ({ network }: Pick<KeyDescription, 'network'>): Line => [
+  'Network',
+  network === MAIN_NETWORK ? undefined : network,
+];
+
+const walletLines = ({ fingerprint, descriptors, keyExpression }: WalletFacts): Line[] => [
+  ['Fingerprint', fingerprint],
+  ['Descriptor', descriptors?.wallet],
+  ['Receive', descriptors?.receive],
+  ['Change', descriptors?.change],
+  ['One address', descriptors?.address],
+  ['As cosigner', keyExpression],
+];
+
 async function showKey(
   { key, derive: path, ...options }: ListOptions,
   context: CommandContext,
 ): Promise<void> {
   const found = await publicKeyOf({ key, path }, options, context);
   if (options.json) return printJson(found);
-  const fields: (readonly [string, string | undefined])[] = [
+  const fields: Line[] = [
     ['Key ID', found.keyId],
     ['Path', found.path],
     ['Curve', found.curve],
     ['Public key', found.publicKey],
     ['Ethereum', found.ethereum],
+    networkLine(found),
     ['Bitcoin', found.bitcoin],
     ['xpub', found.xpub],
     ['zpub', found.zpub],
+    ...walletLines(found),
   ];
-  for (const [name, value] of fields) if (value !== undefined) printLine(`${`${name}:`.padEnd(14)} ${value}`);
+  for (const line of textOf(fields)) printLine(line);
 }
 
-function printKeys(keys: readonly KeyDescription[], self: PartyName): void {
+function printKeys(keys: readonly ListedKey[], self: PartyName): void {
   for (const [index, key] of keys.entries()) {
     if (index > 0) printLine('');
     const backups = key.backups.map((backup) => ({ ...backup, file: displayPath(backup.file) }));
@@ -80,26 +116,23 @@ const SHARES: Readonly<Record<KeyDescription['share'], string | undefined>> = {
   recovered: 'recovered from a backup; run `ecdsa-mpc refresh` at all parties',
 };
 
-function keyLines(key: KeyDescription): string[] {
-  const [state, share] = [stateText(key), SHARES[key.share]];
-  const fields: [string, string][] = [
+const keyLines = (key: ListedKey): string[] =>
+  textOf([
     ['Key ID', key.keyId],
-    ...(key.name === undefined ? [] : [['Name', key.name] as [string, string]]),
-    ...(state === undefined ? [] : [['State', state] as [string, string]]),
-    ...(key.frozen ? frozenLines(key.frozen) : []).map((text): [string, string] => ['Frozen', text]),
-    ...(share === undefined ? [] : [['Share', share] as [string, string]]),
-    ...(key.publicKey === undefined ? [] : [['Public key', key.publicKey] as [string, string]]),
+    ['Name', key.name],
+    ['State', stateText(key)],
+    ...(key.frozen ? frozenLines(key.frozen) : []).map((text): Line => ['Frozen', text]),
+    ['Share', SHARES[key.share]],
+    ['Public key', key.publicKey],
     ['Curve', key.curve],
     ['Policy', key.policy],
     ['Signs', key.kinds.join(', ')],
+    networkLine(key),
     ['Epoch', epochText(key)],
-    ...(key.onceWhole
-      ? [['Once whole', 'yes: whoever has a copy of the private key signs alone'] as [string, string]]
-      : []),
-    ...backupTexts(key).map((text): [string, string] => ['Backup', text]),
-  ];
-  return fields.map(([name, value]) => `${`${name}:`.padEnd(14)} ${value}`);
-}
+    ['Once whole', key.onceWhole ? 'yes: whoever has a copy of the private key signs alone' : undefined],
+    ...backupTexts(key).map((text): Line => ['Backup', text]),
+    ...walletLines(key),
+  ]);
 
 function stateText({ state, deletedAt, name, keyId }: KeyDescription): string | undefined {
   if (state === 'enabled') return undefined;

@@ -3,7 +3,7 @@
 import { Command, Option } from 'commander';
 import { noteOption } from '../asking.js';
 import { addExamples } from '../help.js';
-import { type CommandContext, kindsOption } from '../options.js';
+import { type CommandContext, kindsOption, networkOption } from '../options.js';
 
 const EXAMPLES = `  $ ecdsa-mpc import UTC--2019-03-04.json --self alice --name treasury --kinds ethereum
   passphrase of the Ethereum keystore:
@@ -16,7 +16,7 @@ export function importCommand(context: CommandContext): Command {
     .description(
       'Share a private key among the parties of a policy. The file is a private key of OpenSSL (PKCS #8 or ' +
         'SEC 1, PEM or DER) or of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a WIF key, or an ' +
-        'extended private key (xprv). The command asks for the passphrase of an encrypted file. The daemons of ' +
+        'extended private key (xprv, zprv, tprv, vprv). The command asks for the passphrase of an encrypted file. The daemons of ' +
         'all parties must run, and each approves the request. The file is not deleted: whoever has a copy can ' +
         'sign alone, whatever the policy says.',
     )
@@ -33,6 +33,7 @@ export function importCommand(context: CommandContext): Command {
       'who can sign, written as in the cluster file (default: the policy of that file)',
     )
     .addOption(kindsOption('bytes'))
+    .addOption(networkOption('testnet if the file has a key of a test network, else mainnet'))
     .addOption(noteOption())
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/import.js')).importKey(file, self.optsWithGlobals(), context),

@@ -3,7 +3,7 @@
 import { Command, Option } from 'commander';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
-import { type CommandContext, kindsOption } from '../options.js';
+import { type CommandContext, kindsOption, networkOption } from '../options.js';
 
 const EXAMPLES = `  $ ecdsa-mpc keygen --self alice          the other parties run theirs
   new passphrase for the stored keys:
@@ -12,7 +12,8 @@ const EXAMPLES = `  $ ecdsa-mpc keygen --self alice          the other parties r
   [alice]   Key ID: 1f6c…
   [alice]   Public Key: 04abc123…
   $ ecdsa-mpc keygen --self bob --passphrase-file ~/.ecdsa-mpc-passphrase --json
-  $ ecdsa-mpc keygen --self alice --name treasury --curve secp256k1 --kinds ethereum,ethereum-message`;
+  $ ecdsa-mpc keygen --self alice --name treasury --curve secp256k1 --kinds ethereum,ethereum-message
+  $ ecdsa-mpc keygen --self alice --name trial --curve secp256k1 --kinds bitcoin --network signet`;
 
 export function keygenCommand(context: CommandContext): Command {
   const command = new Command('keygen')
@@ -36,6 +37,7 @@ export function keygenCommand(context: CommandContext): Command {
       'who can sign, written as in the cluster file (default: the policy of that file)',
     )
     .addOption(kindsOption('bytes'))
+    .addOption(networkOption('mainnet'))
     .action(async (_options, self: Command) =>
       (await import('../actions/keygen.js')).keygen(self.optsWithGlobals(), context),
     );

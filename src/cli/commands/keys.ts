@@ -16,7 +16,7 @@ const EXAMPLES = `  $ ecdsa-mpc keys --self alice
   Policy:        Threshold(2, Leaf(alice), Leaf(bob), Leaf(charlie))
   Epoch:         1
   Backup:        alice-epoch-1.backup (epoch 1, made 2026-11-22T10:02:03.456Z)
-  $ ecdsa-mpc keys --self alice --key treasury          with its addresses`;
+  $ ecdsa-mpc keys --self alice --key treasury          with its addresses and descriptors`;
 
 const EXPORT_EXAMPLES = `  $ ecdsa-mpc keys export-public 1f6c --self alice --out public.pem
   $ openssl dgst -sha256 -verify public.pem -signature sig.der message.txt
@@ -27,7 +27,7 @@ export function keysCommand(context: CommandContext): Command {
     .summary('list the stored keys, export a public key, change what a key signs, or freeze or delete a key')
     .description(
       'List the stored keys of --self, public facts only. With --key or --derive, show one key or a derived ' +
-        'key, with its addresses on Ethereum and Bitcoin. Works with and without a running daemon.',
+        'key, with its addresses on Ethereum and Bitcoin, and the descriptors from which a Bitcoin wallet watches it. Works with and without a running daemon.',
     )
     .addOption(keyOption())
     .option('--derive <path>', 'show the key derived at this path, such as 0/5')

@@ -15,6 +15,7 @@ import { checkNewFile, displayPath, PUBLIC, writeNewFile } from '../../storage/f
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { checkComplete, checkParties } from '../choose-key.js';
 import type { EventSink } from '../events.js';
+import { networkOfSharing, otherNetwork } from '../key-network.js';
 import type { backupField } from './backup-field.js';
 import { BackupMaker, backupText } from './recovery.js';
 
@@ -94,6 +95,7 @@ export function storeRecovered(
   checkOwner(subject, keystore.party);
   const sharing = sharingOf(subject, cluster);
   checkUseful(keystore, sharing);
+  checkSameNetwork(keystore, sharing);
   using share = makeKeyShare(sharing, keystore.party, x.clone());
   keystore.addSharing(share, 'backup');
 }
@@ -131,5 +133,16 @@ function checkUseful(keystore: Keystore, { keyId, epoch, shid }: Sharing): void 
     'BACKUP',
     `the backup is of epoch ${epoch}, which a refresh has made void: ${folder} holds a share of epoch ${inForce.sharing.epoch}`,
     { hint: 'nothing has to be recovered, and nothing was changed; destroy the old backup' },
+  );
+}
+
+/** Throws `BACKUP` when the key is stored for another Bitcoin network. */
+function checkSameNetwork(keystore: Keystore, sharing: Sharing): void {
+  const other = otherNetwork(keystore.key(sharing.keyId), sharing);
+  if (other === undefined) return;
+  throw new MpcError(
+    'BACKUP',
+    `the backup is for Bitcoin's ${networkOfSharing(sharing)}, and ${displayPath(keystore.folder)} holds the same key for ${other}`,
+    { hint: 'use a backup of this cluster: the key was imported twice; nothing was changed' },
   );
 }

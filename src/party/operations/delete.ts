@@ -64,13 +64,13 @@ export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest, t
   async read({ key: keyId, days }, { store }) {
     const key = store.key(keyId)!;
     const name = nameOf(key);
-    const { publicKey, parties, shid } = inForce(key).sharing;
+    const { publicKey, parties, shid, history } = inForce(key).sharing;
     const isBackedUp = key.backups.some((backup) => equalBytes(backup.shid, shid));
     const lost = `the shares of ${parties.join(', ')}: nobody can sign with the key or its derived keys any more`;
     const fields = [
       { name: 'key', value: name },
       { name: 'what is lost', value: lost },
-      ...Object.entries((await addressesOf(publicKey)) ?? {}).map(([chain, value]) => ({
+      ...Object.entries((await addressesOf(publicKey, history?.network)) ?? {}).map(([chain, value]) => ({
         name: `${chain} address`,
         value: `${value}: nobody can move what it holds`,
       })),

@@ -1,9 +1,19 @@
 /** Fields that the requests and orders of several operations have. */
+
 import { z } from 'zod';
 import { isKindName } from '../../content/content.js';
+import {
+  MAIN_NETWORK,
+  NETWORK_NAMES,
+  networkNamed,
+  type OnNetwork,
+  onNetwork,
+  TEST_NETWORKS,
+} from '../../core/bitcoin-networks.js';
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { quoted } from '../../core/untrusted.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 import { isKeyName } from '../../storage/keystore/terms.js';
 import type { Requester } from './operation.js';
@@ -62,6 +72,21 @@ export const partiesField = anyPartiesField.min(1);
 export const kindField = z.string().refine(isKindName, 'is not a kind of content');
 
 export const kindsField = z.array(kindField).min(1).max(16);
+
+/** In orders: a Bitcoin network, by any of its usual names. Default: the main network. */
+export const networkField = z.string().max(40).optional();
+
+/** In requests: missing for the main network. */
+export const testNetworkField = z.enum(TEST_NETWORKS).exactOptional();
+
+/** The field of a request for that of an order. Throws `USAGE` for an unknown name, which must not pass for the main network. */
+export function orderedNetwork(text: string = MAIN_NETWORK): OnNetwork {
+  const network = networkNamed(text);
+  if (network !== undefined) return onNetwork(network);
+  throw new MpcError('USAGE', `${quoted(text)} is not a Bitcoin network`, {
+    hint: `choose from ${NETWORK_NAMES.join(', ')}`,
+  });
+}
 
 export const keyNameField = z
   .string()

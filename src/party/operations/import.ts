@@ -2,10 +2,12 @@
  * Makes a private key from elsewhere a key of all parties of a policy (docs/protocol.md §5). It is for daemons: the initiator has the
  * private key, and the other parties learn of the public key by the request.
  */
+
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
 import { checkKinds, DEFAULT_KINDS } from '../../content/content.js';
 import type { Field } from '../../content/kind.js';
+import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import { equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
@@ -17,10 +19,22 @@ import { importRounds, importKey as importSession } from '../../protocol/import.
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { policyField } from '../../protocol/stored-sharing.js';
 import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
+import { checkNetwork, networkText } from '../key-network.js';
 import { inForce, isPending } from '../key-ring.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
-import { askedBy, askedFields, keyNameField, kindsField, nameTaken, needsDaemon, refused } from './fields.js';
+import {
+  askedBy,
+  askedFields,
+  keyNameField,
+  kindsField,
+  nameTaken,
+  needsDaemon,
+  networkField,
+  orderedNetwork,
+  refused,
+  testNetworkField,
+} from './fields.js';
 import { complete, partiesUnder, setUpKey, termsText } from './keygen.js';
 import type { ImportInputs, KeyContext, OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
@@ -36,10 +50,11 @@ const order = z.strictObject({
   /** The private key goes to the daemon of the importer, and no further. */
   privateKey: privateKeyField,
   curve: z.enum(CURVE_NAMES),
-  /** Name, policy and kinds are as for a new key. */
+  /** Name, policy, kinds and network are as for a new key. */
   name: keyNameField.optional(),
   policy: z.unknown().optional(),
   kinds: kindsField.optional(),
+  network: networkField,
   /** The chain code, 32 bytes in hex, if keys have been derived from this key. Default: a new chain code. */
   chainCode: z
     .string()
@@ -58,6 +73,7 @@ const request = z
     policy: policyField,
     name: keyNameField.nullable(),
     kinds: kindsField,
+    network: testNetworkField,
     chainCode: bytesField(32).nullable(),
   })
   .refine(({ curve, publicKey }) => curveByName(curve).point(publicKey) !== undefined, {
@@ -99,6 +115,7 @@ export const importKey: OrderedOperation<
       policy: policy === undefined ? cluster.policy : parsePolicy(policy, partiesOf(cluster), true),
       name: asked.name ?? null,
       kinds,
+      ...orderedNetwork(asked.network),
       chainCode: asked.chainCode === undefined ? null : fromHex(asked.chainCode)!,
     };
   },
@@ -107,6 +124,7 @@ export const importKey: OrderedOperation<
     const { importer, policy, name, kinds } = asked;
     const { curve, keyId } = keyOf(asked);
     checkKinds(kinds, curve.name);
+    checkNetwork(asked, curve.name);
     const parties = partiesUnder(policy);
     const strangers = parties.filter((party) => !partiesOf(cluster).includes(party));
     if (strangers.length > 0) throw refused(`the policy names ${strangers.join(', ')}, not a party here`);
@@ -131,7 +149,7 @@ export const importKey: OrderedOperation<
 
   facts(asked) {
     const key = printId(keyOf(asked).keyId);
-    const terms = `policy ${formatPolicy(asked.policy)}, ${termsText(asked)}`;
+    const terms = `policy ${formatPolicy(asked.policy)}, ${termsText(asked)}${networkText(asked)}`;
     return { summary: `import the private key of ${key} from ${asked.importer}, ${terms}`, key };
   },
 
@@ -159,8 +177,12 @@ export const importKey: OrderedOperation<
     const sharing = await keys.confirming(
       keyId,
       async () =>
-        (await complete(context, terms, { operation: 'import', keyId, isWanted: isAsked })) ??
-        (await share(context, asked, terms)),
+        (await complete(context, terms, {
+          operation: 'import',
+          keyId,
+          network: asked.network,
+          isWanted: isAsked,
+        })) ?? (await share(context, asked, terms)),
     );
     // Here all parties tell that they have seen all confirmations. Before that, nobody may destroy the original.
     await setUpKey(context, sharing);
@@ -173,6 +195,7 @@ export const importKey: OrderedOperation<
 const isAskedFor = (asked: ImportRequest, { policy, history }: Sharing, terms: KeyTerms): boolean =>
   formatPolicy(policy) === formatPolicy(asked.policy) &&
   termsText(terms) === termsText(asked) &&
+  history?.network === asked.network &&
   (asked.chainCode === null || equalBytes(asked.chainCode, history!.chainCode));
 
 interface NamedKey {
@@ -189,6 +212,8 @@ function keyOf({ curve: name, publicKey: bytes }: Pick<ImportRequest, 'curve' | 
   return { curve, publicKey, keyId: keyIdOf(curve, publicKey) };
 }
 
+const TEST_COINS = 'all that the key spends is shown as tBTC, also real coins. Import no key that has any';
+
 /** The facts that an approver must know, in whole words. */
 function explain(asked: ImportRequest): readonly Field[] {
   const { curve, publicKey, keyId } = keyOf(asked);
@@ -196,6 +221,9 @@ function explain(asked: ImportRequest): readonly Field[] {
     { name: 'from', value: asked.importer },
     { name: 'public key', value: `${toHex(publicKey.toUncompressed())} on ${curve.name}` },
     { name: 'key', value: printId(keyId) },
+    ...(asked.network === undefined
+      ? []
+      : [{ name: 'Bitcoin network', value: `${asked.network}: ${TEST_COINS}` }]),
     { name: 'held then by', value: formatPolicy(asked.policy) },
     {
       name: 'careful',
@@ -212,9 +240,9 @@ async function share(
 ): Promise<Sharing> {
   const { keys, session, name, privateKey } = context;
   const { self, store } = keys;
-  const { importer, policy, chainCode } = asked;
+  const { importer, policy, chainCode, network } = asked;
   const { curve, publicKey, keyId } = keyOf(asked);
-  const params = { curve, policy, importer, publicKey, chainCode };
+  const params = { curve, policy, importer, publicKey, chainCode, network };
   const stored = store.key(keyId);
   // A peer that denies its share must not get the key another chain code, or other terms.
   if (stored !== undefined && !isPending(inForce(stored))) throw isHeld(self, keyId);
@@ -225,7 +253,12 @@ async function share(
     parties: partiesUnder(policy),
     keyId,
     rounds: importRounds(params),
-    terms: { importer, terms: termsText(terms), chainCode: chainCode === null ? 'new' : toHex(chainCode) },
+    terms: {
+      importer,
+      terms: termsText(terms),
+      network: network ?? MAIN_NETWORK,
+      chainCode: chainCode === null ? 'new' : toHex(chainCode),
+    },
   };
   using made = await openSession(session, plan, async (run) => {
     if (importer === self && privateKey === undefined) throw notAsked(self);

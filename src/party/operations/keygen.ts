@@ -1,7 +1,9 @@
 /** Makes a key of all parties, or completes one whose making was cut off (docs/protocol.md §5). */
+
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
 import { checkKinds, DEFAULT_KINDS } from '../../content/content.js';
+import { MAIN_NETWORK, type OnNetwork, type TestNetwork } from '../../core/bitcoin-networks.js';
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, leaves, type Policy, parsePolicy, policyBytes } from '../../crypto/access/policy.js';
@@ -13,10 +15,21 @@ import { completePending, pendingRounds } from '../../protocol/pending.js';
 import { policyField } from '../../protocol/stored-sharing.js';
 import type { ListedKey, ListedSharing, SharingInfo } from '../../storage/keystore/keystore.js';
 import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
+import { checkNetwork, networkText } from '../key-network.js';
 import { isPending, newestOf } from '../key-ring.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
-import { askedBy, askedFields, keyNameField, kindsField, nameTaken, refused } from './fields.js';
+import {
+  askedBy,
+  askedFields,
+  keyNameField,
+  kindsField,
+  nameTaken,
+  networkField,
+  orderedNetwork,
+  refused,
+  testNetworkField,
+} from './fields.js';
 import type { KeyContext, KeygenInputs, OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
 
@@ -28,6 +41,7 @@ const order = z.strictObject({
   policy: z.unknown().optional(),
   /** The kinds that the key signs. Default: `bytes`. */
   kinds: kindsField.optional(),
+  network: networkField,
 });
 
 const request = z.strictObject({
@@ -37,6 +51,7 @@ const request = z.strictObject({
   curve: z.enum(CURVE_NAMES),
   policy: policyField,
   kinds: kindsField,
+  network: testNetworkField,
 });
 export type KeygenRequest = z.output<typeof request>;
 
@@ -56,11 +71,13 @@ export const keygen: OrderedOperation<
   exclusive: true,
 
   requestOf(
-    { name = null, curve, policy, kinds = [...DEFAULT_KINDS] },
+    { name = null, curve, policy, kinds = [...DEFAULT_KINDS], network },
     { cluster, clock, random, client, note },
   ) {
     const wanted = curve ?? cluster.curve;
     checkKinds(kinds, wanted);
+    const on = orderedNetwork(network);
+    checkNetwork(on, wanted);
     return {
       operation: 'keygen',
       ...askedBy({ clock, random, client, note }),
@@ -68,11 +85,14 @@ export const keygen: OrderedOperation<
       curve: wanted,
       policy: policy === undefined ? cluster.policy : parsePolicy(policy, partiesOf(cluster), true),
       kinds,
+      ...on,
     };
   },
 
-  participants({ name, curve, policy, kinds }, { cluster, store }) {
+  participants(asked, { cluster, store }) {
+    const { name, curve, policy, kinds } = asked;
     checkKinds(kinds, curve);
+    checkNetwork(asked, curve);
     const strangers = leaves(policy).filter((party) => !partiesOf(cluster).includes(party));
     if (strangers.length > 0) throw refused(`the policy names ${strangers.join(', ')}, not a party here`);
     // A pending key of that name is completed.
@@ -84,12 +104,12 @@ export const keygen: OrderedOperation<
 
   nameAfter: () => undefined,
 
-  facts: ({ name, curve, policy, kinds }) => ({
-    summary: `make a key${name === null ? '' : ` named ${name}`} on ${curve}, policy ${formatPolicy(policy)}, which signs ${kinds.join(', ')}`,
+  facts: ({ name, curve, policy, kinds, ...asked }) => ({
+    summary: `make a key${name === null ? '' : ` named ${name}`} on ${curve}, policy ${formatPolicy(policy)}, which signs ${kinds.join(', ')}${networkText(asked)}`,
   }),
 
-  run: async (context, { name, kinds }) => {
-    const sharing = await makeKey(context, { ...DEFAULT_TERMS, name, kinds });
+  run: async (context, asked) => {
+    const sharing = await makeKey(context, { ...DEFAULT_TERMS, name: asked.name, kinds: asked.kinds }, asked);
     try {
       await setUpKey(context, sharing);
     } catch (error) {
@@ -107,12 +127,14 @@ export const partiesUnder = (policy: Policy): readonly PartyName[] => leaves(pol
 export async function makeKey(
   context: KeyContext & KeygenInputs,
   terms: KeyTerms = DEFAULT_TERMS,
+  { network }: OnNetwork = {},
 ): Promise<Sharing> {
   const completed = await complete(context, terms, {
     operation: 'keygen',
+    network,
     isWanted: ({ epoch }) => epoch === 0,
   });
-  const sharing = completed ?? (await generate(context, terms));
+  const sharing = completed ?? (await generate(context, terms, network));
   context.maker?.completed(sharing.keyId);
   const { keyId, epoch, curve, publicKey } = factsOf(sharing);
   const event = { event: 'key', party: context.keys.self, keyId, epoch, curve, publicKey } as const;
@@ -134,6 +156,8 @@ export interface Completable {
   readonly operation: 'keygen' | 'import';
   /** The id of the key, if it is known beforehand. That key is confirmed once more even if this party has seen it confirmed. */
   readonly keyId?: Uint8Array;
+  /** Default: the main network. */
+  readonly network?: TestNetwork | undefined;
   readonly isWanted: (sharing: Sharing) => boolean;
 }
 
@@ -141,11 +165,14 @@ export interface Completable {
 export async function complete(
   { keys, session, name }: KeyContext,
   terms: KeyTerms,
-  { operation, keyId, ...wanted }: Completable,
+  { operation, keyId, network, ...wanted }: Completable,
 ): Promise<Sharing | undefined> {
   // Refreshed sharings, and those of other parties, are never confirmed here, whatever a peer names.
   const isWanted = ({ sharing, origin }: SharingInfo) =>
-    origin === operation && wanted.isWanted(sharing) && fits(session, sharing);
+    origin === operation &&
+    sharing.history?.network === network &&
+    wanted.isWanted(sharing) &&
+    fits(session, sharing);
   /** The sharings, of all keys, for which `is` holds. */
   const made = (is: (info: ListedSharing) => boolean): SharingInfo[] =>
     keys.store
@@ -159,7 +186,7 @@ export async function complete(
     keyId,
     parties: partiesUnder(session.policy),
     rounds: pendingRounds(session.curve),
-    terms: { terms: termsText(terms) },
+    terms: { terms: termsText(terms), network: network ?? MAIN_NETWORK },
   };
   const done = await openSession(session, plan, (run) =>
     completePending(run, session.curve, {
@@ -177,6 +204,7 @@ export async function complete(
 async function generate(
   { keys, session, name, maker }: KeyContext & KeygenInputs,
   terms: KeyTerms,
+  network: TestNetwork | undefined,
 ): Promise<Sharing> {
   const parties = partiesUnder(session.policy);
   const plan = {
@@ -184,10 +212,10 @@ async function generate(
     operation: 'keygen',
     parties,
     rounds: dkgRounds(session),
-    terms: { terms: termsText(terms) },
+    terms: { terms: termsText(terms), network: network ?? MAIN_NETWORK },
   };
   using share = await openSession(session, plan, (run) =>
-    dkg(run, session, async (pending) => {
+    dkg(run, { ...session, network }, async (pending) => {
       maker?.begins(pending.sharing.keyId);
       keys.store.addSharing(pending, 'keygen', undefined, terms);
     }),

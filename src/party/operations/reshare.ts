@@ -26,6 +26,7 @@ import { backUpStored, type MadeBackupFile, newTarget } from '../backups/stored-
 import { checkComplete, chooseKey } from '../choose-key.js';
 import { carryFreezes } from '../freezes/carry.js';
 import { checkResharing } from '../freezes/check.js';
+import { networkOfSharing, otherNetwork } from '../key-network.js';
 import { inForce } from '../key-ring.js';
 import { listOf, openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
@@ -159,6 +160,11 @@ export const reshare: OrderedOperation<
           `${store.party} has other terms for the key: ${textOf(stored.terms)}; give the key to its present holders alone, then change its terms`,
         );
     }
+    const other = otherNetwork(stored, sharing);
+    if (other !== undefined)
+      throw refused(
+        `${store.party} has the key ${printId(keyId)} for Bitcoin's ${other}, not ${networkOfSharing(sharing)}`,
+      );
     checkResharing(store, asked);
     const name = added.includes(store.party) ? terms.name : null;
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
@@ -205,12 +211,13 @@ function explain(
   { sharing, terms, policy, parties: present, lost, newcomers }: ReshareRequest,
   stored: StoredKey | undefined,
 ): readonly Field[] {
-  const { parties, publicKey, epoch } = sharing;
+  const { parties, publicKey, epoch, history } = sharing;
   const then = leaves(policy);
   const leaving = parties.filter((name) => !then.includes(name));
   const isAbsent = (name: PartyName): boolean => !present.includes(name) && !lost.includes(name);
   const rows: readonly (readonly [string, readonly string[]])[] = [
     ['key', [`${printId(sharing.keyId)}, public key ${Buffer.from(publicKey.toBytes()).toString('hex')}`]],
+    ['Bitcoin network', history?.network === undefined ? [] : [history.network]],
     ['held now by', [formatPolicy(sharing.policy)]],
     ['held then by', [formatPolicy(policy)]],
     ['leaves, and erases its share', leaving.filter((name) => present.includes(name))],

@@ -273,7 +273,7 @@ async function readItem(item: Item, sharing: Sharing, cluster: ClusterConfig): P
   const { kind, path, message } = item;
   const { publicKey, history, curve } = sharing;
   const derived = path.length === 0 ? undefined : deriveKey(rootKeyOf(sharing), path).publicKey;
-  const key = signingKeyOf(publicKey, history?.chainCode);
+  const key = signingKeyOf(publicKey, history?.chainCode, history?.network);
   const { hosts, names } = cluster;
   const reading = await readContent(kind, message, { ...catalogOf(cluster), key, path, hosts, names });
   if (reading.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))

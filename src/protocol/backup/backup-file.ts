@@ -5,8 +5,10 @@
  * Every version of the format is a CBOR map of at most 1 MiB with the fields `format` and `version`. So a program can
  * tell a file of a later version from a damaged one. A new version keeps the readers of all earlier ones.
  */
+
 import { createPublicKey } from 'node:crypto';
 import { z } from 'zod';
+import { onNetwork } from '../../core/bitcoin-networks.js';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { bytesField, decode, decodeAs, encodeAs, type Plain, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -23,7 +25,7 @@ import { type Curve, curveByName } from '../../crypto/curve/curve.js';
 import { pointField, scalarField } from '../../crypto/curve/fields.js';
 import { KEY_ID_BYTES, keyIdOf } from '../../crypto/curve/key-id.js';
 import { CURVE_NAMES } from '../../crypto/curve/parameters.js';
-import type { Sharing } from '../key-share.js';
+import type { Sharing, SharingHistory } from '../key-share.js';
 import { historySchema, sharingFromFile } from '../stored-sharing.js';
 import { type Ciphertext, type Cut, cover, cutOf, SALT_BYTES, SEED_BYTES, seedAt } from './pve.js';
 import { fingerprint, type Recipient, SCHEMES, TRUSTEE_SCHEMES } from './recipient.js';
@@ -54,7 +56,10 @@ export const isLabel = (label: string): boolean => /^[ -~]{1,128}$/.test(label);
 // Schema
 
 const FORMAT = 'ecdsa-mpc backup';
-export const FORMAT_VERSION = 2;
+export const FORMAT_VERSION = 3;
+/** Only the key of a test network needs version 3. So a recovery machine with version 0.2 opens all other backups. */
+const versionFor = (history: SharingHistory | null | undefined): 2 | 3 =>
+  history?.network === undefined ? 2 : 3;
 /** Of any version. */
 const MAX_BYTES = 1024 * 1024;
 /** Of this version: more than 64 parties with the longest names need, and 16 trustees with RSA keys. */
@@ -118,7 +123,7 @@ function closedField({ instances, closed: count }: Cut) {
 export const backupSchema = (curve: Curve, scheme: Scheme) =>
   z.strictObject({
     format: z.literal(FORMAT),
-    version: z.literal([1, FORMAT_VERSION]),
+    version: z.literal([1, 2, FORMAT_VERSION]),
     curve: z.literal(curve.name),
     scheme: z.literal(scheme),
     label: z.string().refine(isLabel, 'not 1 to 128 printable characters'),
@@ -162,7 +167,7 @@ export function encodeBackup(
   const { curve, policy, publicShares, history } = subject;
   return encodeAs(fileSchemaFor(curve, recipient.scheme), {
     format: FORMAT,
-    version: FORMAT_VERSION,
+    version: versionFor(history),
     curve: curve.name,
     scheme: recipient.scheme,
     label: subject.label,
@@ -256,7 +261,7 @@ function decodeFields(bytes: Uint8Array): z.output<FileSchema> {
   if (!kind.success) throw new UndecodableError('unknown curve or scheme');
   const schema = fileSchemaFor(curveByName(kind.data[0]), kind.data[1]);
   const fields = decodeAs(schema, bytes, VERSION_MAX_BYTES);
-  if ((version === 1) !== (fields.history === undefined))
+  if (version !== (fields.history === undefined ? 1 : versionFor(fields.history)))
     throw new UndecodableError(`history: not as in version ${version}`);
   return fields;
 }
@@ -292,6 +297,7 @@ export function describeBackup({ subject, recipient, ciphertext, version, bytes 
       sid: toHex(history.sid),
       chainCode: toHex(history.chainCode),
       onceWhole: history.onceWhole,
+      ...onNetwork(history.network),
     },
     policy: formatPolicy(subject.policy),
     recipient: isTrustees(recipient)

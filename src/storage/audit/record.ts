@@ -9,6 +9,7 @@
  */
 
 import { z } from 'zod';
+import { TEST_NETWORKS } from '../../core/bitcoin-networks.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { compiled } from '../../core/codec.js';
 import { invariant, type PartyName } from '../../core/errors.js';
@@ -201,6 +202,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     origin: z.enum(['keygen', 'import', 'reshare']),
     name: keyName.optional(),
     kinds: words,
+    /** The Bitcoin network of the key, unless that is the main one. */
+    network: z.enum(TEST_NETWORKS).optional(),
     epoch,
     holders: parties,
     /** Which of them can sign together. */

@@ -133,6 +133,7 @@ export const isSetupFile = (name: string): boolean => name.endsWith('.setup');
 export const isKeyFile = (name: string): boolean => MANIFEST_FILE.test(name) || SECRET_FILE.test(name);
 
 // Schemas. A new field is a new FILE_VERSION (sealed.ts), and the schema of each released version stays.
+// Version 3 has only gained a field that can be left out, so its schema reads version 2.
 
 const idField = bytesField(32);
 const pointBytes = bytesField(POINT_BYTES);

@@ -22,9 +22,9 @@ import { invariant, type PartyName } from '../../core/errors.js';
  * Version of the files that this program writes. It reads all versions from 1 on. Every change writes a manifest first,
  * so a program that cannot read some file of a key cannot read its manifest either, and changes nothing.
  *
- * 1: version 0.1.0. 2: manifests have terms.
+ * 1: version 0.1.0. 2: manifests have terms. 3: sharings may name a Bitcoin network.
  */
-export const FILE_VERSION = 2;
+export const FILE_VERSION = 3;
 
 /** Most bytes of an encrypted file. */
 export const SEALED_MAX_BYTES = 16 * 2 ** 20;

@@ -89,6 +89,9 @@ function keyItem(key: Key, pool: Status['presignatures'], approvals: ConsoleStat
       {},
       frozenFacts(key),
       fact('signs', signs(key)),
+      key.network === undefined || key.network === 'mainnet'
+        ? undefined
+        : fact('network', `Bitcoin's ${key.network}`),
       fact('held by', list(parties)),
       fact('can sign', policy.replaceAll(/Leaf\((.+?)\)/g, '$1')),
       fact('shares', `of epoch ${epoch}${share === 'complete' ? '' : `, ${share}`}`),

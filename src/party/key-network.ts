@@ -1,0 +1,28 @@
+/** The Bitcoin network of a key. It stands in each of its sharings, so that shids, backups and resharings carry it along. */
+import { MAIN_NETWORK, type NetworkName, type OnNetwork } from '../core/bitcoin-networks.js';
+import { MpcError } from '../core/errors.js';
+import type { CurveName } from '../crypto/curve/curve.js';
+import type { Sharing } from '../protocol/key-share.js';
+import type { StoredKey } from '../storage/keystore/keystore.js';
+import { isPending } from './key-ring.js';
+
+export const networkOfSharing = ({ history }: Sharing): NetworkName => history?.network ?? MAIN_NETWORK;
+
+/** Throws `USAGE` for a test network on a curve that Bitcoin does not use. */
+export function checkNetwork({ network }: OnNetwork, curve: CurveName): void {
+  if (network === undefined || curve === 'secp256k1') return;
+  throw new MpcError('USAGE', `a key on ${curve} cannot belong to Bitcoin's ${network}`, {
+    hint: 'use a key on secp256k1, or name no network',
+  });
+}
+
+/** The words for a new key's network in the summary of a request. */
+export const networkText = ({ network }: OnNetwork): string =>
+  network === undefined ? '' : `, for test coins on Bitcoin's ${network}`;
+
+/** The network under which a party holds the key of `sharing`, if that is another one: the same key can be imported twice. */
+export const otherNetwork = (stored: StoredKey | undefined, sharing: Sharing): NetworkName | undefined =>
+  stored?.sharings
+    .filter((info) => !isPending(info))
+    .map((info) => networkOfSharing(info.sharing))
+    .find((network) => network !== networkOfSharing(sharing));

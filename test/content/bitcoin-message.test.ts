@@ -1,0 +1,86 @@
+/** `bitcoin-message`, against signatures of other programs. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { HDKey } from '@scure/bip32';
+import { WIF } from '@scure/btc-signer';
+import { crypto, networks, payments } from 'bitcoinjs-lib';
+import { checkKinds, readContent } from '#src/content/content.js';
+import { finisherOf } from '#src/content/signed.js';
+import { signingKeyOf } from '#src/content/signing-key.js';
+import { bytesToBigint, concatBytes } from '#src/core/bytes.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { Signature } from '#src/crypto/curve/ecdsa.js';
+import { keyOn, refused, utf8 } from '../support/input/content.js';
+
+/** The key of the examples of bitcoinjs-message. */
+const secret = WIF().decode('L4rK1yDtCWekvXuE6oXD9jCYfFNV2cWRpVuPLBcCU2z8TrisoyY1');
+const key = keyOn('secp256k1', bytesToBigint(secret));
+const PREFIX = utf8(networks.bitcoin.messagePrefix as string);
+
+test('the signed form is that of bitcoinjs-message, for the address that the approver reads', async () => {
+  const message = utf8('This is an example of a signed message.');
+  const { summary, fields, digests } = await readContent('bitcoin-message', message, { key });
+  const address = 'bc1qngw83fg8dz0k749cg7k3emc7v98wy0c74dlrkd';
+  assert.equal(
+    summary,
+    `the message "This is an example of a signed message." with the Bitcoin address ${address}`,
+  );
+  assert.deepEqual(fields.slice(1), [
+    { name: 'address', value: address },
+    { name: 'legacy address', value: '1F3sAm6ZtwLAUnj7d38pGFxtP3RVEvtsbV' },
+  ]);
+  const made = secp256k1.sign(digests[0]!.digest, secret, { prehash: false, format: 'recovered' });
+  const signature = new Signature(
+    bytesToBigint(made.subarray(1, 33)),
+    bytesToBigint(made.subarray(33)),
+    made[0]!,
+  );
+  assert.deepEqual(await finisherOf('bitcoin-message', [message])([signature], key.publicKey([])!), [
+    'J9L5yLFjti0QTHhPyFrZCT1V/MMnBtXKmoiKDZ78NDBjERki6ZTQZdSMCtkgoNmp17By9ItJr8o7ChX0XxY91nk=',
+  ]);
+});
+
+test('the length is that of the bytes, written as Bitcoin writes lengths', async () => {
+  for (const [text, length] of [
+    ['', [0]],
+    ['ü\n', [3]],
+    ['a'.repeat(252), [252]],
+    ['a'.repeat(253), [0xfd, 253, 0]],
+    ['a'.repeat(65_536), [0xfe, 0, 0, 1, 0]],
+  ] as const) {
+    const { digests } = await readContent('bitcoin-message', utf8(text), { key });
+    assert.deepEqual(
+      digests[0]!.digest,
+      crypto.hash256(concatBytes(PREFIX, Uint8Array.from(length), utf8(text))),
+    );
+  }
+});
+
+test('a derived key on a test network signs with its own address', async () => {
+  const master = HDKey.fromMasterSeed(new Uint8Array(32).fill(3));
+  const root = signingKeyOf(curveByName('secp256k1').point(master.publicKey!)!, master.chainCode!, 'regtest');
+  const { fields, digests } = await readContent('bitcoin-message', utf8('mine'), { key: root, path: [0, 5] });
+  const own = { pubkey: master.derive('m/0/5').publicKey!, network: networks.regtest };
+  assert.deepEqual(
+    fields.map(({ value }) => value),
+    ['mine', payments.p2wpkh(own).address, payments.p2pkh(own).address, 'regtest'],
+  );
+  assert.deepEqual(digests[0]!.path, [0, 5]);
+});
+
+test('no other kind of the same key can pass for a message, and no message for a transaction', async () => {
+  checkKinds(['bitcoin', 'bitcoin-message', 'ethereum-message', 'bytes'], 'secp256k1');
+  assert.throws(() => checkKinds(['bitcoin-message', 'digest'], 'secp256k1'), /in disguise/);
+  assert.throws(() => checkKinds(['bitcoin-message'], 'P-256'), /cannot sign bitcoin-message/);
+  const firstHash = crypto.sha256(concatBytes(PREFIX, Uint8Array.of(4), utf8('mine')));
+  await refused('bytes', firstHash, { key }, /32 bytes/);
+  // All that a signature of a transaction covers ends with a sighash type.
+  for (const type of ['\x01', '\x0a', '\x41'])
+    await refused(
+      'bitcoin-message',
+      utf8(`an odd transaction${type}\0\0\0`),
+      { key },
+      /control character|UTF-16/,
+    );
+});

@@ -1,0 +1,225 @@
+// The Bitcoin network of a key is chosen once, by the command line, the socket or HTTPS, and nothing changes it afterwards.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { request } from 'node:https';
+import { join } from 'node:path';
+import { before, test } from 'node:test';
+import { HDKey } from '@scure/bip32';
+import { networks, payments } from 'bitcoinjs-lib';
+import { decode, encode, type Plain } from '#src/core/codec.js';
+import { connect } from '#src/library/connect.js';
+import { freePorts } from '#src/network/free-ports.js';
+import { parseBackup } from '#src/protocol/backup/backup-file.js';
+import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const TWO = { and: ['alice', 'bob'] };
+const NEW_KEY = ['--curve=secp256k1', '--kinds=bitcoin,bitcoin-message', `--policy=${JSON.stringify(TWO)}`];
+
+const makeFolder = clusterFolders();
+let daemons: DaemonProcesses;
+let port: number;
+
+before(async () => {
+  const { cwd } = await makeFolder('network', PARTIES, { multiplication: 'ot' });
+  [port] = (await freePorts('127.0.0.1', 1)) as [number];
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    presignatures: 0,
+    approval: 'auto',
+    approveAlso: ['import', 'reshare', 'terms'],
+    api: self === 'alice' ? { address: `127.0.0.1:${port}` } : undefined,
+  }));
+  await daemons.startAll();
+  await run('alice', 'backup', 'keygen', '--type=p256', '--out=recovery');
+});
+
+/** What a command prints that ends well. */
+async function run(self: string, ...args: string[]): Promise<string> {
+  const { status, stdout, stderr } = await daemons.run(self, ...args);
+  assert.equal(status, 0, stderr);
+  return stdout;
+}
+
+async function refused(why: RegExp, self: string, ...args: string[]): Promise<void> {
+  const { status, stderr } = await daemons.run(self, ...args);
+  assert.notEqual(status, 0);
+  assert.match(stderr, why);
+}
+
+const shown = async (self: string, key: string) =>
+  JSON.parse(await run(self, 'keys', `--key=${key}`, '--json'));
+const backUp = (self: string, key: string, file: string) =>
+  run(self, 'backup', 'create', `--key=${key}`, '--to=recovery.pub.pem', `--out=${file}`);
+const backupIn = (file: string): string => readFileSync(join(daemons.cwd, file), 'utf8');
+
+function fileWith(name: string, text: string): string {
+  writeFileSync(join(daemons.cwd, name), text);
+  return name;
+}
+
+test('a key keeps its network through new terms, a refresh, new holders and a recovery', async () => {
+  assert.match(
+    await run('alice', 'keygen', '--name=trial', '--network=regtest', ...NEW_KEY),
+    /Bitcoin's regtest/,
+  );
+  const first = await shown('bob', 'trial');
+  assert.deepEqual([first.network, first.bitcoin.slice(0, 6)], ['regtest', 'bcrt1q']);
+  assert.match(first.descriptors.receive, /^wpkh\(\[[0-9a-f]{8}\]tpub\w+\/0\/\*\)#\w{8}$/);
+  for (const text of [await run('bob', 'keys'), await run('bob', 'keys', '--key=trial')])
+    for (const part of ['Network:       regtest', ...Object.values<string>(first.descriptors)])
+      assert.ok(text.includes(part), part);
+  assert.deepEqual(JSON.parse(await run('bob', 'keys', '--json')).keys[0].descriptors, first.descriptors);
+  assert.ok(daemons.records('bob').some((each) => each.event === 'holders' && each.network === 'regtest'));
+
+  const assertSame = async (self: string) =>
+    assert.deepEqual({ ...(await shown(self, first.keyId)), party: 'bob' }, first);
+  await assert.rejects(daemons.request('alice', 'terms', { key: 'trial', network: 'mainnet' } as never), {
+    code: 'USAGE',
+  });
+  await daemons.request('alice', 'terms', { key: 'trial', name: 'renamed' });
+  await daemons.request('alice', 'refresh', { key: 'renamed' });
+  await assertSame('alice');
+  await daemons.request('alice', 'reshare', { key: 'renamed', policy: { and: ['alice', 'charlie'] } });
+  await assertSame('charlie');
+
+  await backUp('charlie', 'renamed', 'trial.backup');
+  assert.match(await run('charlie', 'backup', 'inspect', 'trial.backup'), /^Network: +regtest$/m);
+  await daemons.stop('charlie');
+  const elsewhere = '--state=state/recovered';
+  await run('charlie', 'backup', 'recover', 'trial.backup', '--recovery-key=recovery.key.pem', elsewhere);
+  assert.deepEqual(
+    {
+      ...JSON.parse(await run('charlie', 'keys', `--key=${first.keyId}`, '--json', elsewhere)),
+      party: 'bob',
+    },
+    first,
+  );
+  rmSync(join(daemons.cwd, 'state/recovered'), { recursive: true });
+  await daemons.startAll();
+});
+
+test('nobody can change the network in a backup', () => {
+  const fields = decode(Buffer.from(backupIn('trial.backup').trim(), 'hex'), 2 ** 20) as Record<
+    string,
+    Plain
+  >;
+  const { network: _network, ...main } = fields.history as Record<string, Plain>;
+  assert.equal(parseBackup(encode(fields)).version, 3);
+  for (const [version, history] of [
+    [2, main],
+    [3, main],
+    [3, { ...main, network: 'signet' }],
+    [2, fields.history!],
+  ] as const)
+    assert.throws(() => parseBackup(encode({ ...fields, version, history })), {
+      code: 'BACKUP',
+      message: /history/,
+    });
+});
+
+test('a client names the network over HTTPS, and the package tells it', async () => {
+  const client = await daemons.order('alice', 'add-client', {
+    name: 'wallets',
+    keys: [],
+    may: ['keygen', 'sign'],
+  });
+  const { accessKeyId, secretAccessKey } = client;
+  const ca = readFileSync(join(daemons.cwd, 'certs/rootCA.pem'), 'utf8');
+  const url = `https://localhost:${port}`;
+  const order = { name: 'shop', curve: 'secp256k1', kinds: ['bitcoin-message'], policy: TWO };
+  const keygen = (more: object) =>
+    new Promise<number | undefined>((resolve, reject) => {
+      const headers = { authorization: `Bearer ${accessKeyId}.${secretAccessKey}` };
+      request(`${url}/v1/keygen`, { method: 'POST', ca, headers }, (answer) =>
+        resolve(answer.resume().statusCode),
+      )
+        .on('error', reject)
+        .end(JSON.stringify({ ...order, ...more }));
+    });
+  assert.equal(await keygen({ network: 'testnet5' }), 400);
+  assert.equal(await keygen({ network: 'signet', curve: 'P-256', kinds: ['text'] }), 400);
+  assert.ok([200, 202].includes((await keygen({ network: 'Test' }))!));
+  await daemons.atRest();
+  const key = await (await (await connect({ url, accessKeyId, secretAccessKey, ca })).key('shop')).derive(
+    '7',
+  );
+  const facts = await daemons.order('bob', 'public-key', { key: 'shop', path: '7' });
+  assert.deepEqual(
+    [key.network, key.bitcoinAddress, key.xpub, key.fingerprint, key.descriptors, key.keyExpression],
+    [
+      'testnet',
+      facts.bitcoin,
+      facts.xpub,
+      facts.fingerprint,
+      facts.descriptors,
+      `[${facts.fingerprint}/7]${facts.xpub}`,
+    ],
+  );
+  const said = await run('alice', 'sign', '--key=shop', '--derive=7', '--message=mine', '--format=signed');
+  assert.ok(
+    said.includes(`with the Bitcoin address ${facts.bitcoin}`) && facts.bitcoin!.startsWith('tb1q'),
+    said,
+  );
+});
+
+test('an imported key is on the network of its file, and on one network only', async () => {
+  const seed = new Uint8Array(32).fill(5);
+  const account = (network: networks.Network) =>
+    HDKey.fromMasterSeed(seed, network.bip32).derive("m/84'/1'/0'");
+  const tprv = fileWith('tprv', account(networks.testnet).privateExtendedKey);
+  const xprv = fileWith('xprv', account(networks.bitcoin).privateExtendedKey);
+  await refused(/has a key of a test network, not of mainnet/, 'alice', 'import', tprv, '--network=main');
+  await refused(/has a key of the main network, not of signet/, 'alice', 'import', xprv, '--network=signet');
+  await refused(/choose from mainnet, testnet/, 'alice', 'import', xprv, '--network=liquid');
+
+  await run('alice', 'import', tprv, '--name=old', ...NEW_KEY);
+  const { network, bitcoin } = await daemons.order('bob', 'public-key', { key: 'old', path: '0/5' });
+  const pubkey = account(networks.testnet).derive('m/0/5').publicKey!;
+  assert.deepEqual(
+    [network, bitcoin],
+    ['testnet', payments.p2wpkh({ pubkey, network: networks.testnet }).address],
+  );
+  await refused(/has the key \w+ already/, 'alice', 'import', xprv, '--name=old', ...NEW_KEY);
+});
+
+test('a key that was imported twice changes its network neither by a resharing nor by a recovery', async () => {
+  // bob and charlie import for the main network what alice holds for the test network.
+  const { keyId } = await shown('alice', 'old');
+  await daemons.request('alice', 'refresh', { key: 'old' });
+  await backUp('bob', 'old', 'old.backup');
+  await daemons.stop('bob');
+  for (const file of readdirSync(daemons.stateOf('bob')))
+    if (file.startsWith(keyId)) rmSync(join(daemons.stateOf('bob'), file));
+  await daemons.startAll();
+  await run('bob', 'import', 'xprv', '--kinds=bitcoin', '--policy={"and":["bob","charlie"]}');
+  await assert.rejects(
+    daemons.request('bob', 'reshare', { key: keyId, policy: { and: PARTIES } }),
+    /for Bitcoin's testnet, not mainnet/,
+  );
+
+  await backUp('bob', keyId, 'main.backup');
+  assert.equal(parseBackup(backupIn('main.backup')).version, 2);
+  await daemons.stop('bob');
+  await refused(
+    /backup is for Bitcoin's testnet, .* same key for mainnet/,
+    'bob',
+    'backup',
+    'recover',
+    'old.backup',
+    '--recovery-key=recovery.key.pem',
+  );
+});
+
+test('parties without daemons make no key unless all name the same network', async () => {
+  await daemons.stopAll();
+  const keygen = (self: string, ...more: string[]) =>
+    daemons.command(self, 'keygen', '--name=split', ...NEW_KEY, ...more).ended;
+  for (const { status, stderr } of await Promise.all([keygen('alice', '--network=signet'), keygen('bob')])) {
+    assert.notEqual(status, 0);
+    assert.match(stderr, /network|request/);
+  }
+  await Promise.all(['alice', 'bob'].map((self) => keygen(self, '--network=signet')));
+  assert.equal((await shown('bob', 'split')).network, 'signet');
+});
