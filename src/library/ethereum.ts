@@ -33,9 +33,24 @@ export function ethereumAddressOf({ ethereumAddress, curve }: Key): `0x${string}
   });
 }
 
-/** Rejects with `CONTENT`. */
-export async function refuseDelegation(): Promise<never> {
-  throw new MpcError('CONTENT', 'a delegation (EIP-7702) lets a contract spend without any approval', {
-    hint: 'delegate an account of another key',
-  });
+const AUTHORIZATION = 'ethereum-authorization';
+
+/**
+ * Signs a delegation (EIP-7702). `message` is 0x05 and the RLP of chain id, address and nonce. Throws `CONTENT` for a signer that is
+ * blind, and for a key without this kind.
+ */
+export async function signDelegation(key: Key, options: EthereumOptions, message: Uint8Array): Promise<Signature> {
+  const { blind, note, idempotencyKey } = options;
+  if (blind === true) throw noDelegation('approvers of a blind signer cannot see which');
+  try {
+    return await key.sign({ kind: AUTHORIZATION, message }, { note, idempotencyKey });
+  } catch (error) {
+    const lacksKind = error instanceof MpcError && error.message.startsWith(`the key does not sign ${AUTHORIZATION}`);
+    throw lacksKind ? noDelegation(error.message) : error;
+  }
 }
+
+const noDelegation = (why: string): MpcError =>
+  new MpcError('CONTENT', `a delegation (EIP-7702) lets a contract spend without any approval, and ${why}`, {
+    hint: `use a key that signs ${AUTHORIZATION}, and list the contract with "delegate": true`,
+  });

@@ -1,7 +1,14 @@
-/** A signer for ethers 6. Approvers read the whole transaction, message or typed data. */
+/** A signer for ethers 6. Approvers read the whole transaction, message, typed data or delegation. */
 import {
   AbstractSigner,
+  type Authorization,
+  type AuthorizationRequest,
   assertArgument,
+  concat,
+  encodeRlp,
+  getBigInt,
+  Signature,
+  toBeArray,
   copyRequest,
   getBytes,
   hashMessage,
@@ -22,7 +29,7 @@ import type { Key } from './connect.js';
 import {
   type EthereumOptions,
   ethereumAddressOf,
-  refuseDelegation,
+  signDelegation,
   type Signable,
   signWith,
 } from './ethereum.js';
@@ -94,8 +101,14 @@ export class KeySigner extends AbstractSigner {
     });
   }
 
-  override authorize(_request: unknown): Promise<never> {
-    return refuseDelegation();
+  /** Delegates the account (EIP-7702). As with a `Wallet`, the provider gives chain id and nonce where they are missing. */
+  override async authorize(request: AuthorizationRequest): Promise<Authorization> {
+    const address = await resolveAddress(request.address, this);
+    const filled = await this.populateAuthorization({ ...request, address });
+    const [chainId, nonce] = [getBigInt(filled.chainId!, 'chainId'), getBigInt(filled.nonce!, 'nonce')];
+    const message = getBytes(concat(['0x05', encodeRlp([toBeArray(chainId), address, toBeArray(nonce)])]));
+    const { ethereum } = await signDelegation(this.#key, this.#options, message);
+    return { address, nonce, chainId, signature: Signature.from(hexlify(ethereum)) };
   }
 
   async #sign(signable: Signable): Promise<string> {

@@ -1,6 +1,8 @@
-/** An account for viem. Approvers read the whole transaction, message or typed data. */
+/** An account for viem. Approvers read the whole transaction, message, typed data or delegation. */
 import {
   bytesToHex,
+  concatBytes,
+  toRlp,
   getTypesForEIP712Domain,
   type Hex,
   hashMessage,
@@ -18,11 +20,11 @@ import {
 } from 'viem';
 import { type LocalAccount, toAccount } from 'viem/accounts';
 import { checkOptions } from './arguments.js';
-import type { Key } from './connect.js';
+import type { Key, Signature } from './connect.js';
 import {
   type EthereumOptions,
   ethereumAddressOf,
-  refuseDelegation,
+  signDelegation,
   type Signable,
   signWith,
 } from './ethereum.js';
@@ -40,7 +42,11 @@ export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount 
   const account = toAccount({
     address: ethereumAddressOf(key),
     nonceManager: options.nonceManager,
-    signAuthorization: refuseDelegation,
+    async signAuthorization({ chainId, nonce, ...named }) {
+      const address = named.contractAddress ?? named.address;
+      const message = concatBytes([Uint8Array.of(5), toRlp([integer(chainId), address, integer(nonce)], 'bytes')]);
+      return { address, chainId, nonce, ...partsOf(await signDelegation(key, options, message)) };
+    },
     async signMessage({ message }) {
       const hash = hashMessage(message, 'bytes');
       return await signInHex({ kind: 'ethereum-message', message: bytesOf(message), hash });
@@ -48,9 +54,7 @@ export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount 
     async signTransaction(transaction, { serializer = serializeTransaction } = {}) {
       const message = hexToBytes((await serializer(unsigned(transaction))) as Hex);
       const hash = keccak256(message, 'bytes');
-      const { r, s, recovery } = await signWith(key, options, { kind: 'ethereum', message, hash });
-      // viem writes a legacy transaction from v, and the others from yParity.
-      const signature = { r: word(r), s: word(s), v: BigInt(27 + recovery), yParity: recovery };
+      const signature = partsOf(await signWith(key, options, { kind: 'ethereum', message, hash }));
       return (await serializer(transaction, signature)) as Hex;
     },
     async signTypedData(data) {
@@ -60,6 +64,12 @@ export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount 
   });
   return { ...account, publicKey: bytesToHex(key.point) };
 }
+
+/** An integer as RLP has it: 0 has no digits. */
+const integer = (value: number): Hex => (value ? numberToHex(value) : '0x');
+
+/** viem writes a legacy transaction from v, and all else from yParity. */
+const partsOf = ({ r, s, recovery }: Signature) => ({ r: word(r), s: word(s), v: BigInt(27 + recovery), yParity: recovery });
 
 const word = (value: bigint): Hex => numberToHex(value, { size: 32 });
 
@@ -99,6 +109,7 @@ function jsonOf({ types, primaryType, domain = {}, message }: Definition): strin
     const fields = value as Readonly<Record<string, unknown>>;
     const members = used.get(type)?.map((member) => [member.name, hashed(member.type, fields[member.name])]);
     if (members !== undefined) return Object.fromEntries(members);
+    if (value instanceof Uint8Array) return bytesToHex(value);
     if (type === 'address') return (value as string).toLowerCase();
     // A number stays a number: approval programs may compare it.
     return /^u?int/.test(type) && !Number.isSafeInteger(value) ? String(BigInt(value as bigint)) : value;

@@ -6,7 +6,8 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { HDKey } from '@scure/bip32';
-import { networks, payments } from 'bitcoinjs-lib';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { crypto, networks, payments } from 'bitcoinjs-lib';
 import { decode, encode, type Plain } from '#src/core/codec.js';
 import { connect } from '#src/library/connect.js';
 import { freePorts } from '#src/network/free-ports.js';
@@ -28,11 +29,12 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     presignatures: 0,
     approval: 'auto',
-    approveAlso: ['import', 'reshare', 'terms'],
+    approveAlso: ['import', 'reshare'],
+    backup: { to: join(cwd, 'recovery.pub.pem') },
     api: self === 'alice' ? { address: `127.0.0.1:${port}` } : undefined,
   }));
-  await daemons.startAll();
   await run('alice', 'backup', 'keygen', '--type=p256', '--out=recovery');
+  await daemons.startAll();
 });
 
 /** What a command prints that ends well. */
@@ -157,11 +159,14 @@ test('a client names the network over HTTPS, and the package tells it', async ()
       `[${facts.fingerprint}/7]${facts.xpub}`,
     ],
   );
-  const said = await run('alice', 'sign', '--key=shop', '--derive=7', '--message=mine', '--format=signed');
-  assert.ok(
-    said.includes(`with the Bitcoin address ${facts.bitcoin}`) && facts.bitcoin!.startsWith('tb1q'),
-    said,
-  );
+  const said = await daemons.run('alice', 'sign', '--key=shop', '--derive=7', '--message=mine', '--format=signed');
+  assert.match(facts.bitcoin!, /^tb1q/);
+  assert.ok(said.stderr.includes(facts.bitcoin!), said.stderr);
+  const signature = Buffer.from(said.stdout, 'base64');
+  const digest = crypto.hash256(Buffer.from('\x18Bitcoin Signed Message:\n\x04mine'));
+  signature[0]! -= 39;
+  const pubkey = secp256k1.recoverPublicKey(signature, digest, { prehash: false });
+  assert.equal(payments.p2wpkh({ pubkey, network: networks.testnet }).address, facts.bitcoin);
 });
 
 test('an imported key is on the network of its file, and on one network only', async () => {
