@@ -39,13 +39,18 @@ const AUTHORIZATION = 'ethereum-authorization';
  * Signs a delegation (EIP-7702). `message` is 0x05 and the RLP of chain id, address and nonce. Throws `CONTENT` for a signer that is
  * blind, and for a key without this kind.
  */
-export async function signDelegation(key: Key, options: EthereumOptions, message: Uint8Array): Promise<Signature> {
+export async function signDelegation(
+  key: Key,
+  options: EthereumOptions,
+  message: Uint8Array,
+): Promise<Signature> {
   const { blind, note, idempotencyKey } = options;
   if (blind === true) throw noDelegation('approvers of a blind signer cannot see which');
   try {
     return await key.sign({ kind: AUTHORIZATION, message }, { note, idempotencyKey });
   } catch (error) {
-    const lacksKind = error instanceof MpcError && error.message.startsWith(`the key does not sign ${AUTHORIZATION}`);
+    const lacksKind =
+      error instanceof MpcError && error.message.startsWith(`the key does not sign ${AUTHORIZATION}`);
     throw lacksKind ? noDelegation(error.message) : error;
   }
 }

@@ -5,23 +5,23 @@ import {
   type AuthorizationRequest,
   assertArgument,
   concat,
+  copyRequest,
   encodeRlp,
   getBigInt,
-  Signature,
-  toBeArray,
-  copyRequest,
   getBytes,
   hashMessage,
   hexlify,
   type Provider,
   resolveAddress,
   resolveProperties,
+  Signature,
   Transaction,
   type TransactionLike,
   type TransactionRequest,
   type TypedDataDomain,
   TypedDataEncoder,
   type TypedDataField,
+  toBeArray,
   toUtf8Bytes,
 } from 'ethers';
 import { checkOptions } from './arguments.js';
@@ -29,8 +29,8 @@ import type { Key } from './connect.js';
 import {
   type EthereumOptions,
   ethereumAddressOf,
-  signDelegation,
   type Signable,
+  signDelegation,
   signWith,
 } from './ethereum.js';
 

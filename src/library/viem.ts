@@ -2,7 +2,6 @@
 import {
   bytesToHex,
   concatBytes,
-  toRlp,
   getTypesForEIP712Domain,
   type Hex,
   hashMessage,
@@ -17,6 +16,7 @@ import {
   type TypedData,
   type TypedDataDefinition,
   type TypedDataParameter,
+  toRlp,
 } from 'viem';
 import { type LocalAccount, toAccount } from 'viem/accounts';
 import { checkOptions } from './arguments.js';
@@ -24,8 +24,8 @@ import type { Key, Signature } from './connect.js';
 import {
   type EthereumOptions,
   ethereumAddressOf,
-  signDelegation,
   type Signable,
+  signDelegation,
   signWith,
 } from './ethereum.js';
 
@@ -44,7 +44,10 @@ export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount 
     nonceManager: options.nonceManager,
     async signAuthorization({ chainId, nonce, ...named }) {
       const address = named.contractAddress ?? named.address;
-      const message = concatBytes([Uint8Array.of(5), toRlp([integer(chainId), address, integer(nonce)], 'bytes')]);
+      const message = concatBytes([
+        Uint8Array.of(5),
+        toRlp([integer(chainId), address, integer(nonce)], 'bytes'),
+      ]);
       return { address, chainId, nonce, ...partsOf(await signDelegation(key, options, message)) };
     },
     async signMessage({ message }) {
@@ -69,7 +72,12 @@ export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount 
 const integer = (value: number): Hex => (value ? numberToHex(value) : '0x');
 
 /** viem writes a legacy transaction from v, and all else from yParity. */
-const partsOf = ({ r, s, recovery }: Signature) => ({ r: word(r), s: word(s), v: BigInt(27 + recovery), yParity: recovery });
+const partsOf = ({ r, s, recovery }: Signature) => ({
+  r: word(r),
+  s: word(s),
+  v: BigInt(27 + recovery),
+  yParity: recovery,
+});
 
 const word = (value: bigint): Hex => numberToHex(value, { size: 32 });
 

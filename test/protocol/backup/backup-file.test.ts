@@ -11,7 +11,13 @@ import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName, type Point } from '#src/crypto/curve/curve.js';
 import { keyIdOf } from '#src/crypto/curve/key-id.js';
 import { createBackup, type Expected, recoverShare, verifyBackup } from '#src/protocol/backup/backup.js';
-import { type Backup, backupToText, describeBackup, FORMAT_VERSION, parseBackup } from '#src/protocol/backup/backup-file.js';
+import {
+  type Backup,
+  backupToText,
+  describeBackup,
+  FORMAT_VERSION,
+  parseBackup,
+} from '#src/protocol/backup/backup-file.js';
 import { privateKeyFromPem, SCHEMES, type Scheme } from '#src/protocol/backup/recipient.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { makeSharing } from '#src/protocol/key-share.js';
@@ -464,7 +470,12 @@ test('inspect shows everything, and no key', () => {
 test('a file of a newer version is refused as such, whatever else it contains', () => {
   const newer = [
     altered(hpke, () => ({ version: FORMAT_VERSION + 1 })),
-    encode({ format: 'ecdsa-mpc backup', version: FORMAT_VERSION + 1, curve: 'P-384', trustees: new Uint8Array(60_000) }),
+    encode({
+      format: 'ecdsa-mpc backup',
+      version: FORMAT_VERSION + 1,
+      curve: 'P-384',
+      trustees: new Uint8Array(60_000),
+    }),
   ];
   for (const file of newer)
     for (const form of [file, backupToText(file)])
