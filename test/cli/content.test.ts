@@ -296,8 +296,8 @@ describe('a key on secp256k1', () => {
     );
     const call = serializeTransaction({ ...payment, ...fees, type: 'eip1559', data: '0xdeadbeef' });
     const cases: readonly (readonly [kind: string, message: Uint8Array, why: RegExp])[] = [
-      ['ethereum', delegation, /of type eip7702/],
-      ['ethereum', hexToBytes(call), /calls the contract 0x35/],
+      ['ethereum', delegation, /is not listed as a delegate/],
+      ['ethereum', hexToBytes(call), /the contract 0x35/],
       ['bitcoin', utf8('psbt'), /not a PSBT/],
     ];
     for (const [kind, message, why] of cases) {

@@ -59,6 +59,7 @@ test('the example of EIP-155', async () => {
     '  chain:  Ethereum (chain 1)',
     '  gas:    at most 0.00042 ETH',
     '  nonce:  9',
+    '  price:  21000 gas for 20 gwei (legacy)',
   ]);
   assert.deepEqual(reading.facts, {
     chain: 1,
@@ -154,8 +155,7 @@ test('what a contract does with a call that is not listed cannot be read', async
     // A bit before the address, which some contracts overlook.
     [{ ...token, data: `${transfer.slice(0, 10)}8${transfer.slice(11)}` as Hex }, /does not fit its type/],
     [{ ...token, data: call('transfer', [USDC, 1n]) }, /its own contract/],
-    [{ ...payment, to: undefined, data: '0x6000' }, /creates a contract/],
-    [{ ...payment, to: null }, /creates a contract/],
+    [{ ...payment, to: null }, /creates a contract without code/],
   ];
   for (const [transaction, why] of cases) await refused('ethereum', encoded(transaction), context, why);
 });
@@ -176,7 +176,7 @@ test('only the one encoding of an unsigned transaction for one chain is read', a
     [serializeTransaction(legacy), /no chain id/],
     [
       serializeTransaction({ ...payment, type: 'eip7702', authorizationList: [authorization] }),
-      /type eip7702/,
+      /authorization 1 of the transaction has no valid signature/,
     ],
     // The delegation of an account to a contract (EIP-7702), which is signed apart from any transaction.
     [concatHex(['0x05', toRlp(['0x01', bob, '0x'])]), /not an Ethereum transaction/],

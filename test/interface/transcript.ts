@@ -94,7 +94,9 @@ function differencesOf(then: Json, now: Json | undefined, path: string): string[
   if (now === undefined) return [`${path} is missing`];
   if (isObject(then) && isObject(now))
     return Object.entries(then).flatMap(([name, each]) => differencesOf(each, now[name], `${path}.${name}`));
-  if (Array.isArray(then) && Array.isArray(now) && then.length === now.length)
+  // Approvers may be shown further fields, after the earlier ones.
+  const mayGrow = path.endsWith('.fields');
+  if (Array.isArray(then) && Array.isArray(now) && (mayGrow || then.length === now.length))
     return then.flatMap((each, at) => differencesOf(each, now[at], `${path}[${at}]`));
   return then === now ? [] : [`${path} was ${JSON.stringify(then)}, and is ${JSON.stringify(now)}`];
 }

@@ -1,7 +1,8 @@
 /** One delegation (EIP-7702), which is signed by itself or stands in a transaction of type 4. */
 import { refusal } from '../kind.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
-import { chainText } from './assets.js';
+import { chainText, contractAt } from './assets.js';
+import { addressText } from './shown.js';
 
 export interface Delegation {
   /** The account that gets code. */
@@ -14,21 +15,19 @@ export interface Delegation {
 /** Throws `CONTENT` unless the delegate is listed as one. */
 export function readDelegation({ authority, delegate, nonce }: Delegation, scene: Scene): Action {
   const { chain, context, signer } = scene;
-  const listed = context.contracts?.find(
-    (each) => each.chain === chain && each.address.toLowerCase() === delegate.toLowerCase(),
-  );
+  const listed = contractAt(context.contracts, chain, delegate);
   const isEnd = delegate === NO_ADDRESS;
   if (!isEnd && listed?.delegate !== true)
     throw refusal(
-      `the authorization hands the account ${authority} to the code of ${delegate} on ${chainText(chain)}, which is not listed as a delegate`,
+      `the authorization hands the account ${authority} to the code of ${delegate} on ${chainText(chain, context)}, which is not listed as a delegate`,
       'if you trust that code with all that the account has, list the contract in "contracts" with "delegate": true',
     );
   const account = authority === signer ? "the key's account" : `the account ${authority}`;
-  const code = `${listed?.name} (${delegate})`;
+  const code = `${delegate} (${listed?.name})`;
   return {
     what: isEnd ? `the end of the delegation of ${account}` : `a delegation of ${account} to ${code}`,
     fields: [
-      { name: 'authority', value: `${authority} (${authority === signer ? 'this key' : 'not this key'})` },
+      { name: 'authority', value: addressText(authority, scene) },
       { name: 'delegate', value: isEnd ? `none (${delegate})` : code },
       {
         name: 'effect',

@@ -15,6 +15,7 @@ import {
   publicKeyOf,
   type TextForm,
 } from '../kind.js';
+import { ACCOUNT_TYPES } from './account-types.js';
 import type { Library } from './action.js';
 import { chainName, contractAt } from './assets.js';
 import { loadLibrary } from './library.js';
@@ -26,7 +27,7 @@ import { addressShown, type KnownType, type TypedScene } from './typed-meaning.j
 import { type Hashed, hashTypedData, type Leaf } from './typed-values.js';
 
 /** A type is known by its whole text, never by its name: anybody can call a type `Permit`. */
-const KNOWN_TYPES: readonly KnownType[] = [...TOKEN_TYPES, ...PERMIT2_TYPES];
+const KNOWN_TYPES: readonly KnownType[] = [...TOKEN_TYPES, ...PERMIT2_TYPES, ...ACCOUNT_TYPES];
 
 /** The JSON inside a string of JSON, as it stands among the parameters of `eth_signTypedData_v4`. */
 const JSON_STRING: TextForm = {

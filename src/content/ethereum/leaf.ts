@@ -1,0 +1,105 @@
+/** A call that has no other calls inside, as its way changes it: self-calls, delegatecalls, and `initCode`. */
+import type { Contract } from '../catalog.js';
+import { graveOf } from '../grave.js';
+import { type Facts, refusal } from '../kind.js';
+import { selectorOf } from './abi.js';
+import type { Action, Scene } from './action.js';
+import { contractAt, tokenAt } from './assets.js';
+import { readCall } from './call.js';
+import { signatureOf } from './entry.js';
+import type { Move } from './move.js';
+import { APPROVE_HASH, SAFE_FUNCTIONS } from './safe.js';
+import { addressInSummary, addressText, hexText } from './shown.js';
+import { parseSignature, type Signature } from './signature.js';
+import { WARNING } from './steps.js';
+
+const OWN_FUNCTIONS = new Map(
+  [...SAFE_FUNCTIONS, APPROVE_HASH].map((abi) => [parseSignature(abi).selector, abi]),
+);
+
+/** The function that the list gives `contract` for this selector. */
+export const listedSignature = (contract: Contract | undefined, selector: string): Signature | undefined =>
+  contract?.functions.map(signatureOf).find((each) => each.selector === selector);
+
+/** Whether an account calls itself. A transaction that only pays the key's own address does not count. */
+export const isSelfCall = ({ to, account, way, data }: Move): boolean =>
+  to === account && way !== 'init' && (way !== 'entry' || data.length > 0);
+
+/** Throws `CONTENT` if the call cannot be read. The caller has checked that the target of a delegatecall is listed as one. */
+export function readLeaf(move: Move, scene: Scene): Action {
+  if (move.way === 'init') return readInitCode(move, scene);
+  if (move.way === 'delegatecall') return readDelegatecall(move, scene);
+  const abi = OWN_FUNCTIONS.get(selectorOf(move.data));
+  const isSelf = isSelfCall(move);
+  if (!isSelf && abi !== APPROVE_HASH) return readCall(move, scene);
+  const action = readCall(move, abi === undefined ? scene : withFunction(scene, move.to, abi));
+  const what =
+    move.data.length === 0 && move.value === 0n
+      ? 'an empty self-call, which only uses up a nonce'
+      : abi === APPROVE_HASH
+        ? `${WARNING}a blind approval of a Safe's transaction: ${action.what}`
+        : `${WARNING}a self-call, which can change who controls the account: ${action.what}`;
+  return { what, fields: action.fields, facts: action.facts, grave: graveOf(action.grave, ['self-calls']) };
+}
+
+/** `scene`, as if the contract at `address` listed the function too. A contract that is not listed stays so. */
+function withFunction(scene: Scene, address: string, abi: string): Scene {
+  const { context, chain } = scene;
+  const contract = contractAt(context.contracts, chain, address);
+  if (contract === undefined || listedSignature(contract, parseSignature(abi).selector)) return scene;
+  const wider = { ...contract, functions: [...contract.functions, { abi }] };
+  const contracts = (context.contracts ?? []).map((each) => (each === contract ? wider : each));
+  return { ...scene, context: { ...context, contracts } };
+}
+
+/** The code works on the account's own storage and coins, so the call moves nothing of what it would move otherwise. */
+function readDelegatecall({ to, data }: Move, scene: Scene): Action {
+  if (data.length === 0 || tokenAt(scene.context.tokens, scene.chain, to) !== undefined)
+    throw refusal(`the delegatecall to ${to} names no function of a library`, 'make it an ordinary call');
+  const { fields, facts, grave } = readCall({ to, value: 0n, data }, scene);
+  return {
+    what: `${WARNING}a delegatecall of ${facts.function ?? 'code'} to ${addressInSummary(to, scene)}`,
+    fields,
+    facts: withoutPayment(facts),
+    grave: graveOf(grave, ['calls', 'delegatecalls']),
+  };
+}
+
+const withoutPayment = (facts: Facts): Facts => ({
+  contract: facts.contract,
+  function: facts.function,
+  value: facts.value,
+  arguments: facts.arguments,
+});
+
+/**
+ * `initCode` is a call of the factory that makes the account. Of an account with a delegation (EIP-7702) the delegate is
+ * signed in the place of the factory, and the account itself gets the call.
+ */
+function readInitCode({ to, data, account }: Move, scene: Scene): Action {
+  const listed = contractAt(scene.context.contracts, scene.chain, to);
+  if (account === scene.signer && listed?.delegate !== true)
+    throw refusal(
+      `initCode gives the key's account the code of ${to}, which is not listed as a delegate`,
+      'put the address of the delegate in the place of 0x7702, and list it in "contracts" with "delegate": true',
+    );
+  const what = `a new account with code from ${addressInSummary(to, scene)}`;
+  const fields = [{ name: 'code from', value: addressText(to, scene) }];
+  const facts = { contract: to, value: '0' };
+  if (data.length === 0) return { what, fields, facts, grave: ['delegations'] };
+  const grave = graveOf(['calls', 'delegations'], listed?.delegate ? ['self-calls'] : []);
+  if (listedSignature(listed, selectorOf(data)) === undefined)
+    return {
+      what,
+      fields: [...fields, { name: 'data', value: hexText(data) }],
+      facts,
+      grave: graveOf(grave, ['unread-bytes']),
+    };
+  const call = readCall({ to, value: 0n, data }, scene);
+  return {
+    what,
+    fields: [...fields, ...call.fields],
+    facts: withoutPayment(call.facts),
+    grave: graveOf(grave, call.grave),
+  };
+}

@@ -1,0 +1,226 @@
+/**
+ * The reader of calls inside calls. It opens the wrappers of wrappers.ts and collects the innermost calls. After a call that
+ * it cannot read it goes on, so that such a call hides nothing grave behind it.
+ */
+import { MpcError } from '../../core/errors.js';
+import { type GraveReading, graveOf } from '../grave.js';
+import { type Field, refusal } from '../kind.js';
+import { decodeCall, selectorOf } from './abi.js';
+import type { Action, Scene } from './action.js';
+import { chainText, coins, contractAt } from './assets.js';
+import { readCall } from './call.js';
+import { isSelfCall, listedSignature, readLeaf } from './leaf.js';
+import { type Contents, MAX_CALLS, MAX_DEPTH, type Move } from './move.js';
+import { addressText, restFields } from './shown.js';
+import type { Step } from './steps.js';
+import { WRAPPERS, type Wrapper } from './wrappers.js';
+
+/** Where a call stands in the message. */
+interface Place {
+  /** Its number in each wrapper around it. */
+  readonly path: readonly number[];
+  /** What it inherits from these wrappers. */
+  readonly grave: readonly GraveReading[];
+  readonly purse?: number | undefined;
+}
+
+const TOP: Place = { path: [], grave: [] };
+
+/** All that a wrapper which cannot be opened may hold. */
+const WORST: readonly GraveReading[] = ['calls', 'delegatecalls', 'self-calls', 'unread-bytes'];
+
+export const REFUND = 'a refund of gas, which can empty the Safe';
+
+export const isRefusal = (error: unknown): error is MpcError =>
+  error instanceof MpcError && error.code === 'CONTENT';
+
+/** Reads the calls of one message. Its methods throw `CONTENT` only past the limits: other faults stand in the steps. */
+export class CallReader {
+  readonly steps: Step[] = [];
+  readonly fields: Field[] = [];
+  #count = 0;
+
+  constructor(private readonly scene: Scene) {}
+
+  get grave(): readonly GraveReading[] {
+    return graveOf(...this.steps.map(({ grave }) => grave));
+  }
+
+  /** Reads a call. Returns the name of its function if the call is a wrapper. */
+  read(move: Move, outer: Place = TOP): string | undefined {
+    const { chain, context } = this.scene;
+    const place = { ...outer, grave: graveOf(outer.grave, move.grave) };
+    const isDelegated = move.way === 'delegatecall';
+    if (outer.path.length > 0)
+      this.#show(place, [{ name: 'by', value: addressText(move.account, this.scene) }]);
+    this.#show(place, move.fields ?? []);
+    if (isDelegated && move.value !== 0n)
+      this.#show(place, [{ name: 'unused value', value: coins(chain, move.value, context) }]);
+    if (isDelegated && contractAt(context.contracts, chain, move.to)?.delegate !== true) {
+      this.#fail(
+        place,
+        gravityUnread(move),
+        `a delegatecall to ${move.to}, whose code can take over the account`,
+        refusal(
+          `the account ${move.account} makes a delegatecall to ${move.to} on ${chainText(chain, context)}, which is not listed as a delegate`,
+          'if you trust that code with all that the account has, list the contract in "contracts" with "delegate": true',
+        ),
+      );
+      return undefined;
+    }
+    const wrapper = this.#wrapperOf(move);
+    if (wrapper === undefined) this.#readLeaf(move, place);
+    else this.#readWrapper(wrapper, move, place);
+    return wrapper?.signature.name;
+  }
+
+  /** Reads what a wrapper holds. */
+  readContents({ fields, moves, hasRefund }: Contents, { path, grave, purse }: Place = TOP): void {
+    if (path.length >= MAX_DEPTH)
+      throw refusal(
+        `the message has calls inside more than ${MAX_DEPTH} wrappers`,
+        'nest the calls less deeply',
+      );
+    this.count(moves.length);
+    this.#show({ path, grave }, fields);
+    if (hasRefund)
+      this.#fail(
+        { path, grave },
+        [],
+        REFUND,
+        refusal(
+          'the Safe pays a refund: gasPrice is not 0',
+          'set gasPrice to 0: a refund can take any amount of any token out of the Safe',
+        ),
+      );
+    const shared = purse ?? this.#count;
+    for (const [index, move] of moves.entries())
+      this.read(move, {
+        path: [...path, index + 1],
+        grave,
+        purse: move.way === 'shared' && move.value !== 0n ? shared : undefined,
+      });
+  }
+
+  /** Counts calls against the limit. */
+  count(calls: number): void {
+    this.#count += calls;
+    if (this.#count > MAX_CALLS)
+      throw refusal(`the message has more than ${MAX_CALLS} calls`, 'split the calls among several messages');
+  }
+
+  #wrapperOf({ to, data, account, way }: Move): Wrapper | undefined {
+    const { chain, context, signer } = this.scene;
+    const wrapper = WRAPPERS.get(selectorOf(data));
+    if (wrapper === undefined || way === 'init') return undefined;
+    const contract = contractAt(context.contracts, chain, to);
+    // The key gives its own address no other code than that of a listed delegate.
+    const isOwn = to === signer && account === signer && wrapper.sort === 'account';
+    if (contract === undefined)
+      return isOwn && context.contracts?.some((each) => each.chain === chain && each.delegate)
+        ? wrapper
+        : undefined;
+    // Another function can have the same selector.
+    const { selector, text } = wrapper.signature;
+    const listed = listedSignature(contract, selector);
+    return listed === undefined || listed.text === text ? wrapper : undefined;
+  }
+
+  #readWrapper({ signature, sort, open }: Wrapper, move: Move, outer: Place): void {
+    const { scene } = this;
+    const { to, value, account, way } = move;
+    const isDelegated = way === 'delegatecall';
+    let contents: Contents;
+    let rest: Uint8Array;
+    try {
+      if (isDelegated && sort !== 'library')
+        throw refusal(`${signature.name} cannot be read in a delegatecall`, 'use multiSend for a batch');
+      const decoded = decodeCall(signature, move.data, scene.library);
+      [contents, rest] = [open(decoded.values, move, scene), decoded.rest];
+      if (contents.moves.length === 0) throw refusal(`${signature.name} has no calls`, 'add a call');
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      const how = isDelegated ? 'delegatecall' : 'call';
+      this.#fail(outer, WORST, `a ${how} of ${signature.name} at ${to} that cannot be read`, error);
+      return;
+    }
+    const grave = graveOf(outer.grave, [
+      'calls',
+      ...(isDelegated ? (['delegatecalls'] as const) : []),
+      ...(isSelfCall(move) && !(way === 'entry' && sort === 'account') ? (['self-calls'] as const) : []),
+      ...(rest.length > 0 ? (['unread-bytes'] as const) : []),
+    ]);
+    const place = { ...outer, grave };
+    this.#show(place, [
+      { name: 'contract', value: addressText(to, scene) },
+      { name: 'function', value: signature.text },
+      ...(isDelegated ? [] : [{ name: 'attached', value: coins(scene.chain, value, scene.context) }]),
+      ...restFields(rest),
+    ]);
+    // The contract keeps the attached coin, or spends it in its own name.
+    if (value !== 0n && !isDelegated && to !== account && contents.moves[0]!.way !== 'shared')
+      this.#add(readCall({ to, value, data: new Uint8Array() }, { ...scene, account }), account, place);
+    this.readContents(contents, place);
+  }
+
+  #readLeaf(move: Move, place: Place): void {
+    try {
+      const action = readLeaf(move, { ...this.scene, account: move.account });
+      this.#show(place, action.fields);
+      this.#add(action, move.account, place);
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      const what =
+        move.way === 'delegatecall'
+          ? `a delegatecall to ${move.to} that cannot be read`
+          : isSelfCall(move) && move.way !== 'entry'
+            ? 'a self-call that cannot be read, and can change who controls the account'
+            : `a call of ${move.to} that cannot be read`;
+      this.#fail(place, gravityUnread(move), what, unlistedWrapper(move, this.scene) ?? error);
+    }
+  }
+
+  #add({ what, facts, grave: own = [] }: Action, account: string, { grave, purse }: Place): void {
+    const paid = account === this.scene.signer ? facts : { ...facts, account };
+    this.steps.push({ what, facts: paid, own, grave: graveOf(grave, own), purse });
+  }
+
+  #fail({ path, grave }: Place, gravity: readonly GraveReading[], what: string, error: MpcError): void {
+    const own = graveOf(gravity, ['unread-bytes']);
+    const fault =
+      path.length === 0
+        ? error
+        : new MpcError('CONTENT', `call ${path.join('.')}: ${error.message}`, {
+            hint: error.hint,
+            cause: error,
+          });
+    this.steps.push({ what, facts: {}, own, grave: graveOf(grave, own), fault });
+  }
+
+  #show({ path }: Place, fields: readonly Field[]): void {
+    const prefix = path.length === 0 ? '' : `call ${path.join('.')} `;
+    for (const { name, value } of fields) this.fields.push({ name: `${prefix}${name}`, value });
+  }
+}
+
+/** What to list, if the call looks like a wrapper at a contract that is not listed. */
+function unlistedWrapper({ to, data }: Move, { chain, context, signer }: Scene): MpcError | undefined {
+  const wrapper = WRAPPERS.get(selectorOf(data));
+  if (wrapper === undefined || contractAt(context.contracts, chain, to) !== undefined) return undefined;
+  return refusal(
+    `the contract ${to} on ${chainText(chain, context)} is not in the list of contracts, so its ${wrapper.signature.name} cannot be read`,
+    to === signer
+      ? 'list the delegate of the key\'s account in contracts, with "delegate": true'
+      : `add { "chain": ${chain}, "address": "${to}", "name": "NAME" } to contracts`,
+  );
+}
+
+/** What is known to be grave about a call that cannot be read. */
+function gravityUnread(move: Move): readonly GraveReading[] {
+  return graveOf(
+    ['calls'],
+    move.way === 'delegatecall' ? ['delegatecalls'] : [],
+    move.way === 'init' ? ['delegations'] : [],
+    isSelfCall(move) ? ['self-calls'] : [],
+  );
+}

@@ -1,0 +1,154 @@
+/** Typed data with which an owner signs the calls of a smart account: a Safe's transaction, and a user operation. */
+import type { Contract } from '../catalog.js';
+import { graveOf } from '../grave.js';
+import { type Facts, type Field, refusal } from '../kind.js';
+import type { Scene } from './action.js';
+import { coinAmount, contractAt } from './assets.js';
+import type { Contents } from './move.js';
+import { CallReader, isRefusal, REFUND } from './nested.js';
+import { safeMove } from './safe.js';
+import { callsOf, gravityOf, headline, type Step, WARNING, withFee, withoutWarning } from './steps.js';
+import type { Meaning, TypedScene } from './typed-meaning.js';
+import { type UserOperation, unpack } from './user-operation.js';
+
+export type SafeTx = { to: string; value: bigint; data: Uint8Array; operation: bigint; gasPrice: bigint };
+
+const sceneOf = ({ signer, context, library }: TypedScene, chain: number): Scene => ({
+  chain,
+  signer,
+  account: signer,
+  context,
+  library,
+});
+
+export function readSafeTx(
+  { to, value, data, operation, gasPrice }: SafeTx,
+  typed: TypedScene,
+): Meaning | undefined {
+  const { contract: safe, context, domain } = typed;
+  if (safe === undefined) return undefined;
+  const moves = [safeMove({ to, value, data }, operation, safe)];
+  const contents = { fields: [], moves, hasRefund: gasPrice !== 0n };
+  // Before version 1.3 the domain has no chain id. The list says where the Safe is, but the calls get no fact `chain`.
+  const isChainless = domain.chainId === undefined;
+  const entries = (context.contracts ?? []).filter(
+    ({ chain, address }) =>
+      address.toLowerCase() === safe.toLowerCase() && (isChainless || chain === typed.chain),
+  );
+  if (entries.length === 0) return atUnlistedSafe(contents, safe, typed);
+  const scene = sceneOf(typed, entries[0]!.chain);
+  const reader = new CallReader(scene);
+  reader.readContents(contents);
+  if (entries.length > 1)
+    return unread(
+      reader.steps,
+      typed,
+      refusal(
+        'the signature names no chain, and the Safe is listed on several',
+        'upgrade the Safe to version 1.3 or later',
+      ),
+    );
+  const meaning = meaningOf(reader, scene, typed, {});
+  const everywhere = { name: 'warning', value: 'the signature holds on every chain that has this Safe' };
+  return isChainless ? { ...meaning, fields: [everywhere, ...meaning.fields] } : meaning;
+}
+
+/** Rules learn nothing, and nothing is grave. Approvers are warned all the same. */
+function atUnlistedSafe(contents: Contents, safe: string, typed: TypedScene): Meaning {
+  const { chain = 0, context, plainSummary } = typed;
+  const entry: Contract = { chain, address: safe, name: 'not listed', functions: [] };
+  const scene = sceneOf(
+    { ...typed, context: { ...context, contracts: [...(context.contracts ?? []), entry] } },
+    chain,
+  );
+  const reader = new CallReader(scene);
+  const isWhole = succeeds(() => reader.readContents(contents));
+  const warnings = [...warningsOf(reader.steps), ...(isWhole ? [] : ['more calls than can be read'])];
+  const fields = [listingField('Safe', safe, typed)];
+  if (warnings.length > 0) return { summary: warned(warnings, typed), fields, facts: {} };
+  const what = chain === 0 ? '' : `; if that is a Safe, ${headline(reader.steps, scene)}`;
+  return { summary: `${plainSummary}${what}`, fields, facts: {} };
+}
+
+function succeeds(act: () => void): boolean {
+  try {
+    act();
+    return true;
+  } catch (error) {
+    if (isRefusal(error)) return false;
+    throw error;
+  }
+}
+
+function listingField(what: string, address: string, { chain }: TypedScene): Field {
+  const entry = `{ "chain": ${chain ?? 'CHAIN'}, "address": "${address}", "name": "NAME" }`;
+  return {
+    name: 'not listed',
+    value: `rules cannot judge the calls; if this is your ${what}, add ${entry} to contracts`,
+  };
+}
+
+export function readUserOperation(operation: UserOperation, typed: TypedScene): Meaning | undefined {
+  const { chain, contract, context, plainSummary } = typed;
+  if (chain === undefined || contract === undefined) return undefined;
+  if (contractAt(context.contracts, chain, contract) === undefined)
+    return { summary: plainSummary, fields: [listingField('EntryPoint', contract, typed)], facts: {} };
+  const scene = sceneOf(typed, chain);
+  const { fee, fields, moves } = unpack(operation, scene);
+  const reader = new CallReader(scene);
+  reader.readContents({ fields, moves });
+  const meaning = meaningOf(reader, scene, typed, { fee: coinAmount(fee) });
+  return { ...meaning, summary: withFee(meaning.summary, fee, 0n, scene) };
+}
+
+/** `whole` has the facts that each call inherits. */
+function meaningOf(
+  { steps, fields, grave }: CallReader,
+  scene: Scene,
+  typed: TypedScene,
+  whole: Facts,
+): Meaning {
+  const fault = steps.find((step) => step.fault !== undefined)?.fault;
+  if (fault !== undefined) return unread(steps, typed, fault);
+  return {
+    summary: `${headline(steps, scene)} on ${typed.where}`,
+    fields,
+    facts: whole,
+    grave,
+    calls: callsOf(steps, whole),
+  };
+}
+
+/** Without calls and new facts, the message meets no rule for payments. All that its calls hold is grave. */
+function unread(
+  steps: readonly Step[],
+  typed: TypedScene,
+  { message, hint }: { message: string; hint?: string | undefined },
+): Meaning {
+  const warnings = warningsOf(steps);
+  const first = steps.find(({ fault }) => fault !== undefined)?.what ?? 'calls that cannot be read';
+  return {
+    summary: warned(warnings.length > 0 ? warnings : [first], typed),
+    fields: [{ name: 'not read', value: `${message}; ${hint}` }],
+    facts: {},
+    grave: graveOf(['unread-bytes'], ...steps.map(({ grave }) => grave)),
+  };
+}
+
+/** The worst first: a delegatecall that cannot be read, a refund, and the gravest of the other calls that take control. */
+function warningsOf(steps: readonly Step[]): readonly string[] {
+  const isTakeover = ({ fault, own }: Step): boolean => fault !== undefined && own.includes('delegatecalls');
+  const others = steps
+    .filter(
+      (step) =>
+        !isTakeover(step) &&
+        (step.what.startsWith(WARNING) || (step.fault && step.own.includes('self-calls'))),
+    )
+    .toSorted((a, b) => gravityOf(b) - gravityOf(a));
+  return [steps.find(isTakeover), steps.find(({ what }) => what === REFUND), others[0]].flatMap((step) =>
+    step === undefined ? [] : [withoutWarning(step.what)],
+  );
+}
+
+const warned = (warnings: readonly string[], { plainSummary }: TypedScene): string =>
+  `${WARNING}${warnings.join('; ')}; in ${plainSummary}`;

@@ -1,0 +1,140 @@
+/** The parts of an unsigned transaction, and the fields for those that belong to no call. Every signed byte shows in them. */
+import { keccak_256 } from '@noble/hashes/sha3.js';
+import { equalBytes, fromHex } from '../../core/bytes.js';
+import { decimal } from '../amount.js';
+import { type Context, countOf, type Field, refusal } from '../kind.js';
+import type { Library } from './action.js';
+import { chainText, coins } from './assets.js';
+import type { Delegation } from './delegation.js';
+import { MAX_CALLS } from './move.js';
+import { hexText } from './shown.js';
+
+const TYPES = { legacy: 'legacy', eip2930: 'type 1', eip1559: 'type 2', eip7702: 'type 4' } as const;
+
+export interface Transaction {
+  readonly type: keyof typeof TYPES;
+  readonly chain: number;
+  readonly nonce: bigint;
+  /** Contract or receiver, with checksum. `undefined`: the transaction makes a contract. */
+  readonly to: string | undefined;
+  /** In wei, as are the prices. */
+  readonly value: bigint;
+  readonly data: Uint8Array;
+  readonly gasLimit: bigint;
+  /** The most that one unit of gas costs. */
+  readonly price: bigint;
+  readonly tip: bigint | undefined;
+  readonly accessList: readonly { readonly address: string; readonly storageKeys: readonly string[] }[];
+  readonly authorizations: readonly Authorization[];
+}
+
+export interface Authorization extends Delegation {
+  /** r, s and yParity in hex. */
+  readonly signature: string;
+}
+
+const MAX_BYTES = 128 * 1024;
+
+/** Throws `CONTENT` unless `message` is the one encoding of an unsigned transaction of a type that is known here. */
+export function partsOf(message: Uint8Array, library: Library): Transaction {
+  if (message.length > MAX_BYTES)
+    throw refusal(
+      `the transaction has more than ${MAX_BYTES} bytes`,
+      'make the transaction shorter: nodes refuse it, too',
+    );
+  let transaction: ReturnType<Library['Transaction']['fromBytes']>;
+  try {
+    transaction = library.Transaction.fromBytes(message);
+  } catch (error) {
+    throw refusal(
+      'the message is not an Ethereum transaction',
+      'give the serialized transaction without signature, as bytes or in hex; neither its fields nor its hash',
+      error,
+    );
+  }
+  const { type, isSigned, raw } = transaction;
+  if (isSigned) throw refusal('the transaction is signed already', 'give the transaction without v, r and s');
+  if (type === 'eip4844')
+    throw refusal('the transaction is of type eip4844: blobs cannot be read', 'use type 2 (EIP-1559)');
+  if (!equalBytes(transaction.toBytes(), message))
+    throw refusal(
+      'the transaction is not in its canonical encoding',
+      'serialize the transaction with an Ethereum library',
+    );
+  const { chainId = 0n, to, value, data, nonce, gasLimit } = raw;
+  if (chainId === 0n || chainId > Number.MAX_SAFE_INTEGER)
+    throw refusal('the transaction is not for one chain: it has no chain id', 'add the chain id (EIP-155)');
+  return {
+    type,
+    chain: Number(chainId),
+    nonce,
+    to: to === '0x' ? undefined : to,
+    value,
+    data: fromHex(data.slice(2))!,
+    gasLimit,
+    price: 'gasPrice' in raw ? raw.gasPrice : raw.maxFeePerGas,
+    tip: 'gasPrice' in raw ? undefined : raw.maxPriorityFeePerGas,
+    accessList: 'accessList' in raw ? raw.accessList : [],
+    authorizations:
+      'authorizationList' in raw ? authorizationsOf(raw.authorizationList, chainId, library) : [],
+  };
+}
+
+type Signed = Parameters<Library['authorization']['getAuthority']>[0];
+
+function authorizationsOf(
+  list: readonly Signed[],
+  chain: bigint,
+  library: Library,
+): readonly Authorization[] {
+  if (list.length > MAX_CALLS)
+    throw refusal(`the transaction has more than ${MAX_CALLS} authorizations`, 'send several transactions');
+  return list.map((item, index) => {
+    const { chainId, address, nonce, r, s, yParity } = item;
+    const subject = `authorization ${index + 1} of the transaction`;
+    if (chainId !== chain)
+      throw refusal(
+        `${subject} has the chain id ${chainId}${chainId === 0n ? ', so it holds on every chain' : ''}`,
+        `sign the authorization for chain ${chain}`,
+      );
+    const words = [r, s].map((word) => word.toString(16).padStart(64, '0'));
+    try {
+      const authority = library.authorization.getAuthority(item);
+      return { authority, delegate: address, nonce, signature: `0x${words.join('')}0${yParity}` };
+    } catch (error) {
+      throw refusal(
+        `${subject} has no valid signature`,
+        'sign it first, as kind ethereum-authorization',
+        error,
+      );
+    }
+  });
+}
+
+const gwei = (wei: bigint): string => `${decimal(wei, 9)} gwei`;
+
+export function frameFields(transaction: Transaction, context: Context): readonly Field[] {
+  const { type, chain, nonce, gasLimit, price, tip, accessList } = transaction;
+  const rate = tip === undefined ? gwei(price) : `at most ${gwei(price)}, tip ${gwei(tip)}`;
+  return [
+    { name: 'chain', value: chainText(chain, context) },
+    { name: 'gas', value: `at most ${coins(chain, gasLimit * price, context)}` },
+    { name: 'nonce', value: String(nonce) },
+    { name: 'price', value: `${gasLimit} gas for ${rate} (${TYPES[type]})` },
+    ...accessFields(accessList),
+  ];
+}
+
+/** Accounts that the transaction names beforehand, which changes what gas it needs and nothing else. */
+function accessFields(list: Transaction['accessList']): readonly Field[] {
+  if (list.length === 0) return [];
+  const keys = list.reduce((sum, { storageKeys }) => sum + storageKeys.length, 0);
+  const json = JSON.stringify(list.map(({ address, storageKeys }) => [address, storageKeys])).toLowerCase();
+  return [
+    {
+      name: 'access list',
+      value: `${countOf(list.length, 'account')} and ${countOf(keys, 'storage key')}; it changes the gas only`,
+    },
+    { name: 'its hash', value: hexText(keccak_256(new TextEncoder().encode(json))) },
+  ];
+}

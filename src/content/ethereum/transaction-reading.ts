@@ -1,0 +1,84 @@
+/** What a transaction does: its authorizations, and its call or new contract. */
+import { keccak_256 } from '@noble/hashes/sha3.js';
+import { graveOf } from '../grave.js';
+import { type Context, type Facts, one, publicKeyOf, type Reading } from '../kind.js';
+import { type Action, NO_ADDRESS, type Scene } from './action.js';
+import { chainName, coinAmount, contractAt } from './assets.js';
+import { readDelegation } from './delegation.js';
+import { readDeployment } from './deployment.js';
+import { loadLibrary } from './library.js';
+import { CallReader } from './nested.js';
+import { addressText } from './shown.js';
+import { callsOf, headline, type Step, withFee } from './steps.js';
+import { frameFields, partsOf, type Transaction } from './transaction-parts.js';
+
+/** Throws `CONTENT` unless it reads all of `message`. */
+export async function readTransaction(message: Uint8Array, context: Context): Promise<Reading> {
+  const library = await loadLibrary();
+  const transaction = partsOf(message, library);
+  const { chain, to, value, gasLimit, price } = transaction;
+  const signer = library.addr.fromPublicKey(publicKeyOf(context));
+  const scene = { chain, signer, account: signer, context, library };
+  const fee = gasLimit * price;
+  const whole = { chain, fee: coinAmount(fee) };
+  const { what, fields, facts, grave, calls } =
+    to === undefined ? readDeployment(transaction, scene) : readCalls(transaction, to, whole, scene);
+  // Only a payment, or a function that every token has, is not grave.
+  const basic = { asset: facts.asset, function: facts.function, to: facts.to, amount: facts.amount };
+  return {
+    summary: `${withFee(what, fee, value, scene)} on ${chainName(chain, context)}`,
+    fields: [{ name: 'from', value: signer }, ...fields, ...frameFields(transaction, context)],
+    facts: { ...whole, ...facts },
+    basicFacts: grave?.length ? undefined : { ...whole, ...basic },
+    grave,
+    calls,
+    signer,
+    digests: one(keccak_256(message), context),
+  };
+}
+
+/** Reads the authorizations and the call. Each inner call inherits the facts `whole`. Throws `CONTENT` unless it reads all. */
+function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Scene): Action {
+  const { value, data, authorizations } = transaction;
+  const delegations = authorizations.map((each) => readDelegation(each, scene));
+  const reader = new CallReader(withDelegate(transaction, to, scene));
+  reader.count(authorizations.length);
+  // A transaction of type 4 needs a receiver, even if it only carries authorizations.
+  const idle = [scene.signer, NO_ADDRESS, ...authorizations.map(({ authority }) => authority)];
+  const isIdle = authorizations.length > 0 && value === 0n && data.length === 0 && idle.includes(to);
+  const wrapper = isIdle ? undefined : reader.read({ to, value, data, account: scene.signer, way: 'entry' });
+  const fault = reader.steps.find((step) => step.fault !== undefined)?.fault;
+  if (fault !== undefined) throw fault;
+  if (wrapper === undefined && authorizations.length === 0)
+    return { ...reader.steps[0]!, fields: reader.fields };
+  const steps: readonly Step[] = [
+    ...delegations.map(({ what, facts, grave = [] }) => ({ what, facts, grave, own: grave })),
+    ...reader.steps,
+  ];
+  const delegationFields = delegations.flatMap(({ fields }, index) =>
+    [...fields, { name: 'signature', value: authorizations[index]!.signature }].map((field) => ({
+      name: `authorization ${index + 1} ${field.name}`,
+      value: field.value,
+    })),
+  );
+  return {
+    what: headline(steps, scene),
+    fields: [
+      ...delegationFields,
+      ...(isIdle ? [{ name: 'empty call of', value: addressText(to, scene) }] : reader.fields),
+    ],
+    facts: { contract: to, function: wrapper, value: coinAmount(value) },
+    grave: graveOf(...steps.map(({ grave }) => grave)),
+    calls: callsOf(steps, whole),
+  };
+}
+
+/** `scene`, in which `to` has the functions of its delegate, if the transaction gives it just one. */
+function withDelegate({ authorizations }: Transaction, to: string, scene: Scene): Scene {
+  const { chain, context } = scene;
+  const [only, ...others] = authorizations.filter(({ authority }) => authority === to);
+  const delegate = only && contractAt(context.contracts, chain, only.delegate);
+  if (delegate === undefined || others.length > 0) return scene;
+  const account = { chain, address: to, name: delegate.name, functions: delegate.functions };
+  return { ...scene, context: { ...context, contracts: [...(context.contracts ?? []), account] } };
+}

@@ -1,0 +1,86 @@
+/** A user operation of ERC-4337, as the EntryPoint of version 0.8 takes it. */
+import { bytesToBigint, toHex } from '../../core/bytes.js';
+import { type Field, refusal } from '../kind.js';
+import type { Scene } from './action.js';
+import { coins } from './assets.js';
+import type { Move } from './move.js';
+import { addressText, hexText } from './shown.js';
+
+export type UserOperation = {
+  readonly sender: string;
+  readonly nonce: bigint;
+  readonly initCode: Uint8Array;
+  readonly callData: Uint8Array;
+  readonly accountGasLimits: Uint8Array;
+  readonly preVerificationGas: bigint;
+  readonly gasFees: Uint8Array;
+  readonly paymasterAndData: Uint8Array;
+};
+
+export const USER_OPERATION_MEMBERS =
+  'address sender,uint256 nonce,bytes initCode,bytes callData,bytes32 accountGasLimits,uint256 preVerificationGas,bytes32 gasFees,bytes paymasterAndData';
+
+export interface Unpacked {
+  /** The most that gas costs, in wei. */
+  readonly fee: bigint;
+  readonly fields: readonly Field[];
+  /** Never empty. */
+  readonly moves: readonly Move[];
+}
+
+/** The paymaster's address and its two limits of gas. */
+const PAYMASTER_HEAD = 20 + 16 + 16;
+
+/** Throws `CONTENT` if a packed member is cut off. */
+export function unpack(operation: UserOperation, scene: Scene): Unpacked {
+  const { sender, initCode, callData, preVerificationGas, paymasterAndData: paid } = operation;
+  checkLength('initCode', initCode, 20);
+  checkLength('paymasterAndData', paid, PAYMASTER_HEAD);
+  const addressIn = (bytes: Uint8Array): string =>
+    scene.library.addr.addChecksum(toHex(bytes.subarray(0, 20)));
+  const [verification, call] = halves(operation.accountGasLimits);
+  const [tip, price] = halves(operation.gasFees);
+  const [before, after] = halves(paid.subarray(20, PAYMASTER_HEAD));
+  const fee = (verification + call + preVerificationGas + before + after) * price;
+  const paymasterData = paid.subarray(PAYMASTER_HEAD);
+  const fields: Field[] = [
+    { name: 'sender', value: addressText(sender, scene) },
+    { name: 'gas', value: `at most ${coins(scene.chain, fee, scene.context)}` },
+    { name: 'gas limits', value: `${preVerificationGas} before, ${verification} to verify, ${call} to call` },
+    { name: 'gas price', value: `at most ${price} wei, with a tip of at most ${tip} wei` },
+    { name: 'nonce', value: String(operation.nonce) },
+  ];
+  if (paid.length > 0)
+    fields.push(
+      {
+        name: 'paymaster',
+        value: `${addressText(addressIn(paid), scene)}; it may charge tokens for the gas`,
+      },
+      { name: 'paymaster gas', value: `${before} to verify, ${after} afterwards` },
+    );
+  if (paymasterData.length > 0) fields.push({ name: 'paymaster data', value: hexText(paymasterData) });
+  const common = {
+    account: sender,
+    value: 0n,
+    grave: paymasterData.length > 0 ? (['unread-bytes'] as const) : [],
+  };
+  const moves: Move[] = [];
+  if (initCode.length > 0)
+    moves.push({ ...common, way: 'init', to: addressIn(initCode), data: initCode.subarray(20) });
+  if (callData.length > 0 || moves.length === 0)
+    moves.push({ ...common, way: 'entry', to: sender, data: callData });
+  return { fee, fields, moves };
+}
+
+const halves = (word: Uint8Array): readonly [bigint, bigint] => [
+  bytesToBigint(word.subarray(0, 16)),
+  bytesToBigint(word.subarray(16)),
+];
+
+function checkLength(name: string, bytes: Uint8Array, least: number): void {
+  if (bytes.length > 0 && bytes.length < least)
+    throw refusal(
+      `${name} of the user operation has fewer than ${least} bytes`,
+      'pack it as ERC-4337 prescribes',
+    );
+}

@@ -1,0 +1,198 @@
+/** The functions that hold other calls. Each is known by its whole signature, and only at a listed contract. */
+import { type Field, refusal } from '../kind.js';
+import type { Scene } from './action.js';
+import type { Contents, Move } from './move.js';
+import { multiSendMoves, safeMove } from './safe.js';
+import { addressText, hexText } from './shown.js';
+import { parseSignature, type Signature } from './signature.js';
+import { USER_OPERATION_MEMBERS, unpack } from './user-operation.js';
+
+export interface Wrapper {
+  readonly signature: Signature;
+  /** `account`: an account runs its calls with it. `library`: it may be the target of a delegatecall. */
+  readonly sort: 'account' | 'library' | 'other';
+  /** `values` are the arguments of `move`. */
+  readonly open: (values: readonly unknown[], move: Move, scene: Scene) => Contents;
+}
+
+function wrapper<Values extends readonly unknown[]>(
+  abi: string,
+  sort: Wrapper['sort'],
+  open: (values: Values, move: Move, scene: Scene) => Contents,
+): Wrapper {
+  const signature = parseSignature(`function ${abi}`);
+  return { signature, sort, open: (values, move, scene) => open(values as Values, move, scene) };
+}
+
+type Bytes = Uint8Array;
+
+const field = (name: string, value: bigint | boolean | string): Field => ({ name, value: String(value) });
+
+/** The contract calls itself in the name of its caller, each time with all of the attached coin. */
+const multicall = (calls: readonly Bytes[], { to, value, account }: Move, ...fields: Field[]): Contents => ({
+  fields,
+  moves: calls.map((data) => ({ to, value, data, account, way: 'shared' })),
+});
+
+type Item = readonly [to: string, value: bigint, data: Bytes, ...fields: Field[]];
+
+/** The contract makes the calls in its own name. */
+const batch = (items: readonly Item[], { to: account }: Move, ...fields: Field[]): Contents => ({
+  fields,
+  moves: items.map(([to, value, data, ...fields]) => ({ to, value, data, fields, account, way: 'call' })),
+});
+
+type Pairs = readonly (readonly [to: string, data: Bytes])[];
+
+const withoutCoin = (pairs: Pairs): readonly Item[] => pairs.map(([to, data]) => [to, 0n, data]);
+
+function zipped(
+  targets: readonly string[],
+  values: readonly bigint[],
+  calls: readonly Bytes[],
+): readonly Item[] {
+  if (calls.length !== targets.length || (values.length > 0 && values.length !== targets.length))
+    throw refusal(
+      'the lists of executeBatch differ in length',
+      'give an address, a value and data for each call',
+    );
+  return targets.map((to, i) => [to, values[i] ?? 0n, calls[i]!]);
+}
+
+type SafeCall = readonly [to: string, value: bigint, data: Bytes, operation: bigint];
+const SAFE_CALL = 'address to,uint256 value,bytes data,uint8 operation';
+
+const SAFE: readonly Wrapper[] = [
+  wrapper<[...SafeCall, bigint, bigint, bigint, string, string, Bytes]>(
+    `execTransaction(${SAFE_CALL},uint256 safeTxGas,uint256 baseGas,uint256 gasPrice,address gasToken,address refundReceiver,bytes signatures)`,
+    'other',
+    (
+      [to, value, data, operation, safeTxGas, baseGas, gasPrice, gasToken, refundReceiver, signatures],
+      move,
+    ) => ({
+      fields: [
+        ...Object.entries({ safeTxGas, baseGas, gasPrice, gasToken, refundReceiver }).map((entry) =>
+          field(...entry),
+        ),
+        field('signatures', hexText(signatures)),
+      ],
+      moves: [safeMove({ to, value, data }, operation, move.to)],
+      hasRefund: gasPrice !== 0n,
+    }),
+  ),
+  ...['execTransactionFromModule', 'execTransactionFromModuleReturnData'].map((name) =>
+    wrapper<SafeCall>(`${name}(${SAFE_CALL})`, 'other', ([to, value, data, operation], move) => ({
+      fields: [],
+      moves: [safeMove({ to, value, data }, operation, move.to)],
+    })),
+  ),
+  wrapper<[Bytes]>('multiSend(bytes transactions)', 'library', ([packed], { way, account, to }, scene) => ({
+    fields: [],
+    moves: multiSendMoves(packed, way === 'delegatecall' ? account : to, scene),
+  })),
+];
+
+const MULTICALL: readonly Wrapper[] = [
+  wrapper<[Bytes[]]>('multicall(bytes[] data)', 'other', ([calls], move) => multicall(calls, move)),
+  wrapper<[bigint, Bytes[]]>('multicall(uint256 deadline,bytes[] data)', 'other', ([deadline, calls], move) =>
+    multicall(calls, move, field('deadline', deadline)),
+  ),
+  wrapper<[Bytes, Bytes[]]>(
+    'multicall(bytes32 previousBlockhash,bytes[] data)',
+    'other',
+    ([hash, calls], move) => multicall(calls, move, field('previousBlockhash', hexText(hash))),
+  ),
+];
+
+const PAIRS = '(address target,bytes callData)[] calls';
+
+const MULTICALL3: readonly Wrapper[] = [
+  ...['aggregate', 'blockAndAggregate'].map((name) =>
+    wrapper<[Pairs]>(`${name}(${PAIRS})`, 'other', ([pairs], move) => batch(withoutCoin(pairs), move)),
+  ),
+  ...['tryAggregate', 'tryBlockAndAggregate'].map((name) =>
+    wrapper<[boolean, Pairs]>(`${name}(bool requireSuccess,${PAIRS})`, 'other', ([isStrict, pairs], move) =>
+      batch(withoutCoin(pairs), move, field('requireSuccess', isStrict)),
+    ),
+  ),
+  wrapper<[[string, boolean, Bytes][]]>(
+    'aggregate3((address target,bool allowFailure,bytes callData)[] calls)',
+    'other',
+    ([calls], move) =>
+      batch(
+        calls.map(([to, mayFail, data]) => [to, 0n, data, field('allowFailure', mayFail)]),
+        move,
+      ),
+  ),
+  wrapper<[[string, boolean, bigint, Bytes][]]>(
+    'aggregate3Value((address target,bool allowFailure,uint256 value,bytes callData)[] calls)',
+    'other',
+    ([calls], move) =>
+      batch(
+        calls.map(([to, mayFail, value, data]) => [to, value, data, field('allowFailure', mayFail)]),
+        move,
+      ),
+  ),
+];
+
+type Packed = readonly [string, bigint, Bytes, Bytes, Bytes, bigint, Bytes, Bytes, Bytes];
+
+/** The moves of an operation that its account has signed already. The first one carries the fields of the operation. */
+function movesOf(packed: Packed, scene: Scene): readonly Move[] {
+  const [
+    sender,
+    nonce,
+    initCode,
+    callData,
+    accountGasLimits,
+    preVerificationGas,
+    gasFees,
+    paymasterAndData,
+    signature,
+  ] = packed;
+  const { fields, moves } = unpack(
+    { sender, nonce, initCode, callData, accountGasLimits, preVerificationGas, gasFees, paymasterAndData },
+    scene,
+  );
+  const all = [...fields, field('signature', hexText(signature))];
+  return moves.with(0, {
+    ...moves[0]!,
+    fields: all.map(({ name, value }) => field(`operation ${name}`, value)),
+  });
+}
+
+const ACCOUNTS: readonly Wrapper[] = [
+  wrapper<[string, bigint, Bytes]>(
+    'execute(address target,uint256 value,bytes data)',
+    'account',
+    (item, move) => batch([item], move),
+  ),
+  wrapper<[Item[]]>(
+    'executeBatch((address target,uint256 value,bytes data)[] calls)',
+    'account',
+    ([items], move) => batch(items, move),
+  ),
+  wrapper<[string[], bigint[], Bytes[]]>(
+    'executeBatch(address[] dest,uint256[] value,bytes[] func)',
+    'account',
+    (lists, move) => batch(zipped(...lists), move, field('values', String(lists[1].length))),
+  ),
+  wrapper<[string[], Bytes[]]>(
+    'executeBatch(address[] dest,bytes[] func)',
+    'account',
+    ([targets, calls], move) => batch(zipped(targets, [], calls), move),
+  ),
+  wrapper<[Packed[], string]>(
+    `handleOps((${USER_OPERATION_MEMBERS},bytes signature)[] ops,address beneficiary)`,
+    'other',
+    ([operations, beneficiary], _, scene) => ({
+      fields: [field('beneficiary', addressText(beneficiary, scene))],
+      moves: operations.flatMap((packed) => movesOf(packed, scene)),
+    }),
+  ),
+];
+
+/** By their selectors. */
+export const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map(
+  [...SAFE, ...MULTICALL, ...MULTICALL3, ...ACCOUNTS].map((each) => [each.signature.selector, each]),
+);
