@@ -1,0 +1,105 @@
+/** The rules of docs/typed-data.md judge what the readers find in real messages. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { toHex } from 'viem';
+import { privateKeyToAddress } from 'viem/accounts';
+import { createSiweMessage } from 'viem/siwe';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { judge } from '#src/approvals/rules.js';
+import { type KindName, readContent } from '#src/content/content.js';
+import { PAYEE, policyFile } from '../support/approvals/approvals.js';
+import { keyOn, utf8 } from '../support/input/content.js';
+import { json, membersOf } from '../support/input/typed-data.js';
+import { REPOSITORY } from '../support/processes/command.js';
+
+const OWN = privateKeyToAddress(toHex(7, { size: 32 }));
+const STRANGER = `0x${'35'.repeat(20)}`;
+const { tokens } = policyFile();
+
+const page = readFileSync(join(REPOSITORY, 'docs/typed-data.md'), 'utf8');
+const [payments, orders, logins] = [...page.matchAll(/^```json\n(.*?)^```/gms)].map(([, text]) =>
+  JSON.parse(text!),
+);
+
+async function allows(rule: object, kind: KindName, message: Uint8Array): Promise<boolean> {
+  const file = { ...policyFile(), rules: [{ name: 'the rule', operation: 'sign', approvals: 0, ...rule }] };
+  const reading = await readContent(kind, message, { key: keyOn('secp256k1'), tokens });
+  const { decision } = judge(
+    parseApprovalPolicy(JSON.stringify(file), 'approvals.json'),
+    {
+      from: 'alice',
+      operation: 'sign',
+      key: '00'.repeat(16),
+      keyName: 'treasury',
+      messages: [{ kind, ...reading }],
+    },
+    [],
+    { now: new Date(0), spent: () => '0' },
+  );
+  return decision === 'approved';
+}
+
+const allowsTyped = (rule: object, type: string, members: string, contract: string, message: object) =>
+  allows(
+    rule,
+    'ethereum-typed-data',
+    json({
+      types: { [type]: membersOf(members) },
+      domain: { chainId: 1, verifyingContract: contract },
+      message,
+    }),
+  );
+
+test('a signed payment needs a rule with allow, and keeps to its payees, amount and account', async () => {
+  const pays = (rule: object, change = {}) =>
+    allowsTyped(
+      rule,
+      'TransferWithAuthorization',
+      'address from,address to,uint256 value,uint256 validAfter,uint256 validBefore,bytes32 nonce',
+      tokens[0]!.address,
+      {
+        from: OWN,
+        to: PAYEE,
+        value: 1e9,
+        validAfter: 0,
+        validBefore: 1,
+        nonce: toHex(1, { size: 32 }),
+        ...change,
+      },
+    );
+  assert.ok(await pays(payments));
+  assert.ok(!(await pays({ ...payments, allow: undefined })));
+  for (const change of [{ to: STRANGER }, { value: 1e9 + 1 }, { from: STRANGER }])
+    assert.ok(!(await pays(payments, change)));
+});
+
+test('an order is judged by the receiver that is signed', async () => {
+  const sells = (members: string, receiver: string) =>
+    allowsTyped(orders, 'Order', members, orders.contract, { receiver, amount: 1 });
+  assert.ok(await sells('address receiver', OWN));
+  assert.ok(!(await sells('address receiver', STRANGER)));
+  assert.ok(!(await sells('uint256 amount', OWN)));
+});
+
+test('a login is judged by its site', async () => {
+  const logsIn = (domain: string) =>
+    allows(
+      logins,
+      'ethereum-message',
+      utf8(
+        createSiweMessage({
+          address: OWN,
+          chainId: 1,
+          domain,
+          nonce: 'abcd1234',
+          uri: 'urn:a',
+          version: '1',
+        }),
+      ),
+    );
+  assert.ok(await logsIn('app.example.com'));
+  for (const domain of ['example.com', 'app.example.com:8443', 'app.example.com@evil.example'])
+    assert.ok(!(await logsIn(domain)));
+});
