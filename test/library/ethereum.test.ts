@@ -1,9 +1,13 @@
 // ethers and viem use keys of a cluster through their wallet clients and contracts, and a real node takes what they send.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import * as ethers from 'ethers';
 import * as viem from 'viem';
+import * as smart from 'viem/account-abstraction';
+import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts';
 import { foundry } from 'viem/chains';
 import type { KindName } from '#src/content/content.js';
 import { connect, type Key } from '#src/library/connect.js';
@@ -12,10 +16,15 @@ import { accountOf } from '#src/library/viem.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { type Anvil, startAnvil } from '../support/programs/anvil.js';
+import { installed } from '../support/programs/installed.js';
 
 const PARTIES = ['alice', 'bob'];
 const TOKEN = `0x${'70'.repeat(20)}` as const;
-const abi = viem.parseAbi(['function transfer(address to, uint256 amount) returns (bool)']);
+const LEDGER = `0x${'71'.repeat(20)}` as const;
+/** Has the code of Simple7702Account. */
+const DELEGATE = `0x${'72'.repeat(20)}` as const;
+const NOTE = 'function note(address about, uint256 count) payable';
+const abi = viem.parseAbi(['function transfer(address to, uint256 amount) returns (bool)', NOTE]);
 /** A contract that stores the second argument of any call under the first, and returns true. */
 const CODE = '6024356004355533600055600160005260206000f3';
 /** Returns the 21 bytes of {@link CODE}. */
@@ -24,21 +33,33 @@ const bytecode = `0x74${CODE}6000526015600bf3` as const;
 const makeFolder = clusterFolders();
 let node: Anvil;
 let provider: ethers.JsonRpcProvider;
-/** A key that signs the three kinds of Ethereum, and one that signs `digest`. */
+/** A key that signs all kinds of Ethereum, one that signs only transactions, and one that signs `digest`. */
 let treasury: Key;
+let payer: Key;
+/** An account that no daemon knows, which pays for the gas of others. */
+let sponsor: ReturnType<typeof walletOf>;
 let blindKey: Key;
 
 before(async () => {
   node = await startAnvil(foundry.id);
-  await node.call('anvil_setCode', TOKEN, `0x${CODE}`);
+  for (const address of [TOKEN, LEDGER]) await node.call('anvil_setCode', address, `0x${CODE}`);
+  sponsor = walletOf(privateKeyToAccount(generatePrivateKey()));
+  await node.fund(sponsor.account.address);
+  await install('EntryPoint', smart.entryPoint08Address);
+  await install('Simple7702Account', DELEGATE);
   provider = new ethers.JsonRpcProvider(node.url);
   provider.pollingInterval = 50;
   const tokens = [{ chain: foundry.id, address: TOKEN, symbol: 'TEA', decimals: 0 }];
-  const { cwd } = await makeFolder('ethereum', PARTIES, { multiplication: 'ot', tokens });
+  const contracts = [
+    { address: LEDGER, name: 'Ledger', functions: [NOTE] },
+    { address: DELEGATE, name: 'Simple account', delegate: true },
+    { address: smart.entryPoint08Address, name: 'EntryPoint' },
+  ].map((contract) => ({ chain: foundry.id, ...contract }));
+  const { cwd } = await makeFolder('ethereum', PARTIES, { multiplication: 'ot', tokens, contracts });
   const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({
     presignatures: 0,
     approval: 'auto',
-    approveAlso: ['digests'],
+    approveAlso: ['digests', 'calls', 'deployments', 'delegations'],
   }));
   await daemons.startAll();
   const service = await connect({ socket: daemons.socketOf('alice') });
@@ -46,13 +67,33 @@ before(async () => {
     await daemons.request('alice', 'keygen', { name, curve: 'secp256k1', kinds });
     return await service.key(name);
   };
-  treasury = await make('treasury', ['ethereum', 'ethereum-message', 'ethereum-typed-data']);
+  treasury = await make('treasury', [
+    'ethereum',
+    'ethereum-message',
+    'ethereum-typed-data',
+    'ethereum-authorization',
+  ]);
+  payer = await make('payer', ['ethereum']);
   blindKey = await make('blind', ['digest']);
 });
 after(async () => {
   provider?.destroy();
   await node?.stop();
 });
+
+/** Puts a contract of ERC-4337 at `address`. */
+async function install(name: string, address: string): Promise<void> {
+  const artifact = join(
+    installed('contracts'),
+    `node_modules/@account-abstraction/contracts/artifacts/${name}.json`,
+  );
+  const hash = await sponsor.deployContract({
+    abi: [],
+    bytecode: JSON.parse(readFileSync(artifact, 'utf8')).bytecode,
+  });
+  const { contractAddress } = await sponsor.waitForTransactionReceipt({ hash });
+  await node.call('anvil_setCode', address, await codeAt(contractAddress!));
+}
 
 let accounts = 0;
 /** A derived key with coins that has sent nothing. ethers caches the nonce of an account for a moment. */
@@ -66,6 +107,9 @@ async function funded(key = treasury): Promise<Key> {
 const newAddress = () => viem.getAddress(ethers.hexlify(ethers.randomBytes(20)));
 const balanceOf = async (address: string) =>
   BigInt(await node.call<string>('eth_getBalance', address, 'latest'));
+const codeAt = (address: string) => node.call<string>('eth_getCode', address, 'latest');
+/** The code of an account that is delegated. */
+const DELEGATED = `0xef0100${DELEGATE.slice(2)}`;
 const storedIn = async (contract: string, address: string) =>
   BigInt(await node.call<string>('eth_getStorageAt', contract, ethers.zeroPadValue(address, 32), 'latest'));
 
@@ -145,13 +189,36 @@ test('ethers signs messages and typed data, whole or blind', async () => {
   }
 });
 
+test('ethers deploys a contract, and calls a listed one with coin attached', async () => {
+  const signer = new ethers.NonceManager(new KeySigner(await funded(), provider));
+  const made = await (await new ethers.ContractFactory(abi, bytecode, signer).deploy()).waitForDeployment();
+  assert.equal(await codeAt(await made.getAddress()), `0x${CODE}`);
+  const [about, before] = [newAddress(), await balanceOf(LEDGER)];
+  await (await new ethers.Contract(LEDGER, abi, signer).getFunction('note')(about, 3n, { value: 2n })).wait();
+  assert.deepEqual([await storedIn(LEDGER, about), await balanceOf(LEDGER)], [3n, before + 2n]);
+});
+
+test('ethers delegates the account in a transaction of type 4, and ends the delegation', async () => {
+  const signer = new KeySigner(await funded(), provider);
+  for (const [nonce, address, code] of [
+    [0, DELEGATE, DELEGATED],
+    [2, ethers.ZeroAddress, '0x'],
+  ] as const) {
+    const authorizationList = [await signer.authorize({ address, nonce: nonce + 1 })];
+    const receipt = await (
+      await signer.sendTransaction({ to: signer.address, nonce, authorizationList })
+    ).wait();
+    assert.deepEqual([receipt?.type, await codeAt(signer.address)], [4, code]);
+  }
+  const fresh = new KeySigner(await funded(), provider);
+  const { signature, ...filled } = await fresh.authorize({ address: new ethers.VoidSigner(DELEGATE) });
+  assert.deepEqual(filled, { address: DELEGATE, nonce: 0n, chainId: BigInt(foundry.id) });
+  assert.equal(ethers.verifyAuthorization(filled, signature), fresh.address);
+});
+
 test('ethers gets a clear refusal for what approvers cannot read', async () => {
   const signer = new KeySigner(await funded(), provider);
   const to = newAddress();
-  await assert.rejects(
-    new ethers.ContractFactory(abi, bytecode, signer).deploy(),
-    refusedFor(/creates a contract/),
-  );
   await assert.rejects(signer.sendTransaction({ to, data: '0x01' }), refusedFor(/not in the list of tokens/));
   const sent = { ...fees, to, gasLimit: 99_000n };
   await assert.rejects(
@@ -161,9 +228,12 @@ test('ethers gets a clear refusal for what approvers cannot read', async () => {
   const authorizationList = [await ethers.Wallet.createRandom(provider).authorize({ address: TOKEN })];
   await assert.rejects(
     signer.sendTransaction({ ...sent, type: 4, authorizationList }),
-    refusedFor(/eip7702/),
+    refusedFor(/not listed as a delegate/),
   );
-  await assert.rejects(signer.authorize({ address: TOKEN }), refusedFor(/EIP-7702/));
+  await assert.rejects(signer.authorize({ address: TOKEN }), refusedFor(/not listed as a delegate/));
+  await assert.rejects(signer.authorize({ address: DELEGATE, chainId: 0 }), refusedFor(/every chain/));
+  for (const other of [new KeySigner(payer, provider), new KeySigner(blindKey, provider, { blind: true })])
+    await assert.rejects(other.authorize({ address: DELEGATE }), refusedFor(/EIP-7702/));
   assert.throws(() => new KeySigner(treasury, null, { blnd: true } as never), { code: 'USAGE' });
 });
 
@@ -237,22 +307,114 @@ test('viem signs messages and typed data, also with types and values that it pas
       domain,
       types: { ...types, Refund: [{ name: 'amount', type: 'uint256' }] },
       primaryType: 'Order',
-      message: { ...order, id: 5n },
+      message: { ...order, id: 5n, note: viem.toBytes(order.note) },
     });
     assert.equal(ethers.verifyTypedData(domain, types, order, signature), address);
   }
 });
 
+test('viem deploys a contract, and calls a listed one with coin attached', async () => {
+  const wallet = walletOf(accountOf(await funded()));
+  const made = await wallet.waitForTransactionReceipt({
+    hash: await wallet.deployContract({ abi, bytecode }),
+  });
+  assert.equal(await codeAt(made.contractAddress!), `0x${CODE}`);
+  const [about, before] = [newAddress(), await balanceOf(LEDGER)];
+  const hash = await wallet.writeContract({
+    address: LEDGER,
+    abi,
+    functionName: 'note',
+    args: [about, 3n],
+    value: 2n,
+  });
+  await wallet.waitForTransactionReceipt({ hash });
+  assert.deepEqual([await storedIn(LEDGER, about), await balanceOf(LEDGER)], [3n, before + 2n]);
+});
+
+test('viem delegates the account: a sponsor sends that, or the key itself together with a payment', async () => {
+  const [sponsored, wallet] = [walletOf(accountOf(await funded())), walletOf(accountOf(await funded()))];
+  const given = await sponsored.signAuthorization({ contractAddress: DELEGATE });
+  await sponsor.waitForTransactionReceipt({
+    hash: await sponsor.sendTransaction({ to: sponsored.account.address, authorizationList: [given] }),
+  });
+  assert.equal(await codeAt(sponsored.account.address), DELEGATED);
+
+  const to = newAddress();
+  const hash = await wallet.writeContract({
+    address: wallet.account.address,
+    abi: viem.parseAbi(['function execute(address target, uint256 value, bytes data)']),
+    functionName: 'execute',
+    args: [to, 6n, '0x'],
+    authorizationList: [await wallet.signAuthorization({ address: DELEGATE, executor: 'self' })],
+  });
+  assert.equal((await wallet.waitForTransactionReceipt({ hash })).type, 'eip7702');
+  assert.equal(await balanceOf(to), 6n);
+});
+
+/** What a bundler does with a user operation: it hands the operation to the EntryPoint. */
+async function bundle({
+  method,
+  params,
+}: {
+  method: string;
+  params: [smart.RpcUserOperation<'0.8'>];
+}): Promise<viem.Hex> {
+  assert.equal(method, 'eth_sendUserOperation');
+  const { eip7702Auth, ...sent } = params[0];
+  const operation = smart.toPackedUserOperation(smart.formatUserOperation(sent));
+  const authorizationList = eip7702Auth && [
+    {
+      ...eip7702Auth,
+      chainId: Number(eip7702Auth.chainId),
+      nonce: Number(eip7702Auth.nonce),
+      yParity: Number(eip7702Auth.yParity),
+    },
+  ];
+  const hash = await sponsor.writeContract({
+    address: smart.entryPoint08Address,
+    abi: smart.entryPoint08Abi,
+    functionName: 'handleOps',
+    args: [[operation], sponsor.account.address],
+    gas: 2_000_000n,
+    authorizationList,
+  });
+  assert.equal((await sponsor.waitForTransactionReceipt({ hash })).status, 'success');
+  return hash;
+}
+
+test("viem's smart account sends user operations, the first with its delegation", async () => {
+  const client = walletOf(accountOf(await funded()));
+  const owner = client.account as viem.PrivateKeyAccount;
+  const account = await smart.toSimple7702SmartAccount({ client, owner, implementation: DELEGATE });
+  const bundler = smart.createBundlerClient({
+    account,
+    client,
+    transport: viem.custom({ request: bundle }, { retryCount: 0 }),
+  });
+  const gas = { callGasLimit: 300_000n, verificationGasLimit: 300_000n, preVerificationGas: 50_000n };
+  const paid = { ...gas, maxFeePerGas: fees.maxFeePerGas, maxPriorityFeePerGas: 1n };
+  const to = newAddress();
+  const authorization = await client.signAuthorization({ address: DELEGATE });
+  await bundler.sendUserOperation({ ...paid, authorization, calls: [{ to, value: 4n }] });
+  const transfer = { to: TOKEN, abi, functionName: 'transfer', args: [to, 9n] } as const;
+  await bundler.sendUserOperation({ ...paid, calls: [{ to, value: 1n }, transfer] });
+  assert.deepEqual([await balanceOf(to), await storedIn(TOKEN, to)], [5n, 9n]);
+});
+
 test('viem gets a clear refusal for what approvers cannot read', async () => {
   const wallet = walletOf(accountOf(await funded()));
   const [{ account }, to] = [wallet, newAddress()];
-  await assert.rejects(wallet.deployContract({ abi, bytecode }), refusedFor(/creates a contract/));
   await assert.rejects(account.signTransaction({ to, gasPrice: 1n }), refusedFor(/no chain id/));
   await assert.rejects(
     account.signTransaction({ ...fees, to, maxFeePerBlobGas: 1n, blobVersionedHashes }),
     refusedFor(/eip4844/),
   );
-  await assert.rejects(wallet.signAuthorization({ contractAddress: TOKEN }), refusedFor(/EIP-7702/));
+  await assert.rejects(
+    wallet.signAuthorization({ contractAddress: TOKEN }),
+    refusedFor(/not listed as a delegate/),
+  );
+  for (const other of [accountOf(payer), accountOf(blindKey, { blind: true })])
+    await assert.rejects(walletOf(other).signAuthorization({ address: DELEGATE }), refusedFor(/EIP-7702/));
   await assert.rejects(wallet.signMessage({ message: { raw: viem.zeroHash } }), refusedFor(/32 bytes/));
   assert.throws(() => accountOf(treasury, { blnd: true } as never), { code: 'USAGE' });
 });
