@@ -181,7 +181,7 @@ export class RecordedApprovals {
   }
 
   #faultOfDecision(
-    { id, by, rule: name, names, time }: AuditRecord & { event: 'decided' },
+    { id, by, rule: name, rules: together, names, time }: AuditRecord & { event: 'decided' },
     open: Open | undefined,
   ): string | undefined {
     if (by !== 'policy')
@@ -189,24 +189,32 @@ export class RecordedApprovals {
         ? `approves ${id} by ${by}, while the approval policy decides`
         : undefined;
     const policy = this.#policy;
-    const rule = policy?.rules.find((each) => each.name === name);
-    if (policy === undefined || rule === undefined)
+    const rules = (together ?? [name]).flatMap(
+      (each) => policy?.rules.find((rule) => rule.name === each) ?? [],
+    );
+    if (policy === undefined || rules.length < (together?.length ?? 1))
       return `approves ${id} by a rule that the approval policy does not have`;
-    const { from = '', operation = rule.operation } = open?.request ?? {};
-    if (ruleOperationOf(operation) !== rule.operation)
-      return `approves ${id} by "${name}", which is no rule for ${operation}`;
-    const unmet = open && hasId(open) ? unmetConditions(rule, policy, toldOf(open), Date.parse(time)) : [];
-    if (unmet.length > 0) return `approves ${id} by "${name}", which does not allow it: ${unmet.join(', ')}`;
+    if (rules[0]!.name !== name) return `approves ${id} by a rule that is not the first of its rules`;
+    const { from = '', operation = rules[0]!.operation } = open?.request ?? {};
+    const other = rules.find((rule) => ruleOperationOf(operation) !== rule.operation);
+    if (other !== undefined) return `approves ${id} by "${other.name}", which is no rule for ${operation}`;
+    const unmet = open && hasId(open) ? unmetConditions(rules, policy, toldOf(open), Date.parse(time)) : [];
+    if (unmet.length > 0) {
+      const named = rules.map((rule) => `"${rule.name}"`).join(' and ');
+      return `approves ${id} by ${named}, which ${together ? 'do' : 'does'} not allow it: ${unmet.join(', ')}`;
+    }
     const given = open?.given ?? [];
     const counted = given.filter((each) => each.policy === policy.hash && each.until > Date.parse(time));
     const judgeBy = (each: Rule): RuleJudgement =>
       judgeApprovals(each, { policy, request: { from }, given: counted });
-    const own = judgeBy(rule);
-    const guarded = guardedNames(policy, rule, names);
-    const { state, reasons } = guarded.length === 0 ? own : withNames(own, guarded, policy, judgeBy);
-    return state === 'allows'
-      ? undefined
-      : `approves ${id} without the approvals that its rule needs; "${name}": ${reasons.join(', ')}`;
+    for (const rule of rules) {
+      const own = judgeBy(rule);
+      const guarded = guardedNames(policy, rule, names);
+      const { state, reasons } = guarded.length === 0 ? own : withNames(own, guarded, policy, judgeBy);
+      if (state !== 'allows')
+        return `approves ${id} without the approvals that its rule needs; "${rule.name}": ${reasons.join(', ')}`;
+    }
+    return undefined;
   }
 
   #faultOfPolicy({
@@ -246,5 +254,5 @@ const hasId = ({ request }: Open): boolean => request.nonce !== undefined;
 const toldOf = ({ request, keyNames, hasFacts, read }: Open): ToldRequest => ({
   request,
   keyNames,
-  facts: hasFacts && read?.omitted === undefined ? (read?.facts ?? []) : undefined,
+  read: hasFacts ? (read ?? { facts: [] }) : undefined,
 });

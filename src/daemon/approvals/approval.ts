@@ -72,7 +72,7 @@ export function whyTooGrave(
 }
 
 /** The request for a program that was written for payments and permits. More facts could make it approve more. */
-const withBasicFacts = (request: ApprovalRequest): ApprovalRequest => ({
+export const withBasicFacts = (request: ApprovalRequest): ApprovalRequest => ({
   ...request,
   messages: request.messages.map((message) => ({ ...message, facts: message.basicFacts ?? message.facts })),
 });

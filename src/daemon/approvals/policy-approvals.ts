@@ -281,9 +281,10 @@ export class PolicyApprovals {
     if (this.rejection(request.id) !== undefined) return undefined;
     if (this.#isMisread(open)) return { decision: 'rejected', by, reason: MISREAD };
     const judgement = this.judge(request);
-    const { decision, rule } = judgement;
+    const { decision, rule, rules } = judgement;
     if (decision === 'waiting') return undefined;
     if (decision === 'rejected') return { decision, by, reason: whyNot(judgement) };
+    if (rules.length > 1) return { decision, by, rule, rules: [...rules] };
     const { names } = this.#namesOf(request);
     return names.length === 0 ? { decision, by, rule } : { decision, by, rule, names: [...names] };
   }

@@ -115,7 +115,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'programs and "auto" approve grave things',
     file: 'daemon/approvals/approval',
-    edits: [['grave === undefined', 'true']],
+    edits: [['reason !== undefined', 'false']],
     test: 'daemon/approvals/approval',
     named: 'some things need a person',
   },

@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'facts are not judged',
     file: 'approvals/recorded-conditions',
-    edits: [["field === 'kind' || facts !== undefined", "field === 'kind'"]],
+    edits: [['canJudge(field, read))', "field === 'kind')"]],
     test: 'approvals/rewritten-logs',
     named: 'needs fewer people',
   },

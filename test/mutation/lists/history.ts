@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a search by payee hides that facts are missing',
     file: 'storage/history/search',
-    edits: [['else if (line.lacksFacts)', 'else if (false)']],
+    edits: [['else if (line.lacksFacts && !line.hasAllPayees)', 'else if (false)']],
     test: 'storage/history/search',
     named: 'a search by payee says when facts are missing',
   },

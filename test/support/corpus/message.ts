@@ -1,0 +1,18 @@
+/** One message of the corpus, and the keys that are asked to sign it. */
+import { signingKeyOf } from '#src/content/signing-key.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+
+export interface Message {
+  readonly kind: string;
+  readonly message: Uint8Array;
+  readonly path?: readonly number[];
+}
+
+export const CHAIN_CODE = new Uint8Array(32).fill(9);
+
+/** The secret key 7, on the curve that such messages need. */
+export const keyFor = (kind: string) =>
+  signingKeyOf(
+    curveByName(/^(ethereum|bitcoin)/.test(kind) ? 'secp256k1' : 'P-256').multiplyBase(7n),
+    CHAIN_CODE,
+  );

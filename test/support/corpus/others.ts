@@ -1,0 +1,94 @@
+/** Messages of the kinds that are for no chain. All are the same in each run. */
+import { p256 } from '@noble/curves/nist.js';
+import { Attributes, CertificationRequestInfo } from '@peculiar/asn1-csr';
+import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
+import * as x509 from '@peculiar/asn1-x509';
+import { keyFor, type Message } from './message.js';
+
+/** When requests are judged. */
+export const NOW = new Date('2026-03-02T09:30:00Z');
+const inDays = (days: number): Date => new Date(NOW.getTime() + days * 86_400_000);
+
+const POINT = p256.Point.fromBytes(keyFor('ssh').publicKey([])!).toBytes(false);
+const SPKI_START = Buffer.from('3059301306072a8648ce3d020106082a8648ce3d030107034200', 'hex');
+const publicKey = AsnConvert.parse(Buffer.concat([SPKI_START, POINT]), x509.SubjectPublicKeyInfo);
+
+const nameOf = (utf8String: string): x509.Name =>
+  new x509.Name([
+    new x509.RelativeDistinguishedName([
+      new x509.AttributeTypeAndValue({ type: '2.5.4.3', value: new x509.AttributeValue({ utf8String }) }),
+    ]),
+  ]);
+
+const extension = (extnID: string, value: object): x509.Extension =>
+  new x509.Extension({ extnID, extnValue: new OctetString(AsnConvert.serialize(value)) });
+
+function certificate({
+  name = 'shop.example.com',
+  from = 0,
+  cA = false,
+  purposes = [x509.id_kp_serverAuth],
+}): Message {
+  const content = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    serialNumber: Uint8Array.of(1).buffer,
+    signature: new x509.AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.2' }),
+    issuer: nameOf('Example CA'),
+    validity: new x509.Validity({ notBefore: inDays(from), notAfter: inDays(from + 30) }),
+    subject: nameOf(name),
+    subjectPublicKeyInfo: publicKey,
+    extensions: new x509.Extensions([
+      extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA })),
+      extension(
+        x509.id_ce_subjectAltName,
+        new x509.SubjectAlternativeName([new x509.GeneralName({ dNSName: name })]),
+      ),
+      ...(purposes.length === 0
+        ? []
+        : [extension(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage(purposes))]),
+    ]),
+  });
+  return { kind: 'certificate', message: new Uint8Array(AsnConvert.serialize(content)) };
+}
+
+const asked = new CertificationRequestInfo({
+  subject: nameOf('shop.example.com'),
+  subjectPKInfo: publicKey,
+  attributes: new Attributes(),
+});
+
+const jwt = (claims: object): Message => ({
+  kind: 'jwt',
+  message: Buffer.from(
+    [{ alg: 'ES256' }, claims]
+      .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
+      .join('.'),
+  ),
+});
+
+/** Strings of SSH, each with its length. All are shorter than 256 bytes. */
+const strings = (...parts: readonly (string | Uint8Array)[]): Buffer =>
+  Buffer.concat(parts.flatMap((part) => [Uint8Array.of(0, 0, 0, part.length), Buffer.from(part)]));
+
+export const OTHERS: Readonly<Record<string, Message>> = {
+  bytes: { kind: 'bytes', message: Uint8Array.of(0, 1, 2) },
+  'a text': { kind: 'text', message: Buffer.from('hello') },
+  'a digest': { kind: 'digest', message: new Uint8Array(32).fill(1) },
+  'a token': jwt({ iss: 'shop', sub: 'ann', aud: 'api', exp: inDays(1).getTime() / 1000 }),
+  'a token without an end': jwt({ iss: 'shop' }),
+  'an SSH signature': {
+    kind: 'ssh',
+    message: Buffer.concat([Buffer.from('SSHSIG'), strings('git', '', 'sha256', new Uint8Array(32))]),
+  },
+  'a certificate': certificate({}),
+  'a certificate for another name': certificate({ name: 'shop.example.org' }),
+  'a certificate for a wildcard': certificate({ name: '*.example.com' }),
+  'a certificate for code': certificate({ purposes: [x509.id_kp_codeSigning] }),
+  'a certificate for any purpose': certificate({ purposes: [] }),
+  'a certificate that begins in a year': certificate({ from: 365 }),
+  'a certificate of a CA': certificate({ cA: true, purposes: [] }),
+  'a request for a certificate': {
+    kind: 'certificate-request',
+    message: new Uint8Array(AsnConvert.serialize(asked)),
+  },
+};

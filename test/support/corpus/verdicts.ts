@@ -1,0 +1,105 @@
+/** Gives the corpus to the reader and the judge of some version, under rules that version 0.2.1 knows. */
+import { createHash } from 'node:crypto';
+import type { Facts, Reading } from '#src/content/kind.js';
+import { toHex } from '#src/core/bytes.js';
+import { policyFile } from '../approvals/approvals.js';
+import { BITCOIN, BITCOIN_PAYEE } from './bitcoin.js';
+import { ETHEREUM, PAYEE, SAFE, TOKENS, USDC, VAULT } from './ethereum.js';
+import { keyFor, type Message } from './message.js';
+import { NOW, OTHERS } from './others.js';
+
+export const CORPUS: Readonly<Record<string, Message>> = { ...ETHEREUM, ...BITCOIN, ...OTHERS };
+
+export const VERDICTS_FILE = new URL('../../../../test/fixtures/verdicts-0.2.1.txt', import.meta.url);
+
+const ETH = { chain: 1, asset: 'ETH' };
+const TOKEN = { chain: 1, asset: 'USDC' };
+
+/** Rules from wide to narrow, by their names. Each is the only one of its policy. */
+const RULES: Readonly<Record<string, object>> = {
+  all: {},
+  digests: { kind: 'digest' },
+  transactions: { kind: 'ethereum' },
+  typed: { kind: 'ethereum-typed-data' },
+  psbts: { kind: 'bitcoin' },
+  chain: { chain: 1 },
+  payees: { to: '@payees' },
+  transfers: { function: 'transfer' },
+  permissions: { function: ['approve', 'permit', 'transferFrom'] },
+  contracts: { contract: [USDC, SAFE, VAULT] },
+  types: { type: ['SafeTx', 'PackedUserOperation', 'PermitSingle', 'TransferWithAuthorization', 'Mail'] },
+  eth: ETH,
+  'eth-small': { ...ETH, function: 'transfer', to: '@payees', amount: '1', perDay: '1', fee: '0.01' },
+  'eth-fee': { ...ETH, fee: '0.01' },
+  usdc: TOKEN,
+  'usdc-small': { ...TOKEN, to: '@payees', amount: '10' },
+  'usdc-daily': { ...TOKEN, function: 'transfer', perDay: '10' },
+  btc: { asset: 'BTC' },
+  'btc-small': { asset: 'BTC', to: '@payees', amount: '0.002', fee: '0.0001' },
+  names: { names: '*.example.com' },
+  days: { days: 90 },
+  cas: { kind: 'certificate', ca: true },
+  git: { namespace: 'git' },
+  issuer: { issuer: 'shop', audience: 'api' },
+};
+
+/** The parts of a version that decide. Versions have types of their own for policies and requests. */
+export interface Version {
+  readonly readContent: (kind: never, message: Uint8Array, context: never) => Promise<Reading>;
+  readonly parseApprovalPolicy: (text: string, shown: string) => object;
+  readonly judge: (
+    policy: never,
+    request: never,
+    given: [],
+    circumstances: never,
+  ) => { readonly decision: string };
+  /** The facts that a program gets, or `undefined` where neither a program nor `"auto"` is asked. */
+  readonly askProgram: (request: never) => Promise<Facts | undefined>;
+}
+
+export interface Verdict {
+  /** The first digits of the SHA-256 of the message. */
+  readonly hash: string;
+  /** What is signed. Missing if the reader refuses the message. */
+  readonly digests?: string | undefined;
+  /** The names of the rules that allow it, and `auto`. */
+  readonly allowedBy: readonly string[];
+  readonly facts?: Facts | undefined;
+}
+
+/** What `version` says of each message. `catalog` has further fields of the policy. */
+export async function verdictsOf(version: Version, catalog: object = {}): Promise<Record<string, Verdict>> {
+  const file = { ...policyFile(), lists: { payees: [PAYEE, BITCOIN_PAYEE] }, tokens: TOKENS, ...catalog };
+  const policies = Object.entries(RULES).map(([name, conditions]) => {
+    const rules = [{ name, operation: 'sign', approvals: 0, ...conditions }];
+    return [name, version.parseApprovalPolicy(JSON.stringify({ ...file, rules }), name)] as const;
+  });
+  const verdicts: Record<string, Verdict> = {};
+  for (const [name, { kind, message, path = [] }] of Object.entries(CORPUS)) {
+    const hash = createHash('sha256').update(message).digest('hex').slice(0, 8);
+    const context = { ...policies[0]![1], key: keyFor(kind), path };
+    const reading = await version.readContent(kind as never, message, context as never).catch((error) => {
+      if (error.code !== 'CONTENT') throw error;
+    });
+    verdicts[name] = { hash, allowedBy: [] };
+    if (reading === undefined) continue;
+    const request = {
+      id: '',
+      from: 'alice',
+      operation: 'sign',
+      messages: [{ kind, path, message, ...reading }],
+    } as never;
+    const facts = await version.askProgram(request);
+    const circumstances = { now: NOW, spent: () => '0' } as never;
+    const allowing = policies.filter(
+      ([, policy]) => version.judge(policy as never, request, [], circumstances).decision === 'approved',
+    );
+    verdicts[name] = {
+      hash,
+      digests: reading.digests.map(({ digest }) => toHex(digest.subarray(0, 8))).join(' '),
+      allowedBy: [...(facts === undefined ? [] : ['auto']), ...allowing.map(([rule]) => rule)],
+      facts,
+    };
+  }
+  return verdicts;
+}
