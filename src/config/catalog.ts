@@ -5,7 +5,7 @@ import { chainFaults, chainList, chainSchema } from './chain-list.js';
 import { contractFaults, contractList, contractSchema, functionSchema } from './contract-list.js';
 import type { Fault } from './json-file.js';
 import { tokenList, tokenSchema } from './token-list.js';
-import { walletList, walletSchema } from './wallet-list.js';
+import { walletFaults, walletList, walletSchema } from './wallet-list.js';
 
 /** The fields, for the schema of a file. `remark` ends each description. */
 export const catalogShape = (remark = '') =>
@@ -28,4 +28,5 @@ export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string
 export function* catalogFaults(catalog: Catalog): Generator<Fault> {
   yield* chainFaults(catalog);
   yield* contractFaults(catalog);
+  yield* walletFaults(catalog.wallets);
 }

@@ -1,9 +1,43 @@
 /** The list of Bitcoin wallets in which a key is one of several signers. */
 import { z } from 'zod';
+import { parseDescriptor } from '../content/bitcoin/descriptor.js';
+import type { Wallet } from '../content/catalog.js';
+import { MpcError } from '../core/errors.js';
+import { type Fault, rule } from './json-file.js';
+
+const MAX_WALLETS = 100;
 
 export const walletSchema = z.strictObject({
-  name: z.string().describe('the name of the wallet for approvers'),
-  descriptor: z.string().describe('its output descriptor'),
+  name: z
+    .string()
+    .refine(
+      (name) => /^[ -~]{1,60}$/.test(name),
+      rule('is not a name for approvers', 'use 1 to 60 characters of ASCII'),
+    )
+    .optional()
+    .describe('the name of the wallet for approvers'),
+  descriptor: z
+    .string()
+    .describe('its [output descriptor](bitcoin.md#multisig), which may stand alone as the item'),
 });
 
-export const walletList = z.array(walletSchema);
+/** The list in a file, for its schema. Descriptors are judged apart: an error of a schema would repeat a private key. */
+export const walletList = z.array(
+  z.preprocess((item) => (typeof item === 'string' ? { descriptor: item } : item), walletSchema),
+);
+
+/** Descriptors that cannot be read. */
+export function* walletFaults(wallets: readonly Wallet[]): Generator<Fault> {
+  if (wallets.length > MAX_WALLETS)
+    yield {
+      what: `wallets has more than ${MAX_WALLETS} items`,
+      hint: 'remove the wallets that hold no coins',
+    };
+  for (const [index, { descriptor }] of wallets.slice(0, MAX_WALLETS).entries())
+    try {
+      parseDescriptor(descriptor);
+    } catch (error) {
+      if (!(error instanceof MpcError)) throw error;
+      yield { what: `wallets[${index}].descriptor ${error.message}`, hint: String(error.hint) };
+    }
+}

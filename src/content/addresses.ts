@@ -58,6 +58,8 @@ export async function extendedPublicKeysOf(
  */
 export function plainAddress(text: string): string | undefined {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return text.toLowerCase();
-  if (/^(bc1[0-9a-z]{11,87}|BC1[0-9A-Z]{11,87})$/.test(text)) return text.toLowerCase();
-  return /^[13][1-9A-HJ-NP-Za-km-z]{25,34}$/.test(text) ? text : undefined;
+  if (/^((bc|tb|bcrt)1[0-9a-z]{11,87}|(BC|TB|BCRT)1[0-9A-Z]{11,87})$/.test(text)) return text.toLowerCase();
+  // Those of the test networks begin with m, n, 2M or 2N, and have one length.
+  const isBase58 = /^[1-9A-HJ-NP-Za-km-z]{26,35}$/.test(text);
+  return isBase58 && /^([13]|([mn]|2[MN]).{33}$)/.test(text) ? text : undefined;
 }

@@ -40,7 +40,7 @@ export interface Contract {
 
 /** A Bitcoin wallet of several keys. */
 export interface Wallet {
-  readonly name: string;
+  readonly name?: string | undefined;
   /** Its output descriptor (BIP-380). */
   readonly descriptor: string;
 }

@@ -3,15 +3,15 @@
  * (BIP-350) on Bitcoin. Files are checked while a party starts, so this loads none of the libraries for wallets.
  */
 import { keccak_256 } from '@noble/hashes/sha3.js';
-import { bytesToBigint, toHex } from '../core/bytes.js';
+import { bigintToBytes, bytesToBigint, toHex } from '../core/bytes.js';
 import { plainAddress } from './addresses.js';
 import { sha256 } from './kind.js';
 
 /** Whether `text` has the form of an address and a checksum that does not fit. False for all other texts. */
 export function hasWrongChecksum(text: string): boolean {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return !isEip55(text.slice(2));
-  if (/^bc1[0-9a-z]{11,87}$/i.test(text)) return !isBech32(text);
-  return plainAddress(text) !== undefined && !isBase58Check(text);
+  if (/^(bc|tb|bcrt)1[0-9a-z]{11,87}$/i.test(text)) return !isBech32(text);
+  return plainAddress(text) !== undefined && base58Payload(text, 21) === undefined;
 }
 
 const hasOneCase = (text: string): boolean => text === text.toLowerCase() || text === text.toUpperCase();
@@ -28,17 +28,22 @@ function isEip55(digits: string): boolean {
 
 const BECH32_DIGITS = 'qpzry9x8gf2tvdw0s3jn54khce6mua7l';
 const BECH32_GENERATOR = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3];
-/** `bc`, expanded as the checksum covers it. */
-const BECH32_PREFIX = [3, 3, 0, 2, 3];
 const BECH32 = 1;
 const BECH32M = 0x2bc830a3;
 
 /** Version 0 of SegWit uses Bech32, and later versions use Bech32m. */
 function isBech32(address: string): boolean {
-  const digits = Array.from(address.slice(3).toLowerCase(), (digit) => BECH32_DIGITS.indexOf(digit));
+  const end = address.indexOf('1');
+  const prefix = Array.from(address.slice(0, end).toLowerCase(), (letter) => letter.charCodeAt(0));
+  const digits = Array.from(address.slice(end + 1).toLowerCase(), (digit) => BECH32_DIGITS.indexOf(digit));
   if (!hasOneCase(address) || digits.includes(-1)) return false;
   let sum = 1;
-  for (const digit of [...BECH32_PREFIX, ...digits]) {
+  for (const digit of [
+    ...prefix.map((code) => code >> 5),
+    0,
+    ...prefix.map((code) => code & 31),
+    ...digits,
+  ]) {
     const top = sum >> 25;
     sum = ((sum & 0x1ffffff) << 5) ^ digit;
     for (const [bit, value] of BECH32_GENERATOR.entries()) if ((top >> bit) & 1) sum ^= value;
@@ -48,12 +53,18 @@ function isBech32(address: string): boolean {
 
 const BASE58_DIGITS = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
 
-/** An address has 21 bytes, and then the first 4 of their double SHA-256. Each zero byte at the start is written as `1`. */
-function isBase58Check(address: string): boolean {
-  const value = [...address].reduce((sum, digit) => sum * 58n + BigInt(BASE58_DIGITS.indexOf(digit)), 0n);
-  const digits = value.toString(16);
-  const zeros = /^1*/.exec(address)![0].length;
-  if (zeros + Math.ceil(digits.length / 2) !== 25) return false;
-  const bytes = Buffer.from(digits.padStart(50, '0'), 'hex');
-  return bytesToBigint(sha256(sha256(bytes.subarray(0, 21))).subarray(0, 4)) === (value & 0xffffffffn);
+/**
+ * The `length` bytes that `text` stands for in Base58Check, if it does: 21 for an address. The first 4 bytes of their double
+ * SHA-256 follow them. Each zero byte at the start is written as `1`.
+ */
+export function base58Payload(text: string, length: number): Uint8Array | undefined {
+  const places = Array.from(text, (digit) => BASE58_DIGITS.indexOf(digit));
+  if (places.includes(-1)) return undefined;
+  const value = places.reduce((sum, place) => sum * 58n + BigInt(place), 0n);
+  const zeros = /^1*/.exec(text)![0].length;
+  if (zeros + Math.ceil(value.toString(16).length / 2) !== length + 4) return undefined;
+  const payload = bigintToBytes(value >> 32n, length);
+  return bytesToBigint(sha256(sha256(payload)).subarray(0, 4)) === (value & 0xffffffffn)
+    ? payload
+    : undefined;
 }

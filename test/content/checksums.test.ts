@@ -4,7 +4,9 @@ import { test } from 'node:test';
 import { Address } from '@scure/btc-signer';
 import fc from 'fast-check';
 import { bytesToHex, getAddress } from 'viem';
+import { plainAddress } from '#src/content/addresses.js';
 import { hasWrongChecksum } from '#src/content/checksums.js';
+import { NETWORKS } from '#src/content/networks.js';
 
 const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length });
 const replaced = (text: string, at: number, by: string): string =>
@@ -40,18 +42,26 @@ test('Bech32: version 0 has its checksum, and later versions have that of Bech32
     assert.equal(hasWrongChecksum(wrong), true, wrong);
 });
 
-test('every address of Bitcoin passes, and none with one other character', () => {
+test('every address of each network passes, and none with one other character', () => {
   const scripts = fc.oneof(
     fc.record({ type: fc.constantFrom('pkh', 'sh', 'wpkh'), hash: bytes(20) }),
     fc.record({ type: fc.constant('wsh'), hash: bytes(32) }),
   );
   fc.assert(
-    fc.property(scripts, fc.nat(), (script, place) => {
-      const address = Address().encode(script as Parameters<ReturnType<typeof Address>['encode']>[0]);
-      assert.equal(hasWrongChecksum(address), false, address);
-      const at = 4 + (place % (address.length - 4));
-      assert.equal(hasWrongChecksum(replaced(address, at, address[at] === 'q' ? 'p' : 'q')), true, address);
-    }),
+    fc.property(
+      scripts,
+      fc.nat(),
+      fc.constantFrom(...Object.values(NETWORKS)),
+      (script, place, { prefixes }) => {
+        const address = Address(prefixes).encode(
+          script as Parameters<ReturnType<typeof Address>['encode']>[0],
+        );
+        assert.equal(hasWrongChecksum(address), false, address);
+        assert.equal(plainAddress(address), address);
+        const at = 5 + (place % (address.length - 5));
+        assert.equal(hasWrongChecksum(replaced(address, at, address[at] === 'q' ? 'p' : 'q')), true, address);
+      },
+    ),
   );
 });
 
@@ -62,6 +72,14 @@ test('Base58Check: zeros at the start count', () => {
 });
 
 test('a text that is no address has no wrong checksum', () => {
-  for (const text of ['', 'deploy', '0x1234', '*.example.com', '10.0.0.1', 'bc1'])
+  for (const text of [
+    '',
+    'deploy',
+    '0x1234',
+    '*.example.com',
+    '10.0.0.1',
+    'bc1',
+    'managementAccountForTheEastRegion',
+  ])
     assert.equal(hasWrongChecksum(text), false, text);
 });

@@ -1,11 +1,12 @@
-/**
- * Puts signatures into a PSBT, as the signer of BIP-174 and BIP-370 does. The entries are copied as bytes: a library would
- * write some of them anew, and drop others.
- */
+/** Puts signatures into a PSBT, as the signer of BIP-174 and BIP-370 does. */
+import { Script, type Transaction } from '@scure/btc-signer';
 import { concatBytes, equalBytes } from '../../core/bytes.js';
-import { Cursor } from './size.js';
-
-export const PSBT_MAGIC = Uint8Array.of(0x70, 0x73, 0x62, 0x74, 0xff);
+import { invariant } from '../../core/errors.js';
+import { curveByName } from '../../crypto/curve/curve.js';
+import { isSignature } from '../../crypto/curve/ecdsa.js';
+import { entry, withEntries } from './entries.js';
+import { encodingsOf, type Lock, lockOfKey, locksOfScript } from './scripts.js';
+import { coinOf, digestOf, SIGHASH_ALL, transactionOf } from './transaction.js';
 
 const [GLOBAL_TX_MODIFIABLE, IN_PARTIAL_SIG, IN_REDEEM_SCRIPT] = [0x06, 0x02, 0x04];
 /** The flags that let others add inputs and outputs, which a signature on the whole transaction ends. */
@@ -19,47 +20,71 @@ export interface SignedInput {
   readonly redeemScript: Uint8Array | undefined;
 }
 
-/** `psbt`, which the reader has accepted, with one signature in each input. An earlier one of the same key is replaced. */
-export function withSignatures(psbt: Uint8Array, inputs: readonly SignedInput[]): Uint8Array {
-  const cursor = new Cursor(psbt);
-  cursor.skip(PSBT_MAGIC.length);
-  const global = entriesAt(cursor).map((each) =>
-    equalBytes(each.key, Uint8Array.of(GLOBAL_TX_MODIFIABLE))
-      ? entry(each.key, Uint8Array.of(each.value[0]! & ~MODIFIABLE))
-      : each,
-  );
-  const signed = inputs.map(({ publicKey, signature, redeemScript }) => {
+/** The signatures of a PSBT, one for each input, and the key itself, compressed. */
+interface Signatures {
+  readonly next: () => { readonly der: Uint8Array };
+  readonly publicKey: Uint8Array;
+}
+
+/** What each input of `psbt` gets. The reader has accepted `psbt`. */
+export function signedInputs(psbt: Uint8Array, signatures: Signatures): readonly SignedInput[] {
+  const transaction = transactionOf(psbt);
+  const own = encodingsOf(signatures.publicKey);
+  return Array.from({ length: transaction.inputsLength }, (_, index): SignedInput => {
+    const { der } = signatures.next();
+    const signer = singleSigner(transaction, index, own) ?? cosigner(transaction, index, der);
+    invariant(signer !== undefined, 'a signature belongs to no key of its input');
+    const signature = concatBytes(der, Uint8Array.of(SIGHASH_ALL));
+    return { publicKey: signer.publicKey, signature, redeemScript: signer.lock.redeemScript };
+  });
+}
+
+interface Signer {
+  readonly publicKey: Uint8Array;
+  readonly lock: Lock;
+}
+
+/** The key that holds the coin of an input alone. The input may name other keys beside it. */
+function singleSigner(
+  transaction: Transaction,
+  index: number,
+  own: readonly Uint8Array[],
+): Signer | undefined {
+  const input = transaction.getInput(index);
+  for (const publicKey of [...own, ...(input.bip32Derivation ?? []).map(([named]) => named)]) {
+    const lock = lockOfKey(publicKey, coinOf(input)!.script);
+    if (lock !== undefined) return { publicKey, lock };
+  }
+  return undefined;
+}
+
+/** The key in the witness script of an input that has made the signature `der`. */
+function cosigner(transaction: Transaction, index: number, der: Uint8Array): Signer | undefined {
+  const input = transaction.getInput(index);
+  const { script, amount } = coinOf(input)!;
+  const lock = locksOfScript(input.witnessScript!).find((each) => equalBytes(each.script, script))!;
+  const digest = digestOf(transaction, index, lock, amount);
+  const curve = curveByName('secp256k1');
+  const publicKey = Script.decode(lock.scriptCode)
+    .filter((item) => item instanceof Uint8Array)
+    .find((item) => item.length === 33 && isSignature(curve, curve.point(item)!, digest, der));
+  return publicKey && { publicKey, lock };
+}
+
+/** `psbt` in base64, with one more signature in each input. An earlier one of the same key is replaced; all else stays. */
+export function signedPsbt(psbt: Uint8Array, signatures: Signatures): string {
+  const inputs = signedInputs(psbt, signatures);
+  const signed = withEntries(psbt, 1 + inputs.length, (entries, map) => {
+    if (map === 0)
+      return entries.map((each) =>
+        equalBytes(each.key, Uint8Array.of(GLOBAL_TX_MODIFIABLE))
+          ? entry(each.key, Uint8Array.of(each.value[0]! & ~MODIFIABLE))
+          : each,
+      );
+    const { publicKey, signature, redeemScript } = inputs[map - 1]!;
     const added = [entry(Uint8Array.of(IN_PARTIAL_SIG, ...publicKey), signature)];
     if (redeemScript !== undefined) added.push(entry(Uint8Array.of(IN_REDEEM_SCRIPT), redeemScript));
-    const kept = entriesAt(cursor).filter(({ key }) => !added.some((each) => equalBytes(each.key, key)));
-    return [...kept, ...added];
+    return [...entries.filter(({ key }) => !added.some((each) => equalBytes(each.key, key))), ...added];
   });
-  const maps = [global, ...signed].flatMap((map) => [...map.map(({ whole }) => whole), Uint8Array.of(0)]);
-  return concatBytes(PSBT_MAGIC, ...maps, psbt.subarray(cursor.at));
-
-  /** The entries of the next map. */
-  function entriesAt(from: Cursor): Entry[] {
-    const entries: Entry[] = [];
-    for (;;) {
-      const start = from.at;
-      const key = from.bytes();
-      if (key.length === 0) return entries;
-      const value = from.bytes();
-      entries.push({ key, value, whole: psbt.subarray(start, from.at) });
-    }
-  }
+  return Buffer.from(signed).toString('base64');
 }
-
-interface Entry {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  /** Both, with their lengths. */
-  readonly whole: Uint8Array;
-}
-
-/** A new entry. Its key and its value are short, so that each length is one byte. */
-const entry = (key: Uint8Array, value: Uint8Array): Entry => ({
-  key,
-  value,
-  whole: Uint8Array.of(key.length, ...key, value.length, ...value),
-});

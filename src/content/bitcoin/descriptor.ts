@@ -1,0 +1,142 @@
+/**
+ * Reads the descriptor of a wallet of several keys: `multi` or `sortedmulti` in `wsh`, also in `sh` (BIP-380 to BIP-383, BIP-389).
+ * Files are checked while a party starts, so this loads none of the libraries for wallets. No error repeats a key: it may be private.
+ */
+import { fromHex } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { MAX_PATH_LENGTH, type Path } from '../../crypto/curve/derivation.js';
+import { base58Payload } from '../checksums.js';
+import { descriptorChecksum } from '../descriptors.js';
+import { fingerprintOf, HARDENED, type Origin } from './own-keys.js';
+import { uncompressed } from './scripts.js';
+
+export interface Cosigner {
+  /** Compressed. */
+  readonly publicKey: Uint8Array;
+  /** Empty for a key that is given in hex: no keys are derived from it. */
+  readonly chainCode: Uint8Array;
+  readonly origin: Origin;
+  /** The steps below the key: for receiving, and for change. */
+  readonly branches: readonly [Path, Path];
+  /** Whether the index of an address follows the steps. */
+  readonly isRanged: boolean;
+}
+
+export interface Descriptor {
+  readonly threshold: number;
+  readonly cosigners: readonly Cosigner[];
+  readonly isSorted: boolean;
+  /** Whether P2WSH stands in P2SH. */
+  readonly isWrapped: boolean;
+  readonly checksum: string;
+}
+
+const MAX_LENGTH = 8192;
+/** The limit of OP_CHECKMULTISIG. */
+const MAX_COSIGNERS = 20;
+
+const COPY_AGAIN = 'copy the descriptor again from the wallet';
+
+/** `what` continues the name of a field. */
+const fault = (what: string, hint: string): MpcError => new MpcError('CONFIG', what, { hint });
+
+/** Throws `CONFIG`, with a message that continues the name of the field. */
+export function parseDescriptor(text: string): Descriptor {
+  if (text.length > MAX_LENGTH) throw fault(`has more than ${MAX_LENGTH} characters`, COPY_AGAIN);
+  const [body = '', ...checksums] = text.trim().split('#');
+  const [, wrapper, sorted, list, end] =
+    /^(sh\()?wsh\((sorted)?multi\(([ -'*-~]*)\)\)(\)?)$/.exec(body) ?? [];
+  if (list === undefined || (wrapper === undefined) !== (end === ''))
+    throw fault(
+      'is not a descriptor of P2WSH multisig',
+      'give one descriptor wsh(sortedmulti(…)) or wsh(multi(…)), also inside sh(…); a wallet of one key needs no entry',
+    );
+  const checksum = descriptorChecksum(body);
+  if (checksum === undefined || checksums.some((each) => each !== checksum))
+    throw fault('has a wrong checksum', COPY_AGAIN);
+  // Specter writes {0,1} for <0;1>, and Ledger /** for /<0;1>/*.
+  const [count = '', ...keys] = list
+    .replaceAll(' ', '')
+    .replaceAll('{0,1}', '<0;1>')
+    .replaceAll('/**', '/<0;1>/*')
+    .split(',');
+  const threshold = /^\d+$/.test(count) ? Number(count) : 0;
+  if (threshold < 1 || threshold > keys.length || keys.length > MAX_COSIGNERS)
+    throw fault(
+      'has a wrong number of signers or keys',
+      `write how many must sign, and then at least that many keys, at most ${MAX_COSIGNERS}`,
+    );
+  return {
+    threshold,
+    cosigners: withBothBranches(keys.map((key, index) => cosignerOf(key, `key ${index + 1}`))),
+    isSorted: sorted !== undefined,
+    isWrapped: wrapper !== undefined,
+    checksum,
+  };
+}
+
+const KEY = /^(?:\[([0-9a-f]{8})((?:\/\d+['h]?)*)\])?([0-9a-z]+)((?:\/[^/]+)*)$/i;
+const STEPS = /^((?:\/\d+)*)(?:\/<(\d+);(\d+)>((?:\/\d+)*))?(\/\*)?$/;
+
+function cosignerOf(text: string, which: string): Cosigner {
+  const [, fingerprint, originSteps = '', key, steps = ''] = KEY.exec(text) ?? [];
+  if (key === undefined)
+    throw fault(`has a ${which} that cannot be read`, 'write [fingerprint/path]xpub…/<0;1>/*');
+  const { publicKey, chainCode } = keyOf(key, which);
+  const [known, before = '', receiving, change, after = '', star] = STEPS.exec(steps) ?? [];
+  const branch = (step: string | undefined): Path =>
+    stepsOf(step === undefined ? before : `${before}/${step}${after}`, which);
+  const branches = [branch(receiving), branch(change)] as const;
+  if (
+    known === undefined ||
+    branches[0].length >= MAX_PATH_LENGTH ||
+    (chainCode.length === 0 && steps !== '')
+  )
+    throw fault(
+      `has steps after ${which} that cannot be derived`,
+      `end an extended key with /<0;1>/* or /0/*; steps with ' or h need the private key`,
+    );
+  return {
+    publicKey,
+    chainCode,
+    origin: {
+      fingerprint: fingerprint === undefined ? fingerprintOf(publicKey) : Number.parseInt(fingerprint, 16),
+      path: stepsOf(originSteps, which),
+    },
+    branches,
+    isRanged: star !== undefined,
+  };
+}
+
+/** The path in a text such as `/48h/0/5`. */
+function stepsOf(text: string, which: string): Path {
+  const stepOf = (step: string): number => {
+    const index = Number.parseInt(step, 10);
+    if (index >= HARDENED) throw fault(`has a step of 2^31 or more at ${which}`, COPY_AGAIN);
+    return /\d$/.test(step) ? index : index + HARDENED;
+  };
+  return text.split('/').slice(1).map(stepOf);
+}
+
+/** A compressed key in hex, or an extended key with any version: `xpub`, `tpub`, and those of SLIP-0132. */
+function keyOf(text: string, which: string): Pick<Cosigner, 'publicKey' | 'chainCode'> {
+  const extended = base58Payload(text, 78);
+  const isPrivate = extended === undefined ? base58Payload(text, 34) !== undefined : extended[45] === 0;
+  if (isPrivate)
+    throw fault(`has a private key as ${which}`, 'take it out of the file, and export the public descriptor');
+  const publicKey = extended?.subarray(45) ?? fromHex(text.toLowerCase());
+  if (publicKey === undefined || uncompressed(publicKey) === undefined)
+    throw fault(`has a ${which} that is neither an extended public key nor a compressed one`, COPY_AGAIN);
+  return { publicKey, chainCode: extended?.subarray(13, 45) ?? new Uint8Array() };
+}
+
+/** Wallets export `/0/*` and `/1/*` as two descriptors, or only the first. Either stands for both. */
+function withBothBranches(cosigners: readonly Cosigner[]): readonly Cosigner[] {
+  const allEndWith = (step: number): boolean =>
+    cosigners.every(({ isRanged, branches }) => !isRanged || branches.every((path) => path.at(-1) === step));
+  if (!allEndWith(0) && !allEndWith(1)) return cosigners;
+  return cosigners.map((cosigner) => {
+    const [path] = cosigner.branches;
+    return cosigner.isRanged ? { ...cosigner, branches: [path.with(-1, 0), path.with(-1, 1)] } : cosigner;
+  });
+}

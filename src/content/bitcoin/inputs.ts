@@ -1,0 +1,169 @@
+/** The inputs of a PSBT: whose coins they spend, how much, and what is signed for each. */
+import type { Transaction } from '@scure/btc-signer';
+import { equalBytes, toHex } from '../../core/bytes.js';
+import type { Path } from '../../crypto/curve/derivation.js';
+import type { Wallet } from '../catalog.js';
+import { type Digest, refusal } from '../kind.js';
+import { Multisig } from './multisig.js';
+import { HARDENED, type OwnKeys } from './own-keys.js';
+import { isP2wsh, isTaproot, type Lock, lockOfKey } from './scripts.js';
+import { type Coin, coinOf, digestOf, type PsbtInput, SIGHASH_ALL } from './transaction.js';
+
+/** Who spends a coin. */
+interface Holder {
+  readonly lock: Lock;
+  /** Of the key that signs. */
+  readonly path: Path;
+  /** The index of the address in its wallet. */
+  readonly index: number;
+  /** `undefined`: the key holds the coin alone. */
+  readonly wallet?: Multisig | undefined;
+}
+
+export interface Input extends Holder, Digest {
+  /** The output that is spent, as block explorers name it. */
+  readonly name: string;
+  readonly amount: bigint;
+}
+
+export const FINAL = 2 ** 32 - 1;
+
+/** All inputs. They spend coins of the key alone, or all of them coins of one of `wallets`. */
+export function inputsOf(
+  transaction: Transaction,
+  keys: OwnKeys,
+  wallets: readonly Wallet[],
+): readonly Input[] {
+  const inputs: Input[] = [];
+  for (let index = 0; index < transaction.inputsLength; index += 1) {
+    const input = transaction.getInput(index);
+    const which = `input ${index + 1} of the transaction`;
+    const coin = coinOf(input);
+    if (coin === undefined) throw lacksPrevious(which, 'nobody can tell the amount, and so the fee');
+    if (isTaproot(coin.script))
+      throw refusal(
+        `${which} spends a Taproot output, which needs a Schnorr signature`,
+        'spend other coins: this version pays to Taproot addresses, but signs with ECDSA only',
+      );
+    const first = inputs[0]?.wallet;
+    const holder =
+      singleHolder(input, coin, keys) ??
+      (first && sharedHolder(input, coin, which, [first])) ??
+      sharedHolder(input, coin, which, listed(wallets, keys));
+    // Nobody can tell who owns a foreign input: the next PSBT might have it signed here.
+    if (holder === undefined) throw foreign(input, coin, which);
+    if (index > 0 && holder.wallet !== first)
+      throw refusal(
+        `${which} spends from another wallet than input 1`,
+        'spend the coins of each wallet, and those of the key alone, in a transaction of their own',
+      );
+    checkAmount(input, coin, holder.lock, transaction.inputsLength, which);
+    checkTerms(input, transaction.version, which);
+    const name = `${toHex(input.txid!)}:${input.index}`;
+    if (inputs.some((other) => other.name === name))
+      throw refusal('the transaction spends an output twice', 'remove one of the two inputs');
+    const { amount } = coin;
+    inputs.push({ ...holder, name, amount, digest: digestOf(transaction, index, holder.lock, amount) });
+  }
+  return inputs;
+}
+
+function singleHolder(input: PsbtInput, { script }: Coin, keys: OwnKeys): Holder | undefined {
+  const own = keys.ownerOf(script, input.bip32Derivation ?? []);
+  return own && { ...own, index: own.path.at(-1) ?? 0 };
+}
+
+function* listed(wallets: readonly Wallet[], keys: OwnKeys): Generator<Multisig> {
+  for (const wallet of wallets) yield new Multisig(wallet, keys);
+}
+
+function sharedHolder(
+  { bip32Derivation = [], partialSig = [], witnessScript }: PsbtInput,
+  { script }: Coin,
+  which: string,
+  wallets: Iterable<Multisig>,
+): Holder | undefined {
+  for (const wallet of wallets) {
+    const found = wallet.find(script, bip32Derivation);
+    if (found === undefined) continue;
+    // Where the key stands for two signers, each request adds the signature of one.
+    const isMissing = (publicKey: Uint8Array) => !partialSig.some(([other]) => equalBytes(other, publicKey));
+    const signer = found.own.find(({ publicKey }) => isMissing(publicKey)) ?? found.own[0];
+    if (signer === undefined)
+      throw refusal(
+        `${which} spends from a listed wallet of which this key is no signer`,
+        'sign with another key; for a derived key, give its origin in the descriptor, as `keys` prints it',
+      );
+    if (witnessScript === undefined || !equalBytes(witnessScript, found.lock.scriptCode))
+      throw refusal(
+        `${which} comes without its witness script`,
+        'add the script (PSBT_IN_WITNESS_SCRIPT): without it nobody can finalise the input',
+      );
+    return { lock: found.lock, path: signer.path, index: found.index, wallet };
+  }
+  return undefined;
+}
+
+const stepText = (step: number): string => (step < HARDENED ? `${step}` : `${step - HARDENED}h`);
+
+/** Why an input that nobody here holds is refused. */
+function foreign({ bip32Derivation = [], witnessScript }: PsbtInput, { script }: Coin, which: string): Error {
+  if (isP2wsh(script) || witnessScript !== undefined)
+    return bip32Derivation.length === 0
+      ? refusal(
+          `${which} spends from a script, and names no paths of its keys`,
+          'add the BIP-32 paths (PSBT_IN_BIP32_DERIVATION), and list the descriptor of the wallet in `wallets`',
+        )
+      : refusal(
+          `${which} spends from a script of no wallet in the list \`wallets\``,
+          'list the descriptor of the multisig wallet, in the approval policy or else in cluster.json of each party',
+        );
+  const path = bip32Derivation.find(([publicKey]) => lockOfKey(publicKey, script))?.[1].path;
+  return path === undefined
+    ? refusal(
+        `${which} does not spend from this key`,
+        'spend P2WPKH or P2PKH outputs of this key; for derived keys, add their BIP-32 paths (PSBT_IN_BIP32_DERIVATION)',
+      )
+    : refusal(
+        `${which} does not spend from this key: no end of its path ${['m', ...path.slice(-12).map(stepText)].join('/')} leads to its key`,
+        'sign with the key that the wallet watches; give the wallet the descriptor that `keys` prints, with its origin',
+      );
+}
+
+const lacksPrevious = (which: string, why: string): Error =>
+  refusal(
+    `${which} comes without the whole transaction that it spends from`,
+    `add that transaction (PSBT_IN_NON_WITNESS_UTXO): without it ${why}`,
+  );
+
+/**
+ * A SegWit signature covers the amount of its own input only, so a lie makes just that signature void. With two inputs, two PSBTs
+ * could each lie about the other one, and the two good signatures would pay a fee that nobody has seen (CVE-2020-14199).
+ */
+function checkAmount(input: PsbtInput, { amount }: Coin, lock: Lock, count: number, which: string): void {
+  if (input.nonWitnessUtxo === undefined) {
+    if (lock.isLegacy)
+      throw lacksPrevious(which, 'the fee could be any, since a signature for P2PKH covers no amount');
+    if (count > 1) throw lacksPrevious(which, 'the fee of a transaction with several inputs could be any');
+  }
+  if (amount <= 0n)
+    throw refusal(
+      `${which} has the value 0: its signature could be the proof of any message (BIP-322)`,
+      'leave out the input; sign a message as kind bitcoin-message',
+    );
+}
+
+/** The flag that turns off the delay of an input, and the bits that say how long it is (BIP-68). */
+const [NO_DELAY, DELAY] = [2 ** 31, 0xffff];
+
+function checkTerms(
+  { sighashType = SIGHASH_ALL, sequence = FINAL }: PsbtInput,
+  version: number,
+  which: string,
+): void {
+  if (sighashType !== SIGHASH_ALL)
+    throw refusal(`${which} asks for a signature on a part of the transaction`, 'use SIGHASH_ALL');
+  // Nodes read the version without a sign.
+  if (version >>> 0 >= 2 && sequence < NO_DELAY && (sequence & DELAY) !== 0)
+    throw refusal(`${which} can be spent only after a delay`, 'set its sequence number to fffffffd');
+}

@@ -1,0 +1,83 @@
+/** Finds out which scripts belong to a listed wallet of several keys. A PSBT only says at which index to look. */
+import { equalBytes } from '../../core/bytes.js';
+import { curveByName } from '../../crypto/curve/curve.js';
+import { deriveKey, type ExtendedKey, type Path } from '../../crypto/curve/derivation.js';
+import type { Wallet } from '../catalog.js';
+import { type Descriptor, parseDescriptor } from './descriptor.js';
+import { type Derivations, HARDENED, type Origin, type OwnKeys } from './own-keys.js';
+import { type Lock, locksOfScript, multisigScript } from './scripts.js';
+
+/** An address of a wallet. */
+export interface SharedScript {
+  readonly lock: Lock;
+  readonly index: number;
+  /** The signing key and the keys derived from it, as far as they are among the signers. */
+  readonly own: readonly { readonly publicKey: Uint8Array; readonly path: Path }[];
+}
+
+interface DerivedCosigner {
+  readonly publicKey: Uint8Array;
+  readonly origin: Origin;
+}
+
+/** A listed wallet, while one PSBT is read. */
+export class Multisig {
+  readonly name: string | undefined;
+  readonly descriptor: Descriptor;
+  readonly #keys: OwnKeys;
+  /** The keys of the cosigners at the end of each branch. */
+  readonly #parents: (readonly ExtendedKey[] | undefined)[] = [];
+
+  constructor({ name, descriptor }: Wallet, keys: OwnKeys) {
+    this.name = name;
+    this.descriptor = parseDescriptor(descriptor);
+    this.#keys = keys;
+  }
+
+  /** The address of this wallet that has `script`, at an index with which a path of `derivations` ends. */
+  find(script: Uint8Array, derivations: Derivations): SharedScript | undefined {
+    const { threshold, cosigners, isSorted, isWrapped } = this.descriptor;
+    const named = derivations
+      .map(([, { path }]) => path.at(-1) ?? HARDENED)
+      .filter((last) => last < HARDENED);
+    for (const index of new Set(cosigners.some(({ isRanged }) => isRanged) ? named : [0]))
+      for (const branch of [0, 1] as const) {
+        const signers = this.#signersAt(branch, index);
+        const publicKeys = signers.map(({ publicKey }) => publicKey);
+        if (isSorted) publicKeys.sort(Buffer.compare);
+        const lock = locksOfScript(multisigScript(threshold, publicKeys))[isWrapped ? 1 : 0];
+        if (equalBytes(lock.script, script))
+          return { lock, index, own: signers.flatMap((signer) => this.#asOwn(signer, derivations)) };
+      }
+    return undefined;
+  }
+
+  #signersAt(branch: 0 | 1, index: number): readonly DerivedCosigner[] {
+    const { cosigners } = this.descriptor;
+    const parents =
+      this.#parents[branch] ??
+      cosigners.map(({ publicKey, chainCode, branches }) =>
+        this.#derive({ publicKey: curveByName('secp256k1').point(publicKey)!, chainCode }, branches[branch]),
+      );
+    this.#parents[branch] = parents;
+    return cosigners.map(({ origin, branches, isRanged }, at) => {
+      const last = isRanged ? [index] : [];
+      return {
+        publicKey: this.#derive(parents[at]!, last).publicKey.toBytes(),
+        origin: { fingerprint: origin.fingerprint, path: [...origin.path, ...branches[branch], ...last] },
+      };
+    });
+  }
+
+  #derive(parent: ExtendedKey, path: Path): ExtendedKey {
+    this.#keys.count(path.length);
+    return deriveKey(parent, path);
+  }
+
+  /** The signer with its path, if it is derived from the signing key. The descriptor or the PSBT may know the way. */
+  #asOwn({ publicKey, origin }: DerivedCosigner, derivations: Derivations): SharedScript['own'] {
+    const named = derivations.find(([other]) => equalBytes(other, publicKey))?.[1];
+    const path = this.#keys.pathOf(publicKey, origin) ?? (named && this.#keys.pathOf(publicKey, named));
+    return path === undefined ? [] : [{ publicKey, path }];
+  }
+}

@@ -1,0 +1,110 @@
+/** The outputs of a PSBT: payments, change, and data. */
+import { Address, OutScript, type Transaction } from '@scure/btc-signer';
+import { equalBytes } from '../../core/bytes.js';
+import type { Path } from '../../crypto/curve/derivation.js';
+import { refusal } from '../kind.js';
+import type { Network } from '../networks.js';
+import type { Input } from './inputs.js';
+import type { Derivations, OwnKeys } from './own-keys.js';
+
+export interface Payment {
+  readonly address: string;
+  readonly amount: bigint;
+}
+
+/** Where change returns. */
+interface Place {
+  /** Of the key that can spend it; in a multisig wallet, of each signer that is derived from the key. */
+  readonly paths: readonly Path[];
+  /** The index of the address in its wallet. */
+  readonly index: number;
+}
+
+export interface Change extends Payment, Place {}
+
+export interface Outputs {
+  readonly payments: readonly Payment[];
+  readonly change: readonly Change[];
+  /** The scripts of outputs that begin with OP_RETURN. They have no value. */
+  readonly data: readonly Uint8Array[];
+}
+
+const OP_RETURN = 0x6a;
+
+export function outputsOf(
+  transaction: Transaction,
+  inputs: readonly Input[],
+  keys: OwnKeys,
+  network: Network,
+): Outputs {
+  const [payments, change, data]: [Payment[], Change[], Uint8Array[]] = [[], [], []];
+  for (let index = 0; index < transaction.outputsLength; index += 1) {
+    const { script = new Uint8Array(), amount = 0n, bip32Derivation = [] } = transaction.getOutput(index);
+    const which = `output ${index + 1} of the transaction`;
+    if (script[0] === OP_RETURN) {
+      if (amount !== 0n)
+        throw refusal(`${which} destroys coins: it has data (OP_RETURN) and a value`, 'set its value to 0');
+      data.push(script);
+      continue;
+    }
+    const address = addressOn(network, script);
+    if (address === undefined)
+      throw refusal(`${which} has no address`, 'pay to an address: bare scripts cannot be read here');
+    const place = placeOf(script, bip32Derivation, inputs, keys);
+    if (place === undefined) payments.push({ address, amount });
+    else change.push({ address, amount, ...place });
+  }
+  return { payments, change, data };
+}
+
+/** The address that stands for just this script. */
+function addressOn(
+  { prefixes }: Network,
+
+  script: Uint8Array,
+): string | undefined {
+  try {
+    const coder = Address(prefixes);
+    const address = coder.encode(OutScript.decode(script));
+    return equalBytes(OutScript.encode(coder.decode(address)), script) ? address : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Highest index at which a wallet that has lost its notes would still look. */
+const MAX_INDEX = 1_000_000;
+
+/** Where an output returns to the wallet of the inputs; `undefined` for a payment. */
+function placeOf(
+  script: Uint8Array,
+  derivations: Derivations,
+  inputs: readonly Input[],
+  keys: OwnKeys,
+): Place | undefined {
+  const { wallet } = inputs[0]!;
+  if (wallet !== undefined) {
+    // An output of the key alone is a payment here: its coins leave the cosigners.
+    const found = wallet.find(script, derivations);
+    if (found === undefined || found.index > MAX_INDEX || found.own.length === 0) return undefined;
+    return { paths: found.own.map(({ path }) => path), index: found.index };
+  }
+  const own = keys.ownerOf(script, derivations, (path) => isFindable(path, inputs));
+  // A wallet of SegWit addresses does not look for P2PKH.
+  if (own === undefined || (own.lock.isLegacy && !inputs.some(({ lock }) => lock.isLegacy))) return undefined;
+  return { paths: [own.path], index: own.path.at(-1) ?? 0 };
+}
+
+/**
+ * Whether somebody who has the key but not this transaction would find the coins at `path`: beside those of an input, as
+ * `1/7` is beside `0/5`. Otherwise whoever made the PSBT could hide them, and ask for a ransom.
+ */
+function isFindable(path: Path, inputs: readonly Input[]): boolean {
+  const [last = 0, chain = 0] = path.toReversed();
+  const account = (of: Path) => of.slice(0, -2).join('/');
+  const isBeside = ({ path: other }: Input) =>
+    other.length === path.length &&
+    account(other) === account(path) &&
+    (chain <= 1 || chain === other.at(-2));
+  return path.length === 0 || (last <= MAX_INDEX && inputs.some(isBeside));
+}

@@ -1,0 +1,49 @@
+/** Reads a PSBT: the facts that rules judge, what is grave, and the digests. */
+import type { Transaction } from '@scure/btc-signer';
+import { decimal } from '../amount.js';
+import { type Context, type Reading, refusal } from '../kind.js';
+import { networkOf } from '../networks.js';
+import { FINAL, inputsOf } from './inputs.js';
+import { outputsOf } from './outputs.js';
+import { OwnKeys } from './own-keys.js';
+import { transactionOf } from './transaction.js';
+import { fieldsOf, type Spending, sum, summaryOf } from './words.js';
+
+export function readPsbt(psbt: Uint8Array, context: Context): Reading {
+  if (context.path !== undefined && context.path.length > 0)
+    throw refusal('a PSBT names the derived keys itself', 'leave out the path');
+  const spending = spendingOf(psbt, context);
+  const { inputs, payments, change, data, fee } = spending;
+  const isPlain =
+    data.length === 0 && inputs.every(({ lock, wallet }) => !lock.isLegacy && wallet === undefined);
+  return {
+    summary: summaryOf(spending, context),
+    fields: fieldsOf(spending, context),
+    facts: {
+      asset: networkOf(context.key).asset,
+      function: 'transfer',
+      to: payments.map(({ address }) => address),
+      amount: decimal(sum(payments), 8),
+      fee: decimal(fee, 8),
+    },
+    grave: isPlain ? [] : ['other-scripts'],
+    change: change.flatMap(({ paths }) => paths),
+    digests: inputs.map(({ digest, path }) => ({ digest, path })),
+  };
+}
+
+function spendingOf(psbt: Uint8Array, { key, wallets = [] }: Context): Spending {
+  const transaction = transactionOf(psbt);
+  const keys = new OwnKeys(key);
+  const inputs = inputsOf(transaction, keys, wallets);
+  const outputs = outputsOf(transaction, inputs, keys, networkOf(key));
+  const fee = sum(inputs) - sum(outputs.payments) - sum(outputs.change);
+  if (fee < 0n) throw refusal('the transaction pays more than it spends', 'correct its amounts');
+  return { ...outputs, inputs, fee, lockTime: lockTimeOf(transaction) };
+}
+
+/** The lock is void when all inputs are final. */
+function lockTimeOf(transaction: Transaction): number {
+  const isFinal = (_: unknown, index: number) => (transaction.getInput(index).sequence ?? FINAL) === FINAL;
+  return Array.from({ length: transaction.inputsLength }, isFinal).every(Boolean) ? 0 : transaction.lockTime;
+}

@@ -1,0 +1,82 @@
+/** The transaction of a PSBT (BIP-174, BIP-370), as the library reads it, and the digests of its inputs. */
+import { Transaction } from '@scure/btc-signer';
+import { printable } from '../../core/untrusted.js';
+import { countOf, refusal } from '../kind.js';
+import { withEntries } from './entries.js';
+import type { Lock } from './scripts.js';
+import { checkSize } from './size.js';
+
+/** The most inputs that are signed at a time, and the most outputs that somebody reads. */
+const MAX_INPUTS = 64;
+const MAX_OUTPUTS = 1000;
+
+const [GLOBAL_XPUB, PROPRIETARY] = [0x01, 0xfc];
+
+/**
+ * The PSBT without extended keys and proprietary fields. No digest depends on them, and the library refuses some that wallets
+ * write, such as an extended key of depth 0 with the origin m/84'/0'/0'.
+ */
+const withoutHints = (psbt: Uint8Array): Uint8Array =>
+  withEntries(psbt, 1 + MAX_INPUTS + MAX_OUTPUTS, (entries, map) =>
+    entries.filter(({ key: [type] }) => type !== PROPRIETARY && (map > 0 || type !== GLOBAL_XPUB)),
+  );
+
+export function transactionOf(psbt: Uint8Array): Transaction {
+  checkSize(psbt);
+  const needed = withoutHints(psbt);
+  let transaction: Transaction;
+  try {
+    // The library checks that each previous transaction is the one whose output is spent, and agrees with `witnessUtxo`.
+    // Its check of redeem scripts and witness scripts is not needed: the reader makes those of the keys.
+    transaction = Transaction.fromPSBT(needed, { unknown: 'strip', disableScriptCheck: true });
+  } catch (error) {
+    throw refusal(
+      `the message is not a PSBT that can be read${reasonOf(error)}`,
+      'give the whole PSBT as the wallet has written it, not a raw transaction',
+      error,
+    );
+  }
+  const { inputsLength, outputsLength } = transaction;
+  if (inputsLength === 0 || inputsLength > MAX_INPUTS || outputsLength === 0 || outputsLength > MAX_OUTPUTS)
+    throw refusal(
+      `the transaction has ${countOf(inputsLength, 'input')} and ${countOf(outputsLength, 'output')}`,
+      `spend 1 to ${MAX_INPUTS} coins for 1 to ${MAX_OUTPUTS} outputs`,
+    );
+  return transaction;
+}
+
+/** The library's complaints about a PSBT that contradicts itself, in plain words. */
+const REASONS: readonly (readonly [complaint: RegExp, reason: string])[] = [
+  [
+    /wrong txid|not in nonWitnessUtxo/,
+    'an input comes with another transaction than the one that it spends from',
+  ],
+  [/witnessUtxo different/, 'the witnessUtxo of an input differs from its previous transaction'],
+];
+
+function reasonOf(error: unknown): string {
+  const complaint = error instanceof Error ? error.message : '';
+  if (/magic/i.test(complaint)) return '';
+  return `: ${REASONS.find(([known]) => known.test(complaint))?.[1] ?? printable(complaint, 100)}`;
+}
+
+/** What an input spends. */
+export interface Coin {
+  readonly script: Uint8Array;
+  readonly amount: bigint;
+}
+
+export type PsbtInput = ReturnType<Transaction['getInput']>;
+
+/** The coin as the previous transaction proves it, else as the PSBT claims it. */
+export const coinOf = ({ nonWitnessUtxo, witnessUtxo, index = 0 }: PsbtInput): Coin | undefined =>
+  nonWitnessUtxo === undefined ? witnessUtxo : nonWitnessUtxo.outputs[index];
+
+export const SIGHASH_ALL = 1;
+
+/** What is signed for an input: the whole transaction, by BIP-143 or in the older way. */
+export const digestOf = (transaction: Transaction, index: number, lock: Lock, amount: bigint): Uint8Array =>
+  lock.isLegacy
+    ? // biome-ignore lint/complexity/useLiteralKeys: the library declares the method private, and has no other way to the digest
+      transaction['preimageLegacy'](index, lock.scriptCode, SIGHASH_ALL)
+    : transaction.preimageWitnessV0(index, lock.scriptCode, SIGHASH_ALL, amount);

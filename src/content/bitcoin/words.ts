@@ -1,0 +1,111 @@
+/** What approvers read of a Bitcoin transaction. */
+import { toHex } from '../../core/bytes.js';
+import { quoted, visible } from '../../core/untrusted.js';
+import type { Path } from '../../crypto/curve/derivation.js';
+import { decimal } from '../amount.js';
+import { type Context, countOf, type Field, timeText, utf8 } from '../kind.js';
+import { listedName, withName } from '../names.js';
+import { MAIN_NETWORK, networkOf } from '../networks.js';
+import type { Input } from './inputs.js';
+import type { Multisig } from './multisig.js';
+import type { Outputs, Payment } from './outputs.js';
+
+/** A transaction that was read. */
+export interface Spending extends Outputs {
+  readonly inputs: readonly Input[];
+  readonly fee: bigint;
+  /** Before which block or time nodes refuse the transaction; 0 if they take it at once. */
+  readonly lockTime: number;
+}
+
+export const sum = (items: readonly { readonly amount: bigint }[]): bigint =>
+  items.reduce((total, { amount }) => total + amount, 0n);
+
+const coins = (amount: bigint, { key }: Context): string => `${decimal(amount, 8)} ${networkOf(key).asset}`;
+const keyText = (path: Path): string => (path.length === 0 ? 'this key' : `derived key ${path.join('/')}`);
+const walletText = ({ name, descriptor }: Multisig): string =>
+  name === undefined ? `#${descriptor.checksum}` : quoted(name);
+
+/** A fee is high if it is more than what is paid, and at least so many satoshi. */
+const HIGH_FEE = 100_000n;
+/** Change is far if its index is so much higher than those of all inputs. Wallets stop after 20 to 1,000 unused addresses. */
+const FAR = 100;
+
+export function summaryOf(spending: Spending, context: Context): string {
+  const { inputs, payments, change, data, fee } = spending;
+  const isHigh = fee >= HIGH_FEE && fee > sum(payments.length > 0 ? payments : change);
+  const farthest = Math.max(...change.map(({ index }) => index));
+  const isFar = inputs.every(({ index }) => farthest > index + FAR);
+  return [
+    `${isHigh ? 'a HIGH FEE for ' : ''}${paymentText(spending, context)}`,
+    `fee ${coins(fee, context)}`,
+    ...(isFar ? [`change at the far index ${farthest}`] : []),
+    ...(data.length > 0 ? ['with data (OP_RETURN)'] : []),
+  ].join(', ');
+}
+
+/** Who gets most, and what all others get together. */
+function paymentText({ inputs, payments, change }: Spending, context: Context): string {
+  const { wallet } = inputs[0]!;
+  const payer = wallet === undefined ? 'the key' : `the wallet ${walletText(wallet)}`;
+  const [largest, ...others] = byPayee(payments);
+  if (largest === undefined) return `a payment from ${payer} to ${change.length > 0 ? 'itself' : 'nobody'}`;
+  const name = listedName(largest.address, context);
+  return [
+    `a payment of ${coins(largest.amount, context)} to ${largest.address}`,
+    ...(name === undefined ? [] : [`(${name})`]),
+    ...(others.length > 0 ? [`and ${coins(sum(others), context)} to ${others.length} more`] : []),
+    ...(wallet === undefined ? [] : [`from ${payer}`]),
+  ].join(' ');
+}
+
+/** The sum for each address, the largest first. Many small outputs can hide a large payment. */
+function byPayee(payments: readonly Payment[]): readonly Payment[] {
+  const sums = new Map<string, bigint>();
+  for (const { address, amount } of payments) sums.set(address, (sums.get(address) ?? 0n) + amount);
+  return Array.from(sums, ([address, amount]) => ({ address, amount })).sort((a, b) =>
+    Number(b.amount - a.amount),
+  );
+}
+
+export function fieldsOf(
+  { inputs, payments, change, data, fee, lockTime }: Spending,
+  context: Context,
+): readonly Field[] {
+  const { wallet } = inputs[0]!;
+  const { network = MAIN_NETWORK } = context.key;
+  const fields: Field[] = [];
+  const add = (name: string, value: string) => fields.push({ name, value });
+  const cosigners = wallet === undefined ? '' : ' with its cosigners';
+  for (const { address, amount } of payments)
+    add('to', `${withName(address, context)}: ${coins(amount, context)}`);
+  add('fee', coins(fee, context));
+  for (const script of data) fields.push(...dataFields(script));
+  if (network !== MAIN_NETWORK) add('network', network);
+  if (wallet !== undefined) {
+    const { threshold, cosigners } = wallet.descriptor;
+    add('wallet', `${walletText(wallet)}: ${threshold} of ${countOf(cosigners.length, 'key')}`);
+  }
+  for (const { address, amount, paths } of change)
+    add('back', `${address}: ${coins(amount, context)}, ${paths.map(keyText).join(' and ')}${cosigners}`);
+  for (const { name, amount, path, lock } of inputs)
+    add(
+      'from',
+      `${name}: ${coins(amount, context)}, ${keyText(path)}${lock.isLegacy ? ', P2PKH' : cosigners}`,
+    );
+  if (lockTime > 0) add('not before', lockTime < 500_000_000 ? `block ${lockTime}` : timeText(lockTime));
+  return fields;
+}
+
+const OP_PUSHDATA1 = 0x4c;
+
+/** The script in hex, and the text that it pushes, if it pushes just one. */
+function dataFields(script: Uint8Array): readonly Field[] {
+  const start = script[1] === OP_PUSHDATA1 ? 3 : 2;
+  const isOnePush = script[1]! <= OP_PUSHDATA1 && script[start - 1] === script.length - start;
+  const text = isOnePush ? utf8(script.subarray(start)) : undefined;
+  return [
+    { name: 'data', value: `OP_RETURN ${toHex(script.subarray(1))}`.trimEnd() },
+    ...(text !== undefined && /^\P{Cc}+$/u.test(text) ? [{ name: 'as text', value: visible(text) }] : []),
+  ];
+}

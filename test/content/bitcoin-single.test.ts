@@ -1,0 +1,289 @@
+/** PSBTs that spend the coins of one key: what wallets vary in them, and what approvers read. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { Transaction as Draft } from '@scure/btc-signer';
+import { address, networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
+import { readContent } from '#src/content/content.js';
+import type { Context, Reading } from '#src/content/kind.js';
+import { toHex } from '#src/core/bytes.js';
+import { refused } from '../support/input/content.js';
+import {
+  ann,
+  type Coin,
+  finalised,
+  fingerprintOf,
+  keyOf,
+  type Output,
+  own,
+  PAYEE,
+  type Place,
+  psbtOf,
+  signedBy,
+  single,
+} from '../support/input/psbts.js';
+
+const context = { key: keyOf(own) };
+const BTC = 10n ** 8n;
+const coin = single('m/0/5');
+const payment = { address: PAYEE, value: 30_000_000n };
+const rest = (place: Place): Output => ({ ...place, value: 69_990_000n });
+const hex = (text: string): Buffer => Buffer.from(text, 'hex');
+
+const read = (psbt: Psbt, by: Context = context): Promise<Reading> =>
+  readContent('bitcoin', psbt.toBuffer(), by);
+const refuses = (psbt: Psbt, why: RegExp): Promise<void> => refused('bitcoin', psbt.toBuffer(), context, why);
+const finished = async (psbt: Psbt): Promise<Transaction> =>
+  finalised(await signedBy(own, psbt.toBuffer(), context));
+const valuesOf = ({ fields }: Reading, name: string): string[] =>
+  fields.filter((field) => field.name === name).map(({ value }) => value);
+
+/** The same key, as a wallet names it that knows another origin. */
+const named = (
+  { script, bip32Derivation: [derivation] }: Place,
+  path: string,
+  fingerprint = '00000000',
+): Place => ({
+  script,
+  bip32Derivation: [{ ...derivation!, path, masterFingerprint: hex(fingerprint) }],
+});
+
+test('any path whose end fits the key is read alike', async () => {
+  const from = (origin: string) =>
+    psbtOf([named(coin, `${origin}/0/5`)], [payment, rest(named(single('m/1/6'), `${origin}/1/6`))]);
+  const plain = await read(from('m'));
+  assert.deepEqual([plain.grave, plain.change, plain.facts.amount], [[], [[1, 6]], '0.3']);
+  for (const origin of ["m/84'/0'/0'", "m/84'/0'/0'/1", 'm/3/4', `m${'/2'.repeat(30)}`])
+    assert.deepEqual(await read(from(origin)), plain, origin);
+  await refuses(
+    psbtOf([named(coin, "m/84'/0/6")], [payment]),
+    /no end of its path m\/84h\/0\/6 leads to its key/,
+  );
+  await refuses(psbtOf([named(coin, "m/0'/5")], [payment]), /does not spend from this key/);
+});
+
+test('a sub-account is found by its path, or by its fingerprint', async () => {
+  const [input, change] = [single('m/7/0/5'), single('m/7/1/6')];
+  const fingerprint = fingerprintOf(own.derive('m/7'));
+  const short = psbtOf(
+    [named(input, 'm/0/5', fingerprint)],
+    [payment, rest(named(change, 'm/1/6', fingerprint))],
+  );
+  const reading = await read(short);
+  assert.deepEqual([reading.digests[0]!.path, reading.change], [[7, 0, 5], [[7, 1, 6]]]);
+  assert.deepEqual(await read(psbtOf([input], [payment, rest(change)])), reading);
+  await finished(short);
+  // The coins of another sub-account are no change.
+  assert.equal((await read(psbtOf([input], [rest(single('m/8/1/6'))]))).facts.amount, '0.6999');
+});
+
+test('P2PKH is grave, and is signed beside SegWit', async () => {
+  const long = payments.p2pkh({ pubkey: secp256k1.getPublicKey(own.privateKey!, false) }).output!;
+  const coins: Coin[] = [
+    single('m/0/1', 'pkh'),
+    coin,
+    single('m/0/2', 'wrapped'),
+    { script: long, bip32Derivation: [] },
+  ];
+  const psbt = psbtOf(coins, [payment, rest(single('m/1/0', 'pkh'))]);
+  const { grave, change, facts } = await read(psbt);
+  assert.deepEqual([grave, change, facts.amount], [['other-scripts'], [[1, 0]], '0.3']);
+  assert.equal((await finished(psbt)).ins.length, 4);
+});
+
+test('an output of P2PKH is a payment unless an input is of P2PKH', async () => {
+  const { facts, change } = await read(psbtOf([coin], [rest(single('m/1/6', 'pkh'))]));
+  assert.deepEqual([facts.amount, change], ['0.6999', []]);
+});
+
+test('P2PKH needs its previous transaction', async () => {
+  await refuses(
+    psbtOf([{ ...single('m/0/1', 'pkh'), claimed: BTC }], [payment]),
+    /without the whole transaction/,
+  );
+});
+
+test('no input gets the digest of SIGHASH_SINGLE that fits every transaction', async () => {
+  const psbt = psbtOf([single('m/0/1', 'pkh'), single('m/0/2', 'pkh')], [payment]);
+  const transaction = Transaction.fromBuffer(psbt.data.getTransaction());
+  const { script } = single('m/0/2', 'pkh');
+  assert.match(toHex(transaction.hashForSignature(1, script, Transaction.SIGHASH_SINGLE)), /^0+1$/);
+  const { digests } = await read(psbt);
+  assert.equal(
+    toHex(digests[1]!.digest),
+    toHex(transaction.hashForSignature(1, script, Transaction.SIGHASH_ALL)),
+  );
+  for (const sighashType of [2, 3, 0x81, 0x83])
+    await refuses(psbt.clone().updateInput(1, { sighashType }), /input 2 .* a part of the transaction/);
+});
+
+test('witnessUtxo is enough for one SegWit input, where a lie makes the signature void', async () => {
+  for (const place of [coin, single('m/0/5', 'wrapped')]) {
+    const short = psbtOf([{ ...place, claimed: BTC }], [payment]);
+    const whole = await read(psbtOf([place], [payment]));
+    assert.deepEqual(await read(short), whole);
+    await finished(short);
+    const lie = await read(psbtOf([{ ...place, claimed: 30_001_000n }], [payment]));
+    assert.notDeepEqual(lie.digests, whole.digests);
+  }
+});
+
+test('witnessUtxo is not believed beside a second input, or against the previous transaction', async () => {
+  const [honest, lying] = [single('m/0/1'), { ...coin, claimed: 1n }];
+  await refuses(psbtOf([honest, lying], [payment]), /input 2 .* without the whole transaction/);
+  await refuses(psbtOf([lying, honest], [payment]), /input 1 .* without the whole transaction/);
+  const both = psbtOf([coin], [payment]).updateInput(0, { witnessUtxo: { script: coin.script, value: 1n } });
+  await refuses(both, /witnessUtxo of an input differs/);
+});
+
+test('an input of value 0 is refused', async () => {
+  // The shape of a proof of BIP-322
+  const proof = { script: hex('6a'), value: 0n };
+  for (const empty of [
+    { ...coin, value: 0n },
+    { ...coin, claimed: 0n },
+    { ...single('m/0/1', 'pkh'), value: 0n },
+  ])
+    await refuses(psbtOf([{ ...empty, sequence: 0 }], [proof]).setVersion(0), /input 1 .* value 0/);
+  await refuses(psbtOf([coin, { ...coin, value: 0n }], [payment]), /input 2 .* value 0/);
+});
+
+test('a sequence number is refused only where it delays', async () => {
+  const withSequence = (sequence: number, version: number) =>
+    psbtOf([{ ...coin, sequence }], [payment]).setVersion(version);
+  const harmless = [
+    [0, 2],
+    [0x40_0000, 2],
+    [0x1_0000, 2],
+    [0x8000_0005, 2],
+    [0xffff_fffe, 3],
+    [144, 1],
+  ] as const;
+  for (const [sequence, version] of harmless)
+    assert.deepEqual((await read(withSequence(sequence, version))).grave, []);
+  for (const [sequence, version] of [
+    [1, 2],
+    [0x40_0001, 2],
+    [0x7fff_ffff, 3],
+    [144, 0xffff_ffff],
+  ] as const)
+    await refuses(withSequence(sequence, version), /only after a delay/);
+});
+
+test('data is grave, and all of it is shown', async () => {
+  const withData = (script: string) =>
+    read(psbtOf([coin], [payment, rest(coin), { script: hex(script), value: 0n }]));
+  const text = await withData(`6a0a${Buffer.from('Invoice 17').toString('hex')}`);
+  assert.deepEqual([text.grave, text.facts.to], [['other-scripts'], [PAYEE]]);
+  assert.match(text.summary, /, with data \(OP_RETURN\)$/);
+  assert.deepEqual(valuesOf(text, 'data'), ['OP_RETURN 0a496e766f696365203137']);
+  assert.deepEqual(valuesOf(text, 'as text'), ['Invoice 17']);
+  assert.deepEqual(valuesOf(await withData('6a03e280ae'), 'as text'), ['\\u{202e}']);
+  for (const data of ['', '5d0114', '0200ff', '01410142', `4d0001${'41'.repeat(256)}`]) {
+    const reading = await withData(`6a${data}`);
+    assert.deepEqual(
+      [valuesOf(reading, 'data'), valuesOf(reading, 'as text')],
+      [[`OP_RETURN ${data}`.trim()], []],
+    );
+  }
+});
+
+test('Taproot is paid, and not spent', async () => {
+  const script = hex(`5120${toHex(ann.publicKey!.subarray(1))}`);
+  assert.match((await read(psbtOf([coin], [{ script, value: 1n }]))).facts.to![0]!, /^bc1p/);
+  await refuses(psbtOf([{ script, bip32Derivation: [], claimed: BTC }], [payment]), /Taproot .* Schnorr/);
+});
+
+test('extended keys, proprietary and unknown fields change nothing, and stay in the signed PSBT', async () => {
+  const plain = psbtOf([coin], [payment]);
+  const psbt = plain.clone();
+  // Depth 0, with a longer origin
+  const extendedPubkey = Buffer.concat([hex(`0488b21e${'00'.repeat(9)}`), own.chainCode!, own.publicKey!]);
+  psbt.data.globalMap.globalXpub = [
+    { extendedPubkey, masterFingerprint: hex('01020304'), path: "m/84'/0'/0'" },
+  ];
+  for (const key of ['fc0161', 'fc03616263000102', '6001']) {
+    const field = { key: hex(key), value: hex('00') };
+    psbt.addUnknownKeyValToGlobal(field).addUnknownKeyValToInput(0, field).addUnknownKeyValToOutput(0, field);
+  }
+  assert.deepEqual(await read(psbt), await read(plain));
+  const signed = Psbt.fromBase64(await signedBy(own, psbt.toBuffer(), context));
+  delete signed.data.inputs[0]!.partialSig;
+  assert.equal(signed.toHex(), psbt.toHex());
+});
+
+test('version 2 is read like version 0', async () => {
+  const psbt = psbtOf([{ ...coin, sequence: 0 }, single('m/0/1', 'pkh')], [payment, rest(single('m/1/6'))]);
+  const second = Draft.fromPSBT(psbt.setLocktime(800_000).toBuffer()).toPSBT(2);
+  assert.deepEqual(await readContent('bitcoin', second, context), await read(psbt));
+});
+
+test('a previous transaction may have witnesses, odd outputs and any version, or be a coinbase', async () => {
+  const changes: readonly ((previous: Transaction) => unknown)[] = [
+    (previous) => previous.setWitness(0, [hex('01'), hex('')]),
+    (previous) =>
+      ['4c', '0001ff', `5120${'ff'.repeat(32)}`, ''].map((script) => previous.addOutput(hex(script), 0n)),
+    (previous) => Object.assign(previous, { version: 77 }),
+    (previous) =>
+      Object.assign(previous.ins[0]!, { hash: new Uint8Array(32), index: 2 ** 32 - 1, script: hex('034c') }),
+  ];
+  for (const change of changes) {
+    const previous = new Transaction();
+    previous.addInput(new Uint8Array(32).fill(1), 0);
+    previous.addOutput(coin.script, BTC);
+    change(previous);
+    const { bip32Derivation } = coin;
+    const input = {
+      hash: previous.getHash(),
+      index: 0,
+      nonWitnessUtxo: previous.toBuffer(),
+      bip32Derivation,
+    };
+    assert.equal((await read(new Psbt().addInput(input).addOutput(payment))).facts.fee, '0.7');
+  }
+});
+
+const other = address.fromOutputScript(single('m/0', 'wpkh', ann).script);
+
+test('the summary names who gets most, also in many small outputs', async () => {
+  const small = { address: other, value: 20_000_000n };
+  const psbt = psbtOf([coin], [payment, small, small, { ...single('m/1/6'), value: 29_990_000n }]);
+  const names = new Map([[other, 'Acme Ltd']]);
+  const reading = await read(psbt, { ...context, names });
+  assert.equal(
+    reading.summary,
+    `a payment of 0.4 BTC to ${other} (Acme Ltd) and 0.3 BTC to 1 more, fee 0.0001 BTC`,
+  );
+  assert.deepEqual(valuesOf(reading, 'to').slice(0, 2), [
+    `${PAYEE} (not in any list): 0.3 BTC`,
+    `${other} (Acme Ltd): 0.2 BTC`,
+  ]);
+  assert.deepEqual([reading.facts.to, reading.facts.amount], [[PAYEE, other, other], '0.7']);
+});
+
+test('the summary warns of a high fee and of change at a far index', async () => {
+  const summaryOf = async (...outputs: Output[]) => (await read(psbtOf([coin], outputs))).summary;
+  const usual = `a payment of 0.3 BTC to ${PAYEE}`;
+  assert.equal(await summaryOf(payment), `a HIGH FEE for ${usual}, fee 0.7 BTC`);
+  assert.equal(await summaryOf(payment, rest(single('m/1/105'))), `${usual}, fee 0.0001 BTC`);
+  assert.equal(
+    await summaryOf(payment, rest(single('m/1/106'))),
+    `${usual}, fee 0.0001 BTC, change at the far index 106`,
+  );
+});
+
+test('a key of a test network pays tBTC to the addresses of that network', async () => {
+  const psbt = psbtOf([coin], [payment, { script: single('m/0', 'pkh', ann).script, value: 69_990_000n }]);
+  for (const [network, prefixes] of [
+    ['signet', networks.testnet],
+    ['regtest', networks.regtest],
+  ] as const) {
+    const reading = await read(psbt, { key: { ...context.key, network } });
+    const to = psbt.txOutputs.map(({ script }) => address.fromOutputScript(script, prefixes));
+    assert.deepEqual(
+      [reading.facts.asset, reading.facts.to, valuesOf(reading, 'network')],
+      ['tBTC', to, [network]],
+    );
+    assert.doesNotMatch(JSON.stringify([reading.summary, reading.fields]), / BTC/);
+  }
+});

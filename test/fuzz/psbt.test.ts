@@ -1,0 +1,93 @@
+/** PSBTs with other scripts, and descriptors: spoiled, and at their limits. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Psbt, Transaction } from 'bitcoinjs-lib';
+import fc from 'fast-check';
+import { walletFaults } from '#src/config/wallet-list.js';
+import { describe, readContent } from '#src/content/content.js';
+import { toHex } from '#src/core/bytes.js';
+import { refused } from '../support/input/content.js';
+import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';
+import {
+  descriptorOf,
+  keyOf,
+  own,
+  PAYEE,
+  psbtOf,
+  rootOf,
+  shared,
+  signedBy,
+  single,
+} from '../support/input/psbts.js';
+
+const context = { key: keyOf(own), wallets: [{ descriptor: descriptorOf() }] };
+const payment = { address: PAYEE, value: 1000n };
+
+test('a spoiled PSBT is refused, or gets the digest that bitcoinjs-lib computes and a signed form', async () => {
+  const data = { script: Buffer.from('6a026869', 'hex'), value: 0n };
+  const [legacy, multisig] = [single('m/0/1', 'pkh'), shared('m/0/5')];
+  const drafts = [
+    psbtOf([legacy], [payment, data, { ...single('m/1/1', 'pkh'), value: 5n }]),
+    psbtOf([{ ...multisig, claimed: 9000n }], [payment, { ...shared('m/1/6'), value: 5n }]),
+  ].map((psbt) => new Uint8Array(psbt.toBuffer()));
+  await fc.assert(
+    fc.asyncProperty(anythingFor(fc.constantFrom(...drafts)), async (message) => {
+      const reading = await readContent('bitcoin', message, context).catch((error: unknown) => {
+        if (!refusalWith('CONTENT')(error)) throw error;
+      });
+      if (reading === undefined) return;
+      for (const line of describe(reading)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
+      await signedBy(own, message, context);
+      const { data: parsed } = Psbt.fromBuffer(message);
+      const transaction = Transaction.fromBuffer(parsed.getTransaction());
+      const { witnessUtxo } = parsed.inputs[0]!;
+      const digest =
+        witnessUtxo === undefined
+          ? transaction.hashForSignature(0, legacy.script, 1)
+          : transaction.hashForWitnessV0(0, multisig.witnessScript!, witnessUtxo.value, 1);
+      assert.equal(toHex(reading.digests[0]!.digest), toHex(digest));
+    }),
+    cases(),
+  );
+});
+
+test('a spoiled descriptor is read, or has one fault in words that can be shown', () => {
+  const honest = fc.constantFrom(descriptorOf(), descriptorOf({ isWrapped: true }, '/0/*'));
+  fc.assert(
+    fc.property(spoiledText(honest), (descriptor) => {
+      for (const { what, hint } of walletFaults([{ descriptor }]))
+        assert.match(what + hint, /^[ -~…]{20,300}$/);
+    }),
+    cases(),
+  );
+});
+
+test('64 inputs of a wallet of 15 keys are read, and 65 are not', async () => {
+  const shape = { roots: Array.from({ length: 15 }, (_, at) => rootOf(7 + at)), threshold: 11 };
+  const listed = { ...context, wallets: [{ descriptor: descriptorOf(shape) }] };
+  const coins = Array.from({ length: 65 }, (_, at) => shared(`m/1/${at % 8}`, shape));
+  const { digests } = await readContent('bitcoin', psbtOf(coins.slice(1), [payment]).toBuffer(), listed);
+  assert.equal(digests.length, 64);
+  await refused('bitcoin', psbtOf(coins, [payment]).toBuffer(), listed, /65 inputs/);
+});
+
+test('a PSBT cannot have keys derived without end', async () => {
+  const {
+    script,
+    bip32Derivation: [named],
+  } = single('m/0/5');
+  const deep = single(`m${'/0'.repeat(10)}`);
+  const outputs = Array.from({ length: 1000 }, (_, at) => ({
+    script,
+    value: 1n,
+    bip32Derivation: [{ ...named!, path: `m${'/0'.repeat(9)}/${at}` }],
+  }));
+  const coins = [deep, single(`m${'/0'.repeat(9)}`)];
+  // Only the count matters here, so that all keys but those of the inputs are the same.
+  const key = {
+    ...context.key,
+    publicKey: (path: readonly number[]) =>
+      path.some(Boolean) ? own.publicKey! : context.key.publicKey(path),
+  };
+  await refused('bitcoin', psbtOf(coins, outputs).toBuffer(), { key }, /more than 12000 steps/);
+});

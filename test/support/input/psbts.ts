@@ -1,0 +1,119 @@
+/** PSBTs of bitcoinjs-lib for keys of @scure/bip32, and a signer that has the whole private key. */
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { HDKey } from '@scure/bip32';
+import { type Payment, Psbt, payments, Transaction } from 'bitcoinjs-lib';
+import { readContent } from '#src/content/content.js';
+import type { Context, SigningKey } from '#src/content/kind.js';
+import { finisherOf } from '#src/content/signed.js';
+import { signingKeyOf } from '#src/content/signing-key.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { Signature } from '#src/crypto/curve/ecdsa.js';
+
+export const rootOf = (seed: number): HDKey => HDKey.fromMasterSeed(new Uint8Array(32).fill(seed));
+
+/** The key that signs, and two others. */
+export const [own, ann, ben] = [rootOf(7), rootOf(8), rootOf(9)];
+
+export const keyOf = ({ publicKey, chainCode }: HDKey): SigningKey =>
+  signingKeyOf(curveByName('secp256k1').point(publicKey!)!, chainCode!);
+
+export const PAYEE = 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4';
+
+export const fingerprintOf = (root: HDKey): string => root.fingerprint.toString(16).padStart(8, '0');
+
+/** A script, and what a wallet writes beside it. */
+export interface Place {
+  readonly script: Uint8Array;
+  readonly bip32Derivation: { masterFingerprint: Uint8Array; pubkey: Uint8Array; path: string }[];
+  readonly witnessScript?: Uint8Array;
+}
+
+const derivationOf = (root: HDKey, path: string) => ({
+  masterFingerprint: Buffer.from(fingerprintOf(root), 'hex'),
+  pubkey: root.derive(path).publicKey!,
+  path,
+});
+
+const FORMS = {
+  wpkh: (pubkey: Uint8Array) => payments.p2wpkh({ pubkey }),
+  wrapped: (pubkey: Uint8Array) => payments.p2sh({ redeem: payments.p2wpkh({ pubkey }) }),
+  pkh: (pubkey: Uint8Array) => payments.p2pkh({ pubkey }),
+};
+
+/** The address of one key, such as `m/0/5`. */
+export function single(path: string, form: keyof typeof FORMS = 'wpkh', root = own): Place {
+  const derivation = derivationOf(root, path);
+  return { script: FORMS[form](derivation.pubkey).output!, bip32Derivation: [derivation] };
+}
+
+interface Shape {
+  readonly roots?: readonly HDKey[];
+  readonly threshold?: number;
+  readonly isSorted?: boolean;
+  readonly isWrapped?: boolean;
+}
+
+/** The address of a multisig wallet. Default: two of `own`, `ann` and `ben`, sorted. */
+export function shared(path: string, shape: Shape = {}): Place {
+  const { roots = [own, ann, ben], threshold = 2, isSorted = true, isWrapped = false } = shape;
+  const bip32Derivation = roots.map((root) => derivationOf(root, path));
+  const pubkeys = bip32Derivation.map(({ pubkey }) => pubkey);
+  const redeem = payments.p2ms({ m: threshold, pubkeys: isSorted ? pubkeys.sort(Buffer.compare) : pubkeys });
+  const plain: Payment = payments.p2wsh({ redeem });
+  const script = (isWrapped ? payments.p2sh({ redeem: plain }) : plain).output!;
+  return { script, bip32Derivation, witnessScript: redeem.output! };
+}
+
+/** The descriptor of {@link shared}. */
+export function descriptorOf(shape: Shape = {}, steps = '/<0;1>/*'): string {
+  const { roots = [own, ann, ben], threshold = 2, isSorted = true, isWrapped = false } = shape;
+  const keys = roots.map((root) => `[${fingerprintOf(root)}]${root.publicExtendedKey}${steps}`);
+  const plain = `wsh(${isSorted ? 'sorted' : ''}multi(${threshold},${keys.join(',')}))`;
+  return isWrapped ? `sh(${plain})` : plain;
+}
+
+export interface Coin extends Place {
+  /** Default: 1 BTC. */
+  readonly value?: bigint;
+  /** The amount in `witnessUtxo`, which then stands in the place of the previous transaction. */
+  readonly claimed?: bigint;
+  readonly sequence?: number;
+}
+
+export type Output = Parameters<Psbt['addOutput']>[0];
+
+export function psbtOf(coins: readonly Coin[], outputs: readonly Output[]): Psbt {
+  const psbt = new Psbt();
+  for (const [index, { script, value = 10n ** 8n, claimed, ...fields }] of coins.entries()) {
+    const previous = new Transaction();
+    previous.addInput(new Uint8Array(32).fill(index + 1), 0);
+    previous.addOutput(script, value);
+    const proof =
+      claimed === undefined
+        ? { nonWitnessUtxo: previous.toBuffer() }
+        : { witnessUtxo: { script, value: claimed } };
+    psbt.addInput({ hash: previous.getHash(), index: 0, ...proof, ...fields });
+  }
+  return psbt.addOutputs([...outputs]);
+}
+
+/** Reads `psbt`, signs its digests with the keys below `root`, and gives the signed form. */
+export async function signedBy(root: HDKey, psbt: Uint8Array, context: Context): Promise<string> {
+  const { digests } = await readContent('bitcoin', psbt, context);
+  const signatures = digests.map(({ digest, path }) => {
+    const { privateKey } = root.derive(['m', ...path].join('/'));
+    const signed = secp256k1.sign(digest, privateKey!, { prehash: false, format: 'recovered' });
+    const { r, s, recovery } = secp256k1.Signature.fromBytes(signed, 'recovered');
+    return new Signature(r, s, recovery!);
+  });
+  return (await finisherOf('bitcoin', [psbt])(signatures, root.publicKey!))[0]!;
+}
+
+/** The transaction of a signed PSBT, once bitcoinjs-lib has verified its signatures. */
+export function finalised(base64: string): Transaction {
+  const psbt = Psbt.fromBase64(base64);
+  const isValid = (pubkey: Uint8Array, digest: Uint8Array, signature: Uint8Array): boolean =>
+    secp256k1.verify(signature, digest, pubkey, { prehash: false });
+  if (!psbt.validateSignaturesOfAllInputs(isValid)) throw new Error('a signature is wrong');
+  return psbt.finalizeAllInputs().extractTransaction(true);
+}
