@@ -75,3 +75,6 @@ const UNLIMITED = 2n ** 256n - 1n;
 /** An amount of a token, given in its smallest unit. */
 export const tokens = ({ symbol, decimals }: Unit, value: bigint): string =>
   `${value === UNLIMITED ? 'all' : decimal(value, decimals)} ${symbol}`;
+
+/** Permit2 has this address on all chains. */
+export const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';

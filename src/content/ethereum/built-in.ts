@@ -4,7 +4,7 @@ import { countOf } from '../kind.js';
 import type { Value } from './abi.js';
 import type { Call, Scene } from './action.js';
 import { amountText } from './arguments.js';
-import { COIN_DECIMALS, coinOf, coins } from './assets.js';
+import { COIN_DECIMALS, coinOf, coins, PERMIT2 } from './assets.js';
 import { signatureOf } from './entry.js';
 import type { Meaning } from './listed-call.js';
 import { addressInSummary } from './shown.js';
@@ -22,9 +22,6 @@ export interface Callee {
   readonly token: Token | undefined;
   readonly contract: Contract | undefined;
 }
-
-/** Permit2 has this address on all chains. */
-export const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
 
 const DEPOSIT = { abi: 'deposit()' };
 const WITHDRAW = { abi: 'withdraw(uint256 amount)' };

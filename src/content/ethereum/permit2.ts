@@ -4,8 +4,7 @@
  */
 import { decimal } from '../amount.js';
 import { countOf, type Facts, type Field } from '../kind.js';
-import { contractAt, tokenAt, tokens } from './assets.js';
-import { PERMIT2 } from './built-in.js';
+import { contractAt, PERMIT2, tokenAt, tokens } from './assets.js';
 import {
   addressInLine,
   addressShown,
