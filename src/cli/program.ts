@@ -10,6 +10,7 @@ import { backupCommand } from './commands/backup.js';
 import { certsCommand } from './commands/certs.js';
 import { clientsCommand } from './commands/clients.js';
 import { consoleCommand } from './commands/console.js';
+import { contractsCommand } from './commands/contracts.js';
 import { demoCommand } from './commands/demo.js';
 import { historyCommand } from './commands/history.js';
 import { importCommand } from './commands/import.js';
@@ -73,6 +74,7 @@ export function buildProgram(context: CommandContext): Command {
     approveCommand(context),
     rejectCommand(context),
     approvalsCommand(context),
+    contractsCommand(),
     consoleCommand(context),
     clientsCommand(context),
     backupCommand(context),

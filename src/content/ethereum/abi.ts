@@ -22,10 +22,14 @@ export interface Leaf {
   readonly value: Value;
 }
 
+/** Plain values in their tuples and lists. */
+export type Tree = Leaf | readonly Tree[];
+
 export interface Decoded {
   /** In the order of the parameters. */
   readonly values: readonly Value[];
   readonly leaves: readonly Leaf[];
+  readonly tree: readonly Tree[];
   /** The bytes after the arguments. */
   readonly rest: Uint8Array;
 }
@@ -67,7 +71,7 @@ export function decodeArguments(
     throw refuse('has a value that does not fit its type, or padding that is not zero', error);
   }
   const leaves: Leaf[] = [];
-  const visit = (type: AbiType, value: Value, path: string, name: string): Value => {
+  const visit = (type: AbiType, value: Value, path: string, name: string): Tree => {
     const items = value as readonly Value[];
     if (type.kind === 'tuple')
       return type.members.map((member, index) =>
@@ -78,17 +82,23 @@ export function decodeArguments(
       return items.map((item, index) => visit(type.item, item, `${path}[${index}]`, name));
     }
     const plain = typeof value === 'string' ? library.addr.addChecksum(value) : value;
-    leaves.push({ path, name, type: type.name, value: plain });
-    return plain;
+    const leaf = { path, name, type: type.name, value: plain };
+    leaves.push(leaf);
+    return leaf;
   };
-  const values = parameters.map(({ name, type }, index) => visit(type, decoded[index]!, name, name));
-  return { values, leaves, rest: bytes.subarray(end) };
+  const tree = parameters.map(({ name, type }, index) => visit(type, decoded[index]!, name, name));
+  return { values: tree.map(valueIn), leaves, tree, rest: bytes.subarray(end) };
 }
+
+const valueIn = (tree: Tree): Value => ('path' in tree ? tree.value : tree.map(valueIn));
 
 /** A type as the library takes it. Without names, it gives tuples as arrays. */
 interface Component {
   readonly type: string;
   readonly components?: readonly Component[];
+  readonly name?: string;
+  readonly inputs?: readonly Component[];
+  readonly outputs?: readonly Component[];
 }
 
 function componentOf(type: AbiType): Component {
@@ -101,8 +111,8 @@ function componentOf(type: AbiType): Component {
 
 function coderOf(parameters: readonly Parameter[], { createContract }: Library) {
   const inputs = parameters.map(({ type }) => componentOf(type));
-  const abi = [{ type: 'function', name: 'call', inputs, outputs: inputs }];
-  const { decodeOutput, encodeInput } = createContract(abi as never as ParsedAbi).call!;
+  const abi: readonly Component[] = [{ type: 'function', name: 'call', inputs, outputs: inputs }];
+  const { decodeOutput, encodeInput } = createContract(abi as ParsedAbi).call!;
   // The library gives and takes a single value without a list around it.
   const isSingle = inputs.length === 1;
   return {

@@ -1,10 +1,11 @@
 /** The arguments of a call, as fields for approvers and as facts for rules. */
 import { type Arguments, type Field, timeText, utf8 } from '../kind.js';
-import type { Decoded, Leaf, Value } from './abi.js';
+import type { Decoded, Leaf, Tree, Value } from './abi.js';
 import type { Scene } from './action.js';
 import { tokens, type Unit, unitAt } from './assets.js';
-import { type Roles, selected, type UnitSource } from './entry.js';
-import { addressText, hexText, quotation } from './shown.js';
+import type { Roles } from './entry.js';
+import { partnersIn, selected } from './selection.js';
+import { addressInSummary, addressText, hexText, quotation } from './shown.js';
 import { plainTypesOf, type Signature } from './signature.js';
 
 /** The text of a `string`, if it is UTF-8. */
@@ -25,30 +26,47 @@ export function argumentFacts({ parameters }: Signature, { leaves }: Decoded): A
   return Object.fromEntries(all);
 }
 
-/** The last second of the year 9999. */
-const LAST_TIME = 253_402_300_799n;
-
 /** One field for each value. A point before its name tells it from the fields of this program. */
-export function argumentFields(
-  { leaves, values }: Decoded,
-  scene: Scene,
-  units: Roles['units'] = new Map(),
-): readonly Field[] {
-  const counted = new Map<Leaf, string>();
-  for (const [name, source] of units) {
-    const numbers = leaves.filter((leaf) => leaf.name === name && leaf.type !== undefined);
-    const found = source === 'time' ? [] : unitsOf(source, values, numbers.length, scene);
-    for (const [index, leaf] of numbers.entries()) {
-      const number = leaf.value as bigint;
-      if (source !== 'time') counted.set(leaf, amountText(number, found[index], leaf.type));
-      else if (number > 0n && number <= LAST_TIME)
-        counted.set(leaf, `${number} (${timeText(Number(number))})`);
-    }
-  }
+export function argumentFields({ leaves, tree }: Decoded, roles: Roles, scene: Scene): readonly Field[] {
+  const counted = countedTexts(tree, roles, scene);
   return leaves.map((leaf) => ({
     name: `.${leaf.path}`,
     value: counted.get(leaf) ?? valueText(leaf, scene),
   }));
+}
+
+/** The last second of the year 9999. */
+const LAST_TIME = 253_402_300_799n;
+
+const secondsText = (seconds: bigint): string =>
+  seconds > 0n && seconds <= LAST_TIME ? `${seconds} (${timeText(Number(seconds))})` : String(seconds);
+
+/** The numbers whose unit the entry knows. An amount in a list of payments has its payee beside it. */
+function countedTexts(
+  tree: Tree,
+  { asset, amount, to, units }: Roles,
+  scene: Scene,
+): ReadonlyMap<Leaf, string> {
+  const texts = new Map<Leaf, string>();
+  const all = asset === undefined || amount === undefined ? units : [...units, [amount, asset] as const];
+  for (const [numbers, source] of all) {
+    const tokenOf =
+      source !== 'time' && 'selection' in source ? partnersIn(source.selection, tree) : undefined;
+    const payeeOf = numbers === amount && to?.includes('all') ? partnersIn(to, tree) : undefined;
+    for (const { leaf, place } of selected(numbers, tree)) {
+      if (leaf === undefined) continue;
+      const [number, token, payee] = [leaf.value as bigint, tokenOf?.(place), payeeOf?.(place)];
+      if (source === 'time') {
+        texts.set(leaf, secondsText(number));
+        continue;
+      }
+      const unit =
+        'selection' in source ? token && unitAt(token.value as string, scene.chain, scene.context) : source;
+      const receiver = payee === undefined ? '' : `, for ${addressInSummary(payee.value as string, scene)}`;
+      texts.set(leaf, amountText(number, unit, leaf.type) + receiver);
+    }
+  }
+  return texts;
 }
 
 function valueText(leaf: Leaf, scene: Scene): string {
@@ -62,22 +80,6 @@ function valueText(leaf: Leaf, scene: Scene): string {
 const ALL_OF_160_BITS = 2n ** 160n - 1n;
 
 export function amountText(amount: bigint, unit: Unit | undefined, type?: string): string {
-  if (unit === undefined) return `${amount} of the smallest unit of a token that is not listed`;
+  if (unit === undefined) return `${amount} in the smallest unit of a token that is not listed`;
   return type === 'uint160' && amount === ALL_OF_160_BITS ? `all ${unit.symbol}` : tokens(unit, amount);
-}
-
-/** The unit of each of `count` amounts: one for all, or the token at the same place of its own list. */
-function unitsOf(
-  source: UnitSource,
-  values: readonly Value[],
-  count: number,
-  { chain, context }: Scene,
-): readonly (Unit | undefined)[] {
-  if (!('selection' in source)) return Array(count).fill(source);
-  const addresses = selected(source.selection, values) as readonly (string | undefined)[];
-  const units = addresses.map((address) =>
-    address === undefined ? undefined : unitAt(address, chain, context),
-  );
-  if (new Set(addresses).size === 1) return Array(count).fill(units[0]);
-  return units.length === count ? units : [];
 }

@@ -3,15 +3,12 @@ import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { quoted } from '../../core/untrusted.js';
 import type { Catalog, ListedFunction } from '../catalog.js';
-import type { Value } from './abi.js';
 import { coinOf, type Unit, unitNamed } from './assets.js';
+import type { Selection } from './selection.js';
 import { type AbiType, type Parameter, parseSignature, plainTypesOf, type Signature } from './signature.js';
 
 /** Throws `CONFIG` unless the entry declares a function. */
 export const signatureOf = memoized(({ abi }: ListedFunction): Signature => parseSignature(abi));
-
-/** The way to some values of a call. A step leads to a member or item, counted from the end if negative, or to all items. */
-export type Selection = readonly (number | 'all')[];
 
 /** What amounts are counted in: what the entry says, or the tokens that arguments name. */
 export type UnitSource = Unit | { readonly selection: Selection };
@@ -22,19 +19,9 @@ export interface Roles {
   /** `undefined` beside the coin as asset: the attached coin. */
   readonly amount: Selection | undefined;
   readonly to: Selection | undefined;
-  /** By the names of the arguments, without indices. */
-  readonly units: ReadonlyMap<string, UnitSource | 'time'>;
+  /** What other arguments are counted in. */
+  readonly units: readonly (readonly [numbers: Selection, unit: UnitSource | 'time'])[];
 }
-
-/** The values that a selection leads to. An index beyond the end of its list leads to `undefined`. */
-export const selected = (selection: Selection, values: readonly Value[]): readonly (Value | undefined)[] =>
-  selection.reduce<readonly (Value | undefined)[]>(
-    (found, step) =>
-      (found as readonly (readonly Value[] | undefined)[]).flatMap((items): readonly (Value | undefined)[] =>
-        step === 'all' ? (items ?? [undefined]) : [items?.at(step)],
-      ),
-    [values],
-  );
 
 /** Where `text` leads, such as `params.recipient`, `payments[].amount` or `path[-1]`. `undefined`: to no plain value. */
 function follow(text: string, parameters: readonly Parameter[]) {
@@ -104,21 +91,15 @@ export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<C
     ['value', 'msg.value'].includes(amount) &&
     asset === coinOf(chain, catalog) &&
     follow(amount, signature.parameters) === undefined;
-  const roles = {
+  const units = Object.entries(entry.units ?? {}).map(([text, unit]) => {
+    if (text === amount)
+      throw fault('units', text, 'is the amount, which is counted in asset', 'remove it from units');
+    return [argument('units', text, 'uint'), unit === 'time' ? unit : source(`units.${text}`, unit)] as const;
+  });
+  return {
     asset: asset === undefined ? undefined : source('asset', asset),
     amount: amount === undefined || isAttached ? undefined : argument('amount', amount, 'uint'),
     to: to === undefined ? undefined : argument('to', to, 'address'),
-    units: new Map<string, UnitSource | 'time'>(),
+    units,
   };
-  const nameOf = (text: string): string => text.replaceAll('[]', '');
-  for (const [text, unit] of Object.entries(entry.units ?? {})) {
-    argument('units', text, 'uint');
-    if (nameOf(text).includes('['))
-      throw fault('units', text, 'names one item of a list', 'name the whole list');
-    if (nameOf(text) === nameOf(amount ?? ''))
-      throw fault('units', text, 'is the amount, which is counted in asset', 'remove it from units');
-    roles.units.set(nameOf(text), unit === 'time' ? unit : source(`units.${text}`, unit));
-  }
-  if (roles.asset !== undefined && roles.amount !== undefined) roles.units.set(nameOf(amount!), roles.asset);
-  return roles;
 }

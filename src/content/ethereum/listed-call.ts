@@ -2,11 +2,12 @@
 import { decimal } from '../amount.js';
 import type { ListedFunction } from '../catalog.js';
 import { countOf, type Facts, type Field, refusal } from '../kind.js';
-import { type Decoded, decodeCall, type Value } from './abi.js';
+import { type Decoded, decodeCall, type Tree, type Value } from './abi.js';
 import type { Action, Call, Scene } from './action.js';
 import { argumentFacts, argumentFields, isUnread } from './arguments.js';
 import { chainText, coinAmount, coinOf, coins, tokens, type Unit, unitAt } from './assets.js';
-import { type Roles, rolesOf, type Selection, selected, signatureOf } from './entry.js';
+import { type Roles, rolesOf, signatureOf } from './entry.js';
+import { partnersIn, type Selection, selected } from './selection.js';
 import { addressInSummary, restFields } from './shown.js';
 
 /** What a call moves, as far as its entry says. */
@@ -15,6 +16,8 @@ export interface Movement {
   /** In the smallest unit. */
   readonly amounts: readonly bigint[] | undefined;
   readonly payees: readonly string[];
+  /** What each payee gets. Empty unless each amount has one payee. */
+  readonly shares: ReadonlyMap<string, bigint>;
 }
 
 /** What a function that is built in knows beyond its entry. */
@@ -38,7 +41,7 @@ export function readListedCall(
   const signature = signatureOf(entry);
   const roles = rolesOf(entry, chain, context);
   const decoded = decodeCall(signature, data, library);
-  const subject = `${signature.name} of ${name}`;
+  const subject = `${signature.name} at ${name}`;
   const movement = movementOf(roles, decoded, value, scene, `the call of ${subject}`);
   const { unit, amounts } = movement;
   const hasUnread = decoded.rest.length > 0 || decoded.leaves.some(isUnread);
@@ -49,7 +52,8 @@ export function readListedCall(
   const isSum = unit !== undefined && amounts !== undefined && roles.amount?.includes('all');
   return {
     what: [
-      meaning?.what(decoded.values, movement) ?? `a call of ${subject}${movementText(movement, scene)}`,
+      meaning?.what(decoded.values, movement) ??
+        `a call of ${subject}${movementText(movement, scene) || firstValues(decoded)}`,
       ...(attached === undefined || isCoinSaid ? [] : [`with ${attached} attached`]),
       ...(hasUnread ? ['with unread bytes'] : []),
     ].join(', '),
@@ -58,7 +62,7 @@ export function readListedCall(
       { name: 'function', value: signature.text },
       ...field('attached', attached),
       ...field('in all', isSum ? tokens(unit, sum(amounts)) : undefined),
-      ...argumentFields(decoded, scene, roles.units),
+      ...argumentFields(decoded, roles, scene),
       ...restFields(decoded.rest),
       ...field('remark', meaning?.remark),
     ],
@@ -79,22 +83,16 @@ const field = (name: string, value: string | undefined): readonly Field[] =>
 const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);
 
 /** Throws `CONTENT` unless the call has all that the entry names, and moves one asset that is known. */
-function movementOf(
-  roles: Roles,
-  { values }: Decoded,
-  value: bigint,
-  scene: Scene,
-  subject: string,
-): Movement {
+function movementOf(roles: Roles, { tree }: Decoded, value: bigint, scene: Scene, subject: string): Movement {
   const { chain, context } = scene;
   const all = <T extends Value>(role: string, selection: Selection): readonly T[] => {
-    const found = selected(selection, values);
+    const found = selected(selection, tree).map(({ leaf }) => leaf?.value);
     if (found.includes(undefined))
       throw refusal(
         `${subject} has a list that is too short for the ${role} of its entry`,
         'correct the call or the entry',
       );
-    return found as readonly T[];
+    return found.map((value) => value as T);
   };
   const unitIn = (selection: Selection): Unit => {
     const [address, ...others] = new Set(all<string>('asset', selection));
@@ -117,8 +115,21 @@ function movementOf(
     unit,
     amounts:
       roles.amount === undefined ? (isCoin ? [value] : undefined) : all<bigint>('amount', roles.amount),
-    payees: roles.to === undefined ? [] : all<string>('to', roles.to),
+    payees: roles.to === undefined ? [] : [...new Set(all<string>('to', roles.to))],
+    shares: sharesOf(roles, tree),
   };
+}
+
+function sharesOf({ amount, to }: Roles, tree: Tree): ReadonlyMap<string, bigint> {
+  const shares = new Map<string, bigint>();
+  if (amount === undefined || to === undefined) return shares;
+  const payeeOf = partnersIn(to, tree);
+  for (const { leaf, place } of selected(amount, tree)) {
+    const payee = payeeOf(place)?.value as string | undefined;
+    if (payee === undefined || leaf === undefined) return new Map();
+    shares.set(payee, (shares.get(payee) ?? 0n) + (leaf.value as bigint));
+  }
+  return shares;
 }
 
 /** An empty list of payees is no fact: it would meet every rule about payees. */
@@ -126,23 +137,35 @@ function movementFacts({ unit, amounts, payees }: Movement): Facts {
   const facts = {
     asset: unit?.symbol,
     amount: unit === undefined || amounts === undefined ? undefined : decimal(sum(amounts), unit.decimals),
-    to: payees.length === 0 ? undefined : [...new Set(payees)],
+    to: payees.length === 0 ? undefined : payees,
   };
   return Object.fromEntries(Object.entries(facts).filter(([, fact]) => fact !== undefined));
 }
 
 /** The amount and the payee, or the payee who gets most. */
-function movementText({ unit, amounts, payees }: Movement, scene: Scene): string {
-  const amount = unit === undefined ? [] : [amounts === undefined ? unit.symbol : tokens(unit, sum(amounts))];
-  const shares = new Map<string, bigint>();
-  for (const [index, payee] of payees.entries())
-    shares.set(payee, (shares.get(payee) ?? 0n) + (amounts?.[index] ?? 0n));
-  const [first, ...others] = shares;
-  if (first === undefined) return amount.map((text) => `: ${text}`).join('');
-  const begin = amount.length === 0 ? ' for' : `: ${amount[0]}, for`;
-  if (others.length === 0) return `${begin} ${addressInSummary(first[0], scene)}`;
-  const all = `${begin} ${countOf(shares.size, 'payee')}`;
-  if (unit === undefined || amounts?.length !== payees.length) return all;
-  const [payee, most] = others.reduce((best, share) => (share[1] > best[1] ? share : best), first);
-  return `${all}, most (${tokens(unit, most)}) for ${addressInSummary(payee, scene)}`;
+function movementText({ unit, amounts, payees, shares }: Movement, scene: Scene): string {
+  const amount = unit && (amounts === undefined ? unit.symbol : tokens(unit, sum(amounts)));
+  const [payee] = payees;
+  if (payee === undefined) return amount === undefined ? '' : `: ${amount}`;
+  const begin = amount === undefined ? ' for' : `: ${amount} for`;
+  if (payees.length === 1) return `${begin} ${addressInSummary(payee, scene)}`;
+  const all = `${begin} ${countOf(payees.length, 'payee')}`;
+  if (unit === undefined || shares.size === 0) return all;
+  const [first, most] = [...shares].reduce((best, share) => (share[1] > best[1] ? share : best));
+  return `${all}, most (${tokens(unit, most)}) for ${addressInSummary(first, scene)}`;
+}
+
+/** Most characters of the values in a summary. */
+const SUMMARY_VALUES = 80;
+
+/** The first arguments that fit a summary whole. Texts and bytes stand in the fields only. */
+function firstValues({ leaves }: Decoded): string {
+  const texts: string[] = [];
+  for (const { path, value } of leaves) {
+    if (typeof value === 'object' || [...texts, `${path} ${value}`].join(', ').length > SUMMARY_VALUES) break;
+    texts.push(`${path} ${value}`);
+  }
+  return texts.length === 0
+    ? ''
+    : ` (${[...texts, ...(texts.length < leaves.length ? ['...'] : [])].join(', ')})`;
 }

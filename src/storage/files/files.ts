@@ -80,8 +80,11 @@ export const READ_HINT = 'check the name and the permissions of the file';
  * The bytes of a file of at most {@link MAX_FILE_BYTES}. Throws `FILE`, or the given code, when it cannot be read. No other
  * copy of the bytes stays, so the caller can wipe a secret.
  */
-export const readBytes = (path: string, { code, hint = READ_HINT }: ReadFailure = {}): Uint8Array =>
-  withFile(path, hint, () => readWithin(path, MAX_FILE_BYTES), code);
+export const readBytes = (
+  path: string,
+  { code, hint = READ_HINT }: ReadFailure = {},
+  maxBytes = MAX_FILE_BYTES,
+): Uint8Array => withFile(path, hint, () => readWithin(path, maxBytes), code);
 
 /** The bytes of a message to sign, at most {@link MAX_MESSAGE_BYTES}. Throws `FILE` when it cannot be read. */
 export const readMessage = (path: string): Uint8Array =>

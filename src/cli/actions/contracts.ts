@@ -1,0 +1,46 @@
+/** `ecdsa-mpc contracts entry`: the entry of a contract for the catalog. Needs no daemon and no cluster file. */
+
+import { declarationsIn } from '../../config/abi-file.js';
+import { contractFaults, contractSchema } from '../../config/contract-list.js';
+import { parseJson, show } from '../../config/json-file.js';
+import { MpcError } from '../../core/errors.js';
+import { savedText } from '../../core/saved-text.js';
+import { terminalSafe } from '../../core/untrusted.js';
+import { displayPath, READ_HINT, readBytes } from '../../storage/files/files.js';
+import type { SharedOptions } from '../options.js';
+import { printJson, printLine } from '../ui.js';
+
+interface EntryOptions extends SharedOptions {
+  readonly chain: number;
+  readonly address: string;
+  readonly name: string;
+}
+
+/** An artifact may have the whole syntax tree of its source. */
+const MAX_ARTIFACT_MIB = 64;
+
+export function printEntry(file: string, { chain, address, name, json }: EntryOptions): void {
+  checkFlags({ chain, address, name });
+  const shown = displayPath(file);
+  const hint = `${READ_HINT}; an artifact has at most ${MAX_ARTIFACT_MIB} MiB`;
+  const text = savedText(readBytes(file, { hint }, MAX_ARTIFACT_MIB * 1024 * 1024));
+  const { functions, remarks } = declarationsIn(parseJson(text, shown), shown);
+  for (const remark of remarks) process.stderr.write(`${terminalSafe(`warning: ${remark}`)}\n`);
+  const entry = { chain, address, name, functions };
+  if (json) printJson(entry);
+  else for (const line of JSON.stringify(entry, undefined, 2).split('\n')) printLine(line);
+}
+
+/** Throws `USAGE` unless a file would take these values. */
+function checkFlags(flags: Pick<EntryOptions, 'chain' | 'address' | 'name'>): void {
+  const parsed = contractSchema.safeParse(flags, { reportInput: true });
+  if (!parsed.success) {
+    const issue = parsed.error.issues[0]!;
+    throw new MpcError('USAGE', `--${issue.path.join('')} ${show(issue.input)} ${issue.message}`, {
+      hint: issue.code === 'custom' ? String(issue.params?.hint) : 'see `ecdsa-mpc contracts entry --help`',
+    });
+  }
+  const [fault] = contractFaults({ contracts: [parsed.data], tokens: [], chains: [] });
+  if (fault !== undefined)
+    throw new MpcError('USAGE', fault.what.replace('contracts[0].', '--'), { hint: fault.hint });
+}

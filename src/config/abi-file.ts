@@ -1,0 +1,101 @@
+/** The functions of a contract in a file of another tool: a JSON ABI, an answer of Etherscan, an artifact of a compiler. */
+import { MAX_NESTING, parseSignature } from '../content/ethereum/signature.js';
+import { MpcError } from '../core/errors.js';
+import { faultyFile, parseJson, show } from './json-file.js';
+
+export interface Declarations {
+  /** Those that change state, as the list of contracts takes them. */
+  readonly functions: readonly string[];
+  /** What the user should know about the file. */
+  readonly remarks: readonly string[];
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const fieldsOf = (value: unknown): Fields =>
+  typeof value === 'object' && value !== null ? (value as Fields) : {};
+
+/** Throws `CONFIG` unless `json` has an ABI. `shown` is the name of the file. */
+export function declarationsIn(json: unknown, shown: string): Declarations {
+  const functions = new Map<string, string>();
+  const remarks: string[] = [];
+  const abi = abiIn(json, shown);
+  for (const item of abi.filter(changesState))
+    try {
+      const declaration = declarationOf(item);
+      const { selector } = parseSignature(declaration);
+      if (!functions.has(selector)) functions.set(selector, declaration);
+    } catch (error) {
+      if (!(error instanceof MpcError)) throw error;
+      remarks.push(`${show(fieldsOf(item).name ?? item)} is left out: it ${error.message}`);
+    }
+  const isProxy =
+    abi.some((item) => fieldsOf(item).type === 'fallback') &&
+    abi.some((item) => fieldsOf(item).name === 'Upgraded');
+  if (isProxy || functions.size === 0)
+    remarks.push(
+      `${shown} ${isProxy ? 'is the ABI of a proxy' : 'has no function that changes state'}; of a proxy, give the ABI of its implementation`,
+    );
+  return { functions: [...functions.values()], remarks };
+}
+
+/** Most objects and texts around an ABI. */
+const MAX_WRAPPERS = 5;
+
+function abiIn(json: unknown, shown: string): readonly unknown[] {
+  const { status, result } = fieldsOf(json);
+  if (status === '0')
+    throw faultyFile(shown, { what: `Etherscan has answered ${show(result)}`, hint: 'fetch the ABI again' });
+  let value = json;
+  for (let step = 0; step <= MAX_WRAPPERS; step += 1) {
+    // Etherscan's `getsourcecode` answers with a list of one contract.
+    const { abi, ABI, result, output } = fieldsOf(Array.isArray(value) ? value[0] : value);
+    const inner = abi ?? ABI ?? result ?? output;
+    if (inner !== undefined) value = inner;
+    else if (typeof value === 'string' && value.trimStart().startsWith('[')) value = parseJson(value, shown);
+    else if (Array.isArray(value) && value.every(isItem)) return value;
+  }
+  throw faultyFile(shown, {
+    what: 'the file has no ABI',
+    hint: 'give a JSON ABI, as `forge inspect CONTRACT abi --json` prints it, an answer of Etherscan, or the artifact of one contract',
+  });
+}
+
+/** ethers and viem also write an item as its declaration. */
+const isItem = (item: unknown): boolean =>
+  typeof item === 'string'
+    ? item.includes('(')
+    : typeof (fieldsOf(item).type ?? fieldsOf(item).name) === 'string';
+
+function changesState(item: unknown): boolean {
+  if (typeof item === 'string')
+    return !/^\s*(event|error|constructor|fallback|receive)\b|\b(view|pure|constant)\b/.test(item);
+  const { type = 'function', stateMutability, constant } = fieldsOf(item);
+  return type === 'function' && constant !== true && stateMutability !== 'view' && stateMutability !== 'pure';
+}
+
+function declarationOf(item: unknown): string {
+  if (typeof item === 'string') return item.trim();
+  const { name, inputs = [] } = fieldsOf(item);
+  return `function ${word(name, /^[\w$]+$/)}${parametersOf(inputs, 0)}`;
+}
+
+/** A part of a declaration. The file may be anybody's, so no part may bring others with it. */
+function word(value: unknown, form: RegExp): string {
+  if (typeof value === 'string' && form.test(value)) return value;
+  throw new MpcError('CONFIG', `has ${show(value)} in the place of a name or type`);
+}
+
+function parametersOf(inputs: unknown, depth: number): string {
+  if (!Array.isArray(inputs) || depth > MAX_NESTING)
+    throw new MpcError('CONFIG', 'has parameters that are no list, or are nested too deeply');
+  const parameters = inputs.map((input, index) => {
+    const { name, type, components } = fieldsOf(input);
+    const text = word(type, /^\w+(\[\d*\])*$/);
+    const written = /^tuple\b/.test(text)
+      ? parametersOf(components, depth + 1) + text.slice('tuple'.length)
+      : text;
+    return `${written} ${word(name || `arg${index}`, /^[\w$]+$/)}`;
+  });
+  return `(${parameters.join(', ')})`;
+}
