@@ -38,7 +38,7 @@ export const contractSchema = z.strictObject({
 
 export const contractList = z.array(contractSchema);
 
-/** A contract is found by chain and address, and approvers know it by its name: both are unique. */
+/** A contract is found by chain and address, so each is listed once. No contract may pass for a token by its name. */
 export function* contractFaults(catalog: Omit<Catalog, 'wallets'>): Generator<Fault> {
   const owners = new Map<string, string>();
   const symbols = new Map(
@@ -51,16 +51,14 @@ export function* contractFaults(catalog: Omit<Catalog, 'wallets'>): Generator<Fa
     const field = `contracts[${index}]`;
     const { chain, address, name } = contract;
     if (hasWrongChecksum(address)) yield checksumFault(`${field}.address`, address);
-    for (const part of ['address', 'name'] as const) {
-      const key = `${chain} ${part} ${contract[part].toLowerCase()}`;
-      const owner = owners.get(key);
-      if (owner !== undefined)
-        yield {
-          what: `${field}.${part} ${show(contract[part])} is that of ${owner} on the same chain`,
-          hint: 'list each contract once, with all its functions and a name of its own',
-        };
-      owners.set(key, field);
-    }
+    const key = `${chain} ${address.toLowerCase()}`;
+    const owner = owners.get(key);
+    if (owner !== undefined)
+      yield {
+        what: `${field}.address ${show(address)} is that of ${owner} on the same chain`,
+        hint: 'list each contract once, with all its functions',
+      };
+    owners.set(key, field);
     if ((symbols.get(`${chain} ${name.toLowerCase()}`) ?? address.toLowerCase()) !== address.toLowerCase())
       yield {
         what: `${field}.name ${show(name)} is the symbol of a token at another address`,

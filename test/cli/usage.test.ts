@@ -171,6 +171,7 @@ const COMMANDS = [
   'backup export',
   'backup recover',
   'backup open',
+  'contracts entry',
 ];
 
 const SHARED = [

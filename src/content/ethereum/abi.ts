@@ -4,6 +4,7 @@
  */
 import { bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
 import { refusal } from '../kind.js';
 import type { Library } from './library.js';
 import type { AbiType, Parameter, Signature } from './signature.js';
@@ -43,7 +44,7 @@ export const selectorOf = (data: Uint8Array): string => `0x${toHex(data.subarray
 
 /** The arguments of a call that has the selector of `signature`. Throws `CONTENT` unless they are canonical. */
 export const decodeCall = ({ parameters, text }: Signature, data: Uint8Array, library: Library): Decoded =>
-  decodeArguments(parameters, data.subarray(4), library, `the call of ${text}`);
+  decodeArguments(parameters, data.subarray(4), library, `the call of ${printable(text, 120)}`);
 
 /** Like {@link decodeCall}, for bytes without a selector. `subject` begins a refusal. */
 export function decodeArguments(

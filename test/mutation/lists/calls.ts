@@ -1,0 +1,125 @@
+/** The reader of one call, and the lists of contracts and chains. */
+import type { Mutant } from '../mutant.js';
+
+const ofCalls = (name: string, file: string, edit: readonly [string, string], named: string): Mutant => ({
+  name,
+  file: `content/ethereum/${file}`,
+  edits: [edit],
+  test: 'content/ethereum-calls',
+  named,
+});
+
+const ofLists = (name: string, file: string, edit: readonly [string, string], named: string): Mutant => ({
+  name,
+  file: `config/${file}`,
+  edits: [edit],
+  test: 'config/contract-list',
+  named,
+});
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'calldata: offsets may point anywhere',
+    file: 'content/ethereum/abi',
+    edits: [['start + numberAt(at, input) !== end', 'false']],
+    test: 'content/ethereum-abi',
+    named: 'only the canonical encoding',
+  },
+  {
+    name: 'calldata: trailing bytes are not shown',
+    file: 'content/ethereum/listed-call',
+    edits: [['...restFields(decoded.rest),', '']],
+    test: 'content/ethereum-abi',
+    named: 'can change unseen',
+  },
+  ofCalls(
+    'calldata: trailing bytes are not grave',
+    'listed-call',
+    ['decoded.rest.length > 0', 'false'],
+    'bytes that nobody can read',
+  ),
+  ofCalls(
+    'calldata: bytes are not grave',
+    'listed-call',
+    ['decoded.leaves.some(isUnread)', 'false'],
+    'bytes that nobody can read',
+  ),
+  ofCalls(
+    'calldata: a listed call is not grave',
+    'listed-call',
+    [": ['calls'],", ': [],'],
+    'shows every argument',
+  ),
+  ofCalls(
+    'calldata: several tokens count as the first',
+    'listed-call',
+    ['others.length > 0', 'false'],
+    'a payroll',
+  ),
+  ofCalls(
+    'calldata: no payee meets every list',
+    'listed-call',
+    ['payees.length === 0 ? undefined : payees', 'payees'],
+    'a payroll',
+  ),
+  ofCalls(
+    'calldata: a reference is not grave',
+    'payment',
+    ['reference === undefined ? [] : WITH_BYTES', '[]'],
+    'a short text after a payment',
+  ),
+  ofCalls(
+    'calldata: bytes after a token payment are not grave',
+    'payment',
+    ['rest.length === 0 ? [] : WITH_BYTES', '[]'],
+    'a short text after a payment',
+  ),
+  ofCalls(
+    'calldata: a text without coin is a payment',
+    'call',
+    ['call.value === 0n ? undefined : ', ''],
+    'a short text after a payment',
+  ),
+  ofCalls(
+    'calldata: any token is the wrapped coin',
+    'built-in',
+    ['return isNamed &&', 'return'],
+    'the wrapped coin',
+  ),
+  ofCalls(
+    'calldata: a listed approve is that of a collection',
+    'built-in',
+    ['isCollection || !isListed(abi)', 'true'],
+    'no payment just because',
+  ),
+  ofCalls(
+    'calldata: a new contract is not grave',
+    'deployment',
+    ["grave: ['deployments']", 'grave: []'],
+    'a new contract',
+  ),
+  ofLists(
+    'catalog: two functions have one selector',
+    'contract-list',
+    ['other !== undefined', 'false'],
+    'one selector',
+  ),
+  ofLists(
+    'catalog: a contract has a wrong checksum',
+    'contract-list',
+    ['hasWrongChecksum(address)', 'false'],
+    'each contract is listed once',
+  ),
+  ofLists(
+    'catalog: a chain renames its coin',
+    'chain-list',
+    ['builtIn !== coin', 'false'],
+    'no symbol changes',
+  ),
+  ofLists(
+    'catalog: a token passes for the coin',
+    'chain-list',
+    ['symbol.toLowerCase() === coins.get(chain)?.toLowerCase()', 'false'],
+    'no symbol changes',
+  ),
+];
