@@ -190,7 +190,7 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
 
 const UNCOMPRESSED =
   'this WIF key is uncompressed: its old wallet has another Bitcoin address than this program, which uses the compressed ' +
-  'public key. This program cannot spend from the old address: move those coins with the old wallet before you destroy the key';
+  'public key. To spend from the old address, have a wallet watch it and write the PSBT; that payment needs other-scripts';
 
 function bitcoinKey(word: string): PrivateKeyFile {
   const { privateKey, isCompressed, network } = wifKey(word);

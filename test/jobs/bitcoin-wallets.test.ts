@@ -1,0 +1,191 @@
+/**
+ * Real wallets watch the key, write PSBTs, and finalise the signed ones. The script interpreter of Bitcoin Core judges the
+ * finished transactions.
+ */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { HDKey } from '@scure/bip32';
+import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
+import { transactionOf } from '#src/content/bitcoin/transaction.js';
+import { readContent } from '#src/content/content.js';
+import type { Context } from '#src/content/kind.js';
+import { toHex } from '#src/core/bytes.js';
+import { refused } from '../support/input/content.js';
+import { ann, ben, finalised, fingerprintOf, keyOf, own, signedBy } from '../support/input/psbts.js';
+import { REPOSITORY } from '../support/processes/command.js';
+import { lacksWallets, startWallets, type Wallets } from '../support/programs/bitcoin-wallets.js';
+
+const skip = lacksWallets();
+let started: Wallets | undefined;
+const ask: Wallets['ask'] = (order) => {
+  started ??= startWallets();
+  return started.ask(order);
+};
+after(() => started?.close());
+
+const to = 'bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080';
+const [ONE_COIN, TWO_COINS] = [30_000_000, 130_000_000];
+
+/** The first bytes of extended keys on test networks (SLIP-0132). */
+const VERSIONS = { tpub: 0x043587cf, upub: 0x044a5262, vpub: 0x045f1cf6, Upub: 0x024289ef, Vpub: 0x02575483 };
+
+function extended(key: HDKey, version: keyof typeof VERSIONS = 'tpub'): string {
+  const { depth, index, parentFingerprint } = key;
+  const versions = { public: VERSIONS[version], private: 0 };
+  const [publicKey, chainCode] = [key.publicKey!, key.chainCode!];
+  return new HDKey({ depth, index, parentFingerprint, publicKey, chainCode, versions }).publicExtendedKey;
+}
+
+const contextOf = (root: HDKey, descriptor?: string): Context => ({
+  key: { ...keyOf(root), network: 'regtest' },
+  wallets: descriptor?.includes('multi') ? [{ descriptor }] : [],
+});
+
+/** A payment that a wallet has written. */
+interface Written {
+  readonly psbt: string;
+  /** The transaction with its coins. */
+  readonly previous: string;
+  readonly descriptor: string;
+}
+
+interface Expected {
+  readonly amount: number;
+  readonly isGrave: boolean;
+  /** The stored key. Default: `own`. */
+  readonly root?: HDKey;
+}
+
+/** Checks what is read, and signs; for a multisig wallet `ann` signs first. */
+async function signed(
+  { psbt, descriptor }: Written,
+  { amount, isGrave, root = own }: Expected,
+): Promise<string> {
+  const cosigned = descriptor.includes('multi')
+    ? await signedBy(ann, Buffer.from(psbt, 'base64'), contextOf(ann, descriptor))
+    : psbt;
+  const [message, context] = [Buffer.from(cosigned, 'base64'), contextOf(root, descriptor)];
+  const { facts, grave, change } = await readContent('bitcoin', message, context);
+  assert.deepEqual(facts, {
+    asset: 'tBTC',
+    function: 'transfer',
+    to: [to],
+    amount: `${amount / 1e8}`,
+    fee: '0.0001',
+  });
+  assert.deepEqual(
+    [grave, change!.map((path) => path.slice(-2))],
+    [isGrave ? ['other-scripts'] : [], [[1, 0]]],
+  );
+  return signedBy(root, message, context);
+}
+
+/** Bitcoin Core accepts each input, and none once an output has changed. */
+async function assertValid(transaction: string, previous: string): Promise<void> {
+  const verdictsOf = async (hex: string) =>
+    (await ask<{ verdicts: boolean[] }>({ transaction: hex, previous })).verdicts;
+  const changed = Transaction.fromHex(transaction);
+  changed.outs.at(-1)!.value += 1n;
+  assert.deepEqual(
+    await verdictsOf(transaction),
+    changed.ins.map(() => true),
+  );
+  assert.deepEqual(
+    await verdictsOf(changed.toHex()),
+    changed.ins.map(() => false),
+  );
+}
+
+function pays(title: string, order: object, expected: Expected, listed?: string): void {
+  test(title, { skip }, async () => {
+    const written = await ask<Written>({ ...order, to, amount: expected.amount, fee: 10_000 });
+    const psbt = await signed({ ...written, descriptor: written.descriptor ?? listed ?? '' }, expected);
+    const { transaction } = await ask<{ transaction: string }>({ psbt });
+    await assertValid(transaction, written.previous);
+  });
+}
+
+const plain = { amount: TWO_COINS, isGrave: false };
+const grave = { amount: TWO_COINS, isGrave: true };
+const account = own.derive("m/84'/1'/0'");
+
+const bdk = (form: string, options: object = {}) => ({
+  wallet: 'BDK',
+  descriptors: [0, 1].map((branch) => form.replaceAll('/N/', `/${branch}/`)),
+  ...options,
+});
+const keyIn = (root: HDKey): string => `[${fingerprintOf(root)}]${extended(root)}/N/*`;
+const wpkh = `wpkh(${keyIn(own)})`;
+const three = `2,${[ben, own, ann].map(keyIn)}`;
+
+pays('BDK: P2WPKH, with extended keys', bdk(wpkh, { xpubs: true }), plain);
+pays('BDK: P2WPKH in P2SH, with sequence 0', bdk(`sh(${wpkh})`, { sequence: 0 }), plain);
+pays('BDK: one input with only witnessUtxo', bdk(wpkh, { short: true }), { ...plain, amount: ONE_COIN });
+pays('BDK: a sub-account without origin', bdk(`wpkh(${extended(own.derive('m/7'))}/N/*)`), plain);
+pays(
+  'BDK: an imported account',
+  bdk(`wpkh([${fingerprintOf(own)}/84h/1h/0h]${extended(account)}/N/*)`, { xpubs: true }),
+  { ...plain, root: account },
+);
+pays('BDK: P2PKH', bdk(`pkh(${keyIn(own)})`), grave);
+pays('BDK: data', bdk(wpkh, { data: 'Invoice 17' }), grave);
+pays('BDK: sortedmulti', bdk(`wsh(sortedmulti(${three}))`, { xpubs: true }), grave);
+pays('BDK: multi in P2SH', bdk(`sh(wsh(multi(${three})))`), grave);
+
+test('BDK: two inputs with only witnessUtxo, and Taproot, are refused', { skip }, async () => {
+  for (const [order, why] of [
+    [bdk(wpkh, { short: true }), /without the whole transaction/],
+    [bdk(`tr(${keyIn(own)})`), /Taproot/],
+  ] as const) {
+    const { psbt } = await ask<Written>({ ...order, to, amount: TWO_COINS, fee: 10_000 });
+    await refused('bitcoin', Buffer.from(psbt, 'base64'), contextOf(own), why);
+  }
+});
+
+const electrum = (keys: readonly string[], options: object = {}) => ({
+  wallet: 'Electrum',
+  keys,
+  ...options,
+});
+
+pays('Electrum: P2WPKH, with extended keys', electrum([extended(own, 'vpub')], { xpubs: true }), plain);
+pays('Electrum: P2WPKH in P2SH', electrum([extended(own, 'upub')]), plain);
+pays('Electrum: a sub-account', electrum([extended(own.derive('m/700'), 'vpub')]), plain);
+pays('Electrum: an imported account', electrum([extended(account, 'vpub')]), { ...plain, root: account });
+pays('Electrum: P2PKH, and data', electrum([extended(own)], { data: 'Invoice 17' }), grave);
+for (const [version, form] of [
+  ['Vpub', 'wsh(KEYS)'],
+  ['Upub', 'sh(wsh(KEYS))'],
+] as const) {
+  const keys = [ben, own, ann].map((root) => extended(root, version));
+  const listed = form.replace('KEYS', `sortedmulti(2,${keys.map((key) => `${key}/**`)})`);
+  pays(`Electrum: multisig of ${version}`, electrum(keys, { xpubs: true }), grave, listed);
+}
+
+const sparrow = JSON.parse(readFileSync(join(REPOSITORY, 'test/fixtures/sparrow-psbts.json'), 'utf8')) as {
+  readonly payments: readonly (Written & Expected & { readonly title: string })[];
+};
+for (const payment of sparrow.payments)
+  test(`Sparrow: ${payment.title}`, { skip }, async () => {
+    // Sparrow is not here to finalise: @scure/btc-signer does.
+    const draft = transactionOf(Buffer.from(await signed(payment, payment), 'base64'));
+    draft.finalize();
+    await assertValid(toHex(draft.extract()), payment.previous);
+  });
+
+test('the uncompressed key of an old wallet spends from its address', { skip }, async () => {
+  const previous = new Transaction();
+  previous.addInput(new Uint8Array(32).fill(1), 0);
+  const script = payments.p2pkh({ pubkey: secp256k1.getPublicKey(own.privateKey!, false) }).output!;
+  previous.addOutput(script, 10_000n);
+  const psbt = new Psbt()
+    .addInput({ hash: previous.getHash(), index: 0, nonWitnessUtxo: previous.toBuffer() })
+    .addOutput({ script, value: 9000n });
+  await assertValid(
+    finalised(await signedBy(own, psbt.toBuffer(), contextOf(own))).toHex(),
+    previous.toHex(),
+  );
+});
