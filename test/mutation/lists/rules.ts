@@ -220,9 +220,9 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'Base58Check is not checked',
     file: 'content/checksums',
-    edits: [['!isBase58Check(text)', 'false']],
+    edits: [['base58Payload(text, 21) === undefined', 'false']],
     test: 'content/checksums',
-    named: 'every address of Bitcoin passes',
+    named: 'every address of each network passes',
   },
   {
     name: 'a new policy may have wrong checksums',
