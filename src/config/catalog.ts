@@ -10,9 +10,13 @@ import { walletFaults, walletList, walletSchema } from './wallet-list.js';
 /** The fields, for the schema of a file. `remark` ends each description. */
 export const catalogShape = (remark = '') =>
   ({
-    tokens: tokenList.default([]).describe(`[ERC-20 tokens](content.md#tokens) that can be read${remark}`),
-    chains: chainList.default([]).describe(`chains beside those that are built in${remark}`),
-    contracts: contractList.default([]).describe(`contracts whose calls can be read${remark}`),
+    tokens: tokenList.default([]).describe(`[ERC-20 tokens](ethereum.md#tokens) that can be read${remark}`),
+    chains: chainList
+      .default([])
+      .describe(`[chains](ethereum.md#chains) beside those that are built in${remark}`),
+    contracts: contractList
+      .default([])
+      .describe(`[contracts](ethereum.md#contracts) whose calls can be read${remark}`),
     wallets: walletList.default([]).describe(`Bitcoin wallets of several keys${remark}`),
   }) satisfies Record<keyof Catalog, z.ZodType>;
 

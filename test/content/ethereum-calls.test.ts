@@ -153,6 +153,10 @@ test('a swap shows its least output in the units of the other token', async () =
   });
   const reading = await readSent(swap(USDC, CAROL, WETH), context);
   assert.deepEqual(paid(reading), { asset: 'USDC', amount: '2', to: [OWN] });
+  assert.equal(
+    reading.summary,
+    `a call of swap at Vault: 2 USDC for ${OWN} (this key), amountOutMin 0.001 WETH on Ethereum`,
+  );
   const lines = callLines(reading);
   assert.deepEqual(
     [lines[2], lines[3], lines.at(-1)],
@@ -163,6 +167,34 @@ test('a swap shows its least output in the units of the other token', async () =
     '.amountOutMin: 1000000000000000 in the smallest unit of a token that is not listed',
   );
   await refuses(swap(), context, /too short for the asset/);
+});
+
+test('where an entry says nothing, usual names give a likely amount beside the number, and no fact', async () => {
+  const abi =
+    'f((address tokenIn, uint amountIn)[] swaps, uint amountOutMin, address[] path, uint amount, uint deadline)';
+  const data = calldata(
+    abi,
+    [
+      [USDC, 4n],
+      [CAROL, 4n],
+    ],
+    5n,
+    [WETH, USDC],
+    6n,
+    1_700_000_000n,
+  );
+  const reading = await readSent({ data }, vaultWith(abi));
+  assert.deepEqual(
+    callLines(reading).filter((line) => /amount|deadline/.test(line)),
+    [
+      '.swaps[0].amountIn: 4 (0.000004 USDC, if it counts .swaps[0].tokenIn)',
+      '.swaps[1].amountIn: 4',
+      '.amountOutMin: 5 (0.000005 USDC, if it counts .path[1])',
+      '.amount: 6',
+      '.deadline: 1700000000 (2023-11-14 22:13:20 UTC)',
+    ],
+  );
+  assert.deepEqual(paid(reading), {});
 });
 
 test('each amount in a list is counted in the token of its own item', async () => {

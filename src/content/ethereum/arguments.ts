@@ -4,6 +4,7 @@ import type { Decoded, Leaf, Tree, Value } from './abi.js';
 import type { Scene } from './action.js';
 import { tokens, type Unit, unitAt } from './assets.js';
 import type { Roles } from './entry.js';
+import { isLikelyTime, likelyAmounts } from './likely-units.js';
 import { partnersIn, selected } from './selection.js';
 import { addressInSummary, addressText, hexText, quotation } from './shown.js';
 import { plainTypesOf, type Signature } from './signature.js';
@@ -29,10 +30,18 @@ export function argumentFacts({ parameters }: Signature, { leaves }: Decoded): A
 /** One field for each value. A point before its name tells it from the fields of this program. */
 export function argumentFields({ leaves, tree }: Decoded, roles: Roles, scene: Scene): readonly Field[] {
   const counted = countedTexts(tree, roles, scene);
+  const likely = likelyAmounts(leaves, scene);
   return leaves.map((leaf) => ({
     name: `.${leaf.path}`,
-    value: counted.get(leaf) ?? valueText(leaf, scene),
+    value: counted.get(leaf) ?? likely.get(leaf) ?? valueText(leaf, scene),
   }));
+}
+
+/** The first single amount in the `units` of an entry, for a summary: the least output of a swap, for one. */
+export function otherAmount({ tree }: Decoded, roles: Roles, scene: Scene): string | undefined {
+  const units = roles.units.filter(([numbers, unit]) => unit !== 'time' && !numbers.includes('all'));
+  const [first] = countedTexts(tree, { ...roles, amount: undefined, units }, scene);
+  return first && `${first[0].name.split('.').at(-1)} ${first[1]}`;
 }
 
 /** The last second of the year 9999. */
@@ -72,6 +81,7 @@ function countedTexts(
 function valueText(leaf: Leaf, scene: Scene): string {
   if (leaf.type === undefined) return 'an empty list';
   if (leaf.type === 'address') return addressText(leaf.value as string, scene);
+  if (isLikelyTime(leaf)) return secondsText(leaf.value as bigint);
   const text = textOf(leaf);
   return text === undefined ? plainText(leaf.value) : quotation(text);
 }

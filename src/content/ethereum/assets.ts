@@ -78,3 +78,11 @@ export const tokens = ({ symbol, decimals }: Unit, value: bigint): string =>
 
 /** Permit2 has this address on all chains. */
 export const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
+
+/** The name of a contract that is listed or built in. */
+export const contractName = (
+  contracts: readonly Contract[] | undefined,
+  chain: number,
+  address: string,
+): string | undefined =>
+  contractAt(contracts, chain, address)?.name ?? (address === PERMIT2 ? 'Permit2' : undefined);

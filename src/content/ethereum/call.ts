@@ -4,7 +4,7 @@ import type { ListedFunction } from '../catalog.js';
 import { countOf, refusal } from '../kind.js';
 import { selectorOf } from './abi.js';
 import type { Action, Call, Scene } from './action.js';
-import { chainText, contractAt, PERMIT2, tokenAt } from './assets.js';
+import { chainText, contractAt, contractName, tokenAt } from './assets.js';
 import { builtInsOf, type Callee } from './built-in.js';
 import { FACTORY, readFactoryCall } from './deployment.js';
 import { signatureOf } from './entry.js';
@@ -19,7 +19,7 @@ export function readCall(call: Call, scene: Scene): Action {
   if (call.to === FACTORY) return readFactoryCall(call, scene);
   const token = tokenAt(context.tokens, chain, call.to);
   const contract = contractAt(context.contracts, chain, call.to);
-  const name = contract?.name ?? token?.symbol ?? (call.to === PERMIT2 ? 'Permit2' : undefined);
+  const name = contractName(context.contracts, chain, call.to) ?? token?.symbol;
   if (name !== undefined) return readFunction(call, { name, token, contract }, scene);
   const reference = call.value === 0n ? undefined : referenceIn(call.data);
   if (reference === undefined) throw unlistedContract(call, scene);

@@ -4,7 +4,7 @@ import type { ListedFunction } from '../catalog.js';
 import { countOf, type Facts, type Field, refusal } from '../kind.js';
 import { type Decoded, decodeCall, type Tree, type Value } from './abi.js';
 import type { Action, Call, Scene } from './action.js';
-import { argumentFacts, argumentFields, isUnread } from './arguments.js';
+import { argumentFacts, argumentFields, isUnread, otherAmount } from './arguments.js';
 import { chainText, coinAmount, coinOf, coins, tokens, type Unit, unitAt } from './assets.js';
 import { type Roles, rolesOf, signatureOf } from './entry.js';
 import { partnersIn, type Selection, selected } from './selection.js';
@@ -49,11 +49,12 @@ export function readListedCall(
     meaning?.namesCoin ??
     (amounts !== undefined && unit?.symbol === coinOf(chain, context) && sum(amounts) === value);
   const attached = value === 0n ? undefined : coins(chain, value, context);
+  const other = otherAmount(decoded, roles, scene);
+  const details = movementText(movement, scene) + (other === undefined ? '' : `, ${other}`);
   const isSum = unit !== undefined && amounts !== undefined && roles.amount?.includes('all');
   return {
     what: [
-      meaning?.what(decoded.values, movement) ??
-        `a call of ${subject}${movementText(movement, scene) || firstValues(decoded)}`,
+      meaning?.what(decoded.values, movement) ?? `a call of ${subject}${details || firstValues(decoded)}`,
       ...(attached === undefined || isCoinSaid ? [] : [`with ${attached} attached`]),
       ...(hasUnread ? ['with unread bytes'] : []),
     ].join(', '),

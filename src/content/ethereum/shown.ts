@@ -4,7 +4,7 @@ import { visible } from '../../core/untrusted.js';
 import { type Field, utf8 } from '../kind.js';
 import { listedName, withName } from '../names.js';
 import type { Scene } from './action.js';
-import { contractAt, tokenAt } from './assets.js';
+import { contractName, tokenAt } from './assets.js';
 
 /** What is needed to name an address. */
 export type Place = Pick<Scene, 'chain' | 'signer' | 'context'> & Partial<Pick<Scene, 'account'>>;
@@ -14,7 +14,7 @@ export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
 /** An address for a field, with all that the lists say about it. */
 export function addressText(address: string, { chain, signer, account, context }: Place): string {
   const token = tokenAt(context.tokens, chain, address);
-  const name = token?.symbol ?? contractAt(context.contracts, chain, address)?.name;
+  const name = token?.symbol ?? contractName(context.contracts, chain, address);
   const remarks = [
     address === signer && 'this key',
     address !== signer && address === account && 'the account that calls',
@@ -30,7 +30,7 @@ export function addressInSummary(address: string, { chain, signer, context }: Pl
   const name =
     listedName(address, context) ??
     tokenAt(context.tokens, chain, address)?.symbol ??
-    contractAt(context.contracts, chain, address)?.name ??
+    contractName(context.contracts, chain, address) ??
     (address === signer ? 'this key' : undefined);
   return name === undefined ? address : `${address} (${name})`;
 }
