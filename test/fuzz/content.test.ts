@@ -83,6 +83,7 @@ test('bytes, texts and digests', async () => {
   await fuzz('text', p256, texts);
   await fuzz('digest', p256, binary);
   await fuzz('ethereum-message', secp256k1, texts);
+  await fuzz('bitcoin-message', secp256k1, texts);
 });
 
 test('tokens, beside jose', async () => {

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
-import { crypto, networks, payments } from 'bitcoinjs-lib';
+import { crypto, networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { decode, encode, type Plain } from '#src/core/codec.js';
 import { connect } from '#src/library/connect.js';
 import { freePorts } from '#src/network/free-ports.js';
@@ -16,6 +16,7 @@ import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
+const PAYEE = 'tb1qw508d6qejxtdg4y5r3zarvary0c5xw7kxpjzsx';
 const TWO = { and: ['alice', 'bob'] };
 const NEW_KEY = ['--curve=secp256k1', '--kinds=bitcoin,bitcoin-message', `--policy=${JSON.stringify(TWO)}`];
 
@@ -29,6 +30,7 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     presignatures: 0,
     approval: 'auto',
+    audit: { facts: true },
     approveAlso: ['import', 'reshare'],
     backup: { to: join(cwd, 'recovery.pub.pem') },
     api: self === 'alice' ? { address: `127.0.0.1:${port}` } : undefined,
@@ -61,6 +63,23 @@ function fileWith(name: string, text: string): string {
   return name;
 }
 
+/** Nobody can change the network in the backup of a key on regtest. */
+function assertBound(file: string): void {
+  const fields = decode(Buffer.from(backupIn(file).trim(), 'hex'), 2 ** 20) as Record<string, Plain>;
+  const { network: _network, ...main } = fields.history as Record<string, Plain>;
+  assert.equal(parseBackup(encode(fields)).version, 3);
+  for (const [version, history] of [
+    [2, main],
+    [3, main],
+    [3, { ...main, network: 'signet' }],
+    [2, fields.history!],
+  ] as const)
+    assert.throws(() => parseBackup(encode({ ...fields, version, history })), {
+      code: 'BACKUP',
+      message: /history/,
+    });
+}
+
 test('a key keeps its network through new terms, a refresh, new holders and a recovery', async () => {
   assert.match(
     await run('alice', 'keygen', '--name=trial', '--network=regtest', ...NEW_KEY),
@@ -88,6 +107,7 @@ test('a key keeps its network through new terms, a refresh, new holders and a re
 
   await backUp('charlie', 'renamed', 'trial.backup');
   assert.match(await run('charlie', 'backup', 'inspect', 'trial.backup'), /^Network: +regtest$/m);
+  assertBound('trial.backup');
   await daemons.stop('charlie');
   const elsewhere = '--state=state/recovered';
   await run('charlie', 'backup', 'recover', 'trial.backup', '--recovery-key=recovery.key.pem', elsewhere);
@@ -102,25 +122,6 @@ test('a key keeps its network through new terms, a refresh, new holders and a re
   await daemons.startAll();
 });
 
-test('nobody can change the network in a backup', () => {
-  const fields = decode(Buffer.from(backupIn('trial.backup').trim(), 'hex'), 2 ** 20) as Record<
-    string,
-    Plain
-  >;
-  const { network: _network, ...main } = fields.history as Record<string, Plain>;
-  assert.equal(parseBackup(encode(fields)).version, 3);
-  for (const [version, history] of [
-    [2, main],
-    [3, main],
-    [3, { ...main, network: 'signet' }],
-    [2, fields.history!],
-  ] as const)
-    assert.throws(() => parseBackup(encode({ ...fields, version, history })), {
-      code: 'BACKUP',
-      message: /history/,
-    });
-});
-
 test('a client names the network over HTTPS, and the package tells it', async () => {
   const client = await daemons.order('alice', 'add-client', {
     name: 'wallets',
@@ -130,7 +131,7 @@ test('a client names the network over HTTPS, and the package tells it', async ()
   const { accessKeyId, secretAccessKey } = client;
   const ca = readFileSync(join(daemons.cwd, 'certs/rootCA.pem'), 'utf8');
   const url = `https://localhost:${port}`;
-  const order = { name: 'shop', curve: 'secp256k1', kinds: ['bitcoin-message'], policy: TWO };
+  const order = { name: 'shop', curve: 'secp256k1', kinds: ['bitcoin', 'bitcoin-message'], policy: TWO };
   const keygen = (more: object) =>
     new Promise<number | undefined>((resolve, reject) => {
       const headers = { authorization: `Bearer ${accessKeyId}.${secretAccessKey}` };
@@ -164,6 +165,7 @@ test('a client names the network over HTTPS, and the package tells it', async ()
     'sign',
     '--key=shop',
     '--derive=7',
+    '--kind=bitcoin-message',
     '--message=mine',
     '--format=signed',
   );
@@ -173,6 +175,21 @@ test('a client names the network over HTTPS, and the package tells it', async ()
   signature[0]! -= 39;
   const pubkey = secp256k1.recoverPublicKey(signature, digest, { prehash: false });
   assert.equal(payments.p2wpkh({ pubkey, network: networks.testnet }).address, facts.bitcoin);
+
+  // bob reads a payment of this key as one of test coins.
+  const coin = new Transaction();
+  coin.addInput(new Uint8Array(32).fill(1), 0);
+  coin.addOutput(payments.p2wpkh({ pubkey }).output!, 5000n);
+  const bip32Derivation = [{ masterFingerprint: Buffer.from(key.fingerprint!, 'hex'), path: 'm/7', pubkey }];
+  const psbt = new Psbt({ network: networks.testnet })
+    .addInput({ hash: coin.getId(), index: 0, nonWitnessUtxo: coin.toBuffer(), bip32Derivation })
+    .addOutput({ address: PAYEE, value: 4000n });
+  await daemons.request('alice', 'sign', {
+    key: 'shop',
+    items: [{ kind: 'bitcoin', message: psbt.toBuffer() }],
+  });
+  await daemons.atRest();
+  assert.match(JSON.stringify(daemons.records('bob')), new RegExp(`"asset":"tBTC".*${PAYEE}`));
 });
 
 test('an imported key is on the network of its file, and on one network only', async () => {

@@ -1,0 +1,58 @@
+/** The Bitcoin network of a key. */
+import type { Mutant } from '../mutant.js';
+
+const kept = { test: 'daemon/keys/network', named: 'keeps its network' };
+const imported = { test: 'daemon/keys/network', named: 'imported' };
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a refresh forgets the network',
+    file: 'protocol/refresh',
+    edits: [['onNetwork(history?.network)', 'onNetwork(undefined)']],
+    ...kept,
+  },
+  {
+    name: 'a resharing forgets the network',
+    file: 'protocol/reshare',
+    edits: [['onNetwork(old.history?.network)', 'onNetwork(undefined)']],
+    ...kept,
+  },
+  {
+    name: 'the shid does not hold the network',
+    file: 'protocol/key-share',
+    edits: [['history.network === undefined', 'true']],
+    ...kept,
+  },
+  {
+    name: 'readers are not told the network',
+    file: 'party/operations/sign',
+    edits: [['history?.chainCode, history?.network', 'history?.chainCode']],
+    test: 'daemon/keys/network',
+    named: 'over HTTPS',
+  },
+  {
+    name: 'an unknown network passes for the main one',
+    file: 'party/operations/fields',
+    edits: [['if (network !== undefined)', 'if (true)']],
+    test: 'daemon/keys/network',
+    named: 'over HTTPS',
+  },
+  {
+    name: 'a main key is imported for a test network',
+    file: 'cli/actions/import',
+    edits: [['(read === MAIN_NETWORK) === (named === MAIN_NETWORK)', 'true']],
+    ...imported,
+  },
+  {
+    name: 'a second import passes for the first, whatever its network',
+    file: 'party/operations/import',
+    edits: [['history?.network === asked.network', 'true']],
+    ...imported,
+  },
+  {
+    name: 'a resharing or a recovery gives a stored key another network',
+    file: 'party/key-network',
+    edits: [['network !== networkOfSharing(sharing)', 'false']],
+    ...imported,
+  },
+];
