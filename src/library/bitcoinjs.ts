@@ -15,7 +15,7 @@ export async function signPsbt(psbt: Psbt, key: Key, options: OrderOptions = {})
   const signatures = await key.signAll([{ kind: 'bitcoin', message }], options);
   const { point } = key;
   const own = concatBytes(Uint8Array.of(2 + (point[64]! & 1)), point.subarray(1, 33));
-  const inputs = await signedInputs(message, { next: () => signatures.shift()!, publicKey: own });
+  const inputs = signedInputs(message, { next: () => signatures.shift()!, publicKey: own });
   for (const [index, { publicKey: pubkey, signature, redeemScript }] of inputs.entries()) {
     const input = psbt.data.inputs[index]!;
     // bitcoinjs-lib refuses a field that it has already.

@@ -169,7 +169,10 @@ export const mutants: readonly Mutant[] = [
     name: 'makers of a key need not agree on its terms',
     file: 'party/operations/keygen',
     edits: [
-      ['rounds: dkgRounds(session), terms: { terms: termsText(terms) },', 'rounds: dkgRounds(session),'],
+      [
+        'rounds: dkgRounds(session), terms: { terms: termsText(terms), network: network ?? MAIN_NETWORK },',
+        'rounds: dkgRounds(session),',
+      ],
       [
         'rounds: pendingRounds(session.curve), terms: { terms: termsText(terms) },',
         'rounds: pendingRounds(session.curve),',
