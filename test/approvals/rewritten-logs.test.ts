@@ -37,6 +37,10 @@ const RULES = [
   free('rehearsals', { key: 'rehearsal' }),
   free('at night', { hours: { days: ['thu'], from: '03:00', to: '04:00', zone: 'UTC' } }),
   free('small', { chain: 1, asset: 'ETH', function: 'transfer', amount: '0.1', fee: '0.01' }),
+  free('ether', { allow: ['calls'], chain: 1, asset: 'ETH', amount: '10' }),
+  free('deposits', { allow: ['calls'], function: 'deposit', arguments: { receiver: '@own' } }),
+  free('of customers', { path: '7/*' }),
+  { name: 'any call', operation: 'sign', allow: ['calls'], approvals: 1 },
 ];
 
 function fileWith(fields: object): AuditEventOf<'approval-policy'> {
@@ -292,4 +296,41 @@ test('the approvals of a payment do not prove another approval policy', async ()
       [POLICY.policy, lax.policy],
     );
   }
+});
+
+type Reading = NonNullable<AuditEventOf<'facts'>['readings']>[number];
+
+test('grave readings, basic facts and paths are judged again', async () => {
+  const small = { ...PAID, amount: '0.1' };
+  const found = (rule: string, reading: Reading) =>
+    faultsOf(underRule(rule, { facts: { facts: [small], readings: [reading] } }));
+  assert.match(await found('small', { grave: ['calls'] }), /the rule does not allow calls$/);
+  assert.equal(await found('ether', { grave: ['calls'] }), '');
+  assert.match(await found('small', { basicFacts: { chain: 1 } }), /the asset is not known/);
+  assert.equal(await found('of customers', { paths: ['7/1'], change: ['7/2'] }), '');
+  for (const reading of [{}, { paths: ['7/1', '8/1'] }, { paths: ['7/1'], change: ['8/1'] }])
+    assert.match(await found('of customers', reading), /which does not allow it/);
+});
+
+test('inner calls need one of the recorded rules each, and each rule needs its people', async () => {
+  const bare = { function: 'deposit', grave: ['calls'] };
+  const deposit = { ...bare, arguments: { receiver: [PAYEE] } };
+  const found = (rules: string[], calls: Reading['calls'], more: Changes['facts'] = {}) => {
+    const facts = { facts: [{}], readings: [{ grave: ['calls'], signer: PAYEE, calls }], ...more };
+    return faultsOf(
+      changed({ approval: null, decided: { rule: rules[0], rules: rules[1] ? rules : undefined }, facts }),
+    );
+  };
+  const both = ['ether', 'deposits'];
+  const cut = { omitted: 1, factsHash: sessionId(4) };
+  assert.equal(await found(both, [PAID, deposit]), '');
+  assert.equal(await found(both, [PAID, bare], { ...cut, onlyArguments: true }), '');
+  assert.equal(await found(both, [{}], cut), '');
+  assert.match(await found(['ether'], [PAID, deposit]), /which does not allow it/);
+  assert.match(await found(both, [PAID, bare]), /by "ether" and "deposits", which do not allow it/);
+  assert.match(await found(both, [PAID, PAID, bare], { ...cut, onlyArguments: true }), /14 is above 10/);
+  assert.match(await found(['ether', 'of customers'], [PAID]), /a rule without allow/);
+  assert.match(await found(['ether', 'any call'], [PAID, deposit]), /its rule needs; "any call"/);
+  assert.match(await found(['ether', 'gone'], [PAID]), /a rule that the approval policy does not have/);
+  assert.match(await faultsOf(underRule('two', { decided: { rules: both } })), /not the first of its rules/);
 });

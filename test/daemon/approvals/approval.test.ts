@@ -298,3 +298,34 @@ test('a command sees no variable that leads to the passphrase', async () => {
     delete process.env[PASSPHRASE_VARIABLE];
   }
 });
+
+test('programs and "auto" are asked only if the settings name each grave reading', async () => {
+  const messages: ReadMessage[] = [
+    { ...readingOf(new Uint8Array(4)), grave: ['self-calls', 'calls'] },
+    { ...readingOf(new Uint8Array(4)), grave: ['unread-bytes'] },
+  ];
+  for (const rule of [{ by: 'auto' } as const, script('exit 0')]) {
+    const by = (...also: Grave[]) =>
+      approvalOf(rule, { manualApprovals: manualApprovals(), also })({ ...REQUEST, messages }, quiet);
+    const { decision, reason } = await by('calls', 'digests');
+    assert.equal(decision, 'rejected');
+    assert.match(reason!, /adds "self-calls", "unread-bytes" to approveAlso/);
+    assert.equal((await by('calls', 'self-calls', 'unread-bytes')).decision, 'approved');
+  }
+});
+
+test('a program gets only the basic facts, unless the settings name a grave reading', async () => {
+  const calls = [{ facts: { amount: '5' }, grave: [] }];
+  const messages = [{ ...readingOf(new Uint8Array(4)), basicFacts: { chain: 1 }, calls }];
+  const file = join(folder, 'input');
+  const inputWith = async (...also: Grave[]) => {
+    await approvalOf(script(`cat > ${file}`), { manualApprovals: manualApprovals(), also })(
+      { ...REQUEST, messages },
+      quiet,
+    );
+    return JSON.parse(readFileSync(file, 'utf8')).messages[0];
+  };
+  assert.deepEqual((await inputWith('digests')).facts, { chain: 1 });
+  const whole = await inputWith('calls');
+  assert.deepEqual([whole.facts, whole.calls], [{ asset: 'ETH' }, calls]);
+});

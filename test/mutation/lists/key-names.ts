@@ -110,7 +110,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'audit verify takes a rule for another operation',
     file: 'approvals/recorded-approvals',
-    edits: [['if (ruleOperationOf(operation) !== rule.operation)', 'if (false)']],
+    edits: [['ruleOperationOf(operation) !== rule.operation', 'false']],
     test: 'daemon/approvals/renaming',
     named: 'one person cannot rename a key',
   },

@@ -110,7 +110,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'verify does not count approvals',
     file: 'approvals/recorded-approvals',
-    edits: [["return state === 'allows'", 'return true']],
+    edits: [["if (state !== 'allows')", 'if (false)']],
     test: 'approvals/recorded-approvals',
     named: 'are verified again',
   },
@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'verify accepts a rule that does not exist',
     file: 'approvals/recorded-approvals',
-    edits: [['rule === undefined) return', 'rule === undefined) return undefined &&']],
+    edits: [['?? 1)) return', '?? 1)) return undefined &&']],
     test: 'daemon/approvals/recorded-decisions',
     named: 'by a rule of the file',
   },

@@ -142,3 +142,18 @@ test('logs that record facts name the same payees', async () => {
   const { faults } = await verdictOf({ alice: paying('0xa', '1'), bob: paying('0xb', '1') });
   assert.match(faults, /"to" of message 1 is \["0xb"\], and not \["0xa"\]/);
 });
+
+test('logs name the same payees of inner calls, unless their lists say who is paid', async () => {
+  const faultsWith = async (grave: string[]) => {
+    const read = (to: string): AuditEvent => ({
+      event: 'facts',
+      id,
+      facts: [{}],
+      readings: [{ calls: [{ to: [to], grave }] }],
+    });
+    const alice = SIGNED.alice.toSpliced(1, 0, read('ann'));
+    return (await verdictOf({ alice, charlie: SIGNED.charlie.toSpliced(1, 0, read('bea')) })).faults;
+  };
+  assert.match(await faultsWith(['delegatecalls']), /"to" of call 1 of 1 in message 1 is/);
+  assert.equal(await faultsWith(['calls']), '');
+});

@@ -5,7 +5,13 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
 import { asciiJson } from '#src/core/untrusted.js';
-import { boundedFacts, MAX_FACT_BYTES, type MessageFacts } from '#src/storage/audit/facts.js';
+import {
+  boundedFacts,
+  MAX_FACT_BYTES,
+  type MessageFacts,
+  packCalls,
+  unpackCalls,
+} from '#src/storage/audit/facts.js';
 import { AUDIT_FILE, AuditLog, auditFiles } from '#src/storage/audit/log.js';
 import { type AuditEventOf, readRecord } from '#src/storage/audit/record.js';
 import { hashOfContent } from '#src/storage/audit/request-id.js';
@@ -79,4 +85,58 @@ test('a file that takes over more than a full one goes on until as much has been
   assert.ok(log.newest.length <= 2);
   for (let n = 0; n < 3; n++) log.append(read(n));
   assert.equal(auditFiles(path).length, 2);
+});
+
+const payments = (count: number): MessageFacts[] =>
+  Array.from({ length: count }, (_, n) => {
+    const to = [`0x${String(n).padStart(40, '0')}`];
+    return { chain: 1, asset: 'USDC', to, amount: String(n), arguments: { to }, grave: ['delegatecalls'] };
+  });
+
+test('payees and amounts of all calls come before any argument', () => {
+  const calls = payments(50);
+  const all = [{ type: 'SafeTx', arguments: { data: ['0x'.padEnd(3000, '0')] } }];
+  const { facts, readings, onlyArguments } = boundedFacts(all, [packCalls(calls)]);
+  assert.deepEqual([facts, onlyArguments], [[{ type: 'SafeTx' }], true]);
+  assert.deepEqual(
+    unpackCalls(readings![0])!.map(({ facts: { chain, to, amount }, grave }) => [chain, to, amount, grave]),
+    calls.map(({ chain, to, amount, grave }) => [chain, to, amount, grave]),
+  );
+});
+
+test('facts and readings take at most 4 KiB together, and say whether more than arguments is missing', () => {
+  fc.assert(
+    fc.property(fc.array(fc.integer({ min: 1, max: 80 }), { minLength: 1, maxLength: 3 }), (counts) => {
+      const read = counts.map((count) => ({
+        grave: ['calls'],
+        paths: ['7/1'],
+        ...packCalls(payments(count)),
+      }));
+      const {
+        facts,
+        readings = [],
+        omitted,
+        onlyArguments,
+      } = boundedFacts(
+        counts.map(() => ({ chain: 1 })),
+        read,
+      );
+      assert.ok(asciiJson(facts).length + asciiJson(readings).length <= MAX_FACT_BYTES);
+      const hasAll = readings.every(
+        (each, at) =>
+          each.paths &&
+          unpackCalls(each)?.filter((call) => call.facts.to && call.facts.amount).length === counts[at],
+      );
+      assert.equal(omitted === undefined || onlyArguments === true, hasAll);
+      assert.ok(readings.every(({ grave }) => grave?.length === 1));
+    }),
+  );
+});
+
+test('a line keeps arguments of any name', () => {
+  const names = ['constructor', 'toString', '0', 'a.b'];
+  const facts = [{ arguments: Object.fromEntries(names.map((name) => [name, ['1']])) }];
+  const read: AuditEventOf<'facts'> = { event: 'facts', id: requestId(1), facts };
+  const line = writeLog(newFolder('names'), 'alice', [opened('alice'), asksToSign(1), read]).at(-1)!;
+  assert.deepEqual((readRecord(Buffer.from(line)) as AuditEventOf<'facts'>).facts, facts);
 });

@@ -91,7 +91,7 @@ export function explanation({ explanation, waitingFor }: Request): Part {
         element(
           'p',
           {},
-          `${state === 'allows' ? 'Allowed' : 'Possible'} by the rule `,
+          `${state === 'waits' ? 'Possible' : reasons.length === 0 ? 'Allowed' : 'Allowed in part'} by the rule `,
           element('strong', {}, rule),
           reasons.length === 0 ? '.' : `: ${reasons.join(', ')}.`,
         ),

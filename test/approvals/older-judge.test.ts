@@ -1,0 +1,101 @@
+/**
+ * An upgrade never lets a rule, a program or "auto" give away more. One corpus of messages and rules goes to this version, and has
+ * gone to version 0.2.1, whose verdicts are recorded: see support/corpus/record.ts. Each difference is listed here.
+ */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { judge } from '#src/approvals/rules.js';
+import { KINDS, readContent } from '#src/content/content.js';
+import { approvalOf, withBasicFacts } from '#src/daemon/approvals/approval.js';
+import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { WALLETS } from '../support/corpus/bitcoin.js';
+import { CATALOG } from '../support/corpus/ethereum.js';
+import { CORPUS, VERDICTS_FILE, type Verdict, type Version, verdictsOf } from '../support/corpus/verdicts.js';
+
+/** Messages that more rules allow, each with the message of which it is a new spelling. */
+const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]>> = {};
+
+/** Messages that fewer rules allow: which rules refuse them, and why. */
+type Losses = Readonly<Record<string, readonly [rules: string, reason: string]>>;
+
+const STRICTER: Losses = {};
+
+/** The same where the catalog lists their contracts. */
+const STRICTER_IF_LISTED: Losses = {};
+
+/** The facts by which a program for version 0.2.1 can approve a payment. */
+const KNOWN = ['chain', 'asset', 'function', 'to', 'amount', 'fee', 'contract', 'type'] as const;
+
+const auto = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals() });
+const THIS_VERSION: Version = {
+  readContent,
+  parseApprovalPolicy,
+  judge,
+  async askProgram(request: ApprovalRequest) {
+    const { decision } = await auto(request, new AbortController().signal);
+    return decision === 'approved' ? withBasicFacts(request).messages[0]!.facts : undefined;
+  },
+};
+
+const OLD: Readonly<Record<string, Verdict>> = JSON.parse(readFileSync(VERDICTS_FILE, 'utf8'));
+const bare = await verdictsOf(THIS_VERSION);
+const listed = await verdictsOf(THIS_VERSION, { ...CATALOG, wallets: WALLETS });
+
+const onlyIn = (one: Verdict, other: Verdict): string =>
+  one.allowedBy.filter((rule) => !other.allowedBy.includes(rule)).join(' ');
+
+/** What `tell` says of each message, unless that is nothing. */
+const each = (tell: (name: string) => string): Record<string, string> =>
+  Object.fromEntries(Object.keys(CORPUS).flatMap((name) => (tell(name) === '' ? [] : [[name, tell(name)]])));
+
+test('the recorded verdicts are of this corpus, which has every kind', () => {
+  assert.deepEqual(
+    each((name) => bare[name]!.hash),
+    each((name) => OLD[name]?.hash ?? 'not recorded'),
+  );
+  const read = Object.entries(CORPUS).filter(([name]) => listed[name]!.digests !== undefined);
+  assert.deepEqual(new Set(read.map(([, { kind }]) => kind)), new Set(Object.keys(KINDS)));
+  assert.deepEqual(Object.keys(each((name) => (listed[name]!.digests === undefined ? 'refused' : ''))), []);
+});
+
+for (const [title, verdicts, losses] of [
+  ['without a catalog', bare, STRICTER],
+  ['with a catalog', listed, { ...STRICTER, ...STRICTER_IF_LISTED }],
+] as const) {
+  const before = (name: string): Verdict => OLD[SPELLINGS[name]?.[0] ?? name]!;
+
+  test(`${title}, nothing more is allowed than new spellings of what was allowed`, () => {
+    assert.deepEqual(
+      each((name) => onlyIn(verdicts[name]!, before(name))),
+      {},
+    );
+    assert.deepEqual(
+      Object.keys(each((name) => onlyIn(verdicts[name]!, OLD[name]!))).sort(),
+      Object.keys(SPELLINGS).sort(),
+    );
+  });
+
+  test(`${title}, only what is listed is refused anew`, () => {
+    assert.deepEqual(
+      each((name) => onlyIn(OLD[name]!, verdicts[name]!)),
+      each((name) => losses[name]?.[0] ?? ''),
+    );
+  });
+
+  test(`${title}, programs get the facts that they got, and the same digests are signed`, () => {
+    const otherFacts = (name: string): string => {
+      const [{ facts }, old] = [verdicts[name]!, before(name).facts];
+      const isOther = (fact: (typeof KNOWN)[number]): boolean =>
+        String(facts?.[fact]) !== String(old?.[fact]);
+      return facts === undefined ? '' : KNOWN.filter(isOther).join(' ');
+    };
+    assert.deepEqual(each(otherFacts), {});
+    assert.deepEqual(
+      each((name) => (OLD[name]!.digests && verdicts[name]!.digests) ?? ''),
+      each((name) => OLD[name]!.digests ?? ''),
+    );
+  });
+}

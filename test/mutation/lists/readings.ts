@@ -1,0 +1,87 @@
+/** What programs, clients and `audit verify` make of grave readings, inner calls and paths. */
+import type { Mutant } from '../mutant.js';
+
+const ofPrograms = { file: 'daemon/approvals/approval', test: 'daemon/approvals/approval' };
+const ofClients = { test: 'service/client-paths' };
+const ofVerify = {
+  file: 'approvals/recorded-conditions',
+  test: 'approvals/rewritten-logs',
+  named: 'inner calls',
+};
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'programs approve grave readings',
+    ...ofPrograms,
+    edits: [['lacking.length === 0', 'true']],
+    named: 'each grave reading',
+  },
+  {
+    name: 'every program gets all facts',
+    ...ofPrograms,
+    edits: [['knowsGrave ?', 'true ?']],
+    named: 'basic facts',
+  },
+  {
+    name: 'a client signs at any path',
+    ...ofClients,
+    file: 'service/way-of-request',
+    edits: [['asker.checkRead?.(request.messages);', '']],
+    named: 'each message',
+  },
+  {
+    name: 'a client sends change to any path',
+    ...ofClients,
+    file: 'service/clients/paths',
+    edits: [['const path of change', 'const path of []']],
+    named: 'each input',
+  },
+  {
+    name: 'a client announces at any path',
+    ...ofClients,
+    file: 'service/clients/session',
+    edits: [['checkPaths(this.client, [read]);', '']],
+    named: 'each input',
+  },
+  {
+    name: 'a client gets every extended public key',
+    ...ofClients,
+    file: 'service/clients/paths',
+    edits: [['allowsAllBelow(client, steps)', 'allowsPath(client, steps)']],
+    named: 'its own public keys',
+  },
+  {
+    name: 'a client approves at any path',
+    ...ofClients,
+    file: 'service/clients/rights',
+    edits: [['checkPaths(client, valid.messages);', '']],
+    named: 'approves only',
+  },
+  {
+    name: 'a client approves grave readings',
+    ...ofClients,
+    file: 'service/clients/rights',
+    edits: [['why !== undefined', 'false']],
+    named: 'approves only',
+  },
+  {
+    name: 'verify lets each rule take every call',
+    ...ofVerify,
+    edits: [['refusals(rule, [part]).length === 0', 'true']],
+  },
+  {
+    name: 'verify lets a rule without allow share a request',
+    ...ofVerify,
+    edits: [['allow === undefined', 'false']],
+  },
+  {
+    name: 'verify judges arguments that had no room',
+    ...ofVerify,
+    edits: [["&& field !== 'arguments'", '']],
+  },
+  {
+    name: 'verify judges nothing where only arguments had no room',
+    ...ofVerify,
+    edits: [['read.onlyArguments === true', 'false']],
+  },
+];
