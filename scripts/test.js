@@ -16,6 +16,7 @@ import { fileURLToPath } from 'node:url';
 const SLOW = [
   'cli/demo',
   'cli/getting-started',
+  'cli/grave-readings',
   'cli/one-message',
   'daemon/approvals/processes',
   'daemon/change-of-multiplication',

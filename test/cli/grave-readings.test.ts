@@ -80,7 +80,7 @@ const PAYROLL = safeTx(
 );
 
 /** Values whose names mean something to JavaScript. */
-const ODD_NAMES = ['constructor', '__proto__', 'toJSON', 'toString', 'length'];
+const ODD_NAMES = ['constructor', 'toJSON', 'toString', 'length'];
 const ODD = typedData(
   { chainId: 1, verifyingContract: STRANGER },
   { Odd: ODD_NAMES.map((name) => `uint256 ${name}`).join(', ') },

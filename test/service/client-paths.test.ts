@@ -5,6 +5,7 @@ import { after, before, test } from 'node:test';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { fromHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { answerKms } from '#src/doors/http/kms.js';
 import { inForce } from '#src/party/key-ring.js';
@@ -21,7 +22,7 @@ import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/orders.js';
 import { until } from '../support/until.js';
 
-const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+const shared = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
 
 /** Alice approves everything. At bob, whose clients these are, alice's requests wait. */
