@@ -16,15 +16,53 @@ import { CATALOG } from '../support/corpus/ethereum.js';
 import { CORPUS, VERDICTS_FILE, type Verdict, type Version, verdictsOf } from '../support/corpus/verdicts.js';
 
 /** Messages that more rules allow, each with the message of which it is a new spelling. */
-const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]>> = {};
+const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]>> = {
+  'a permit with hex numbers': ['a permit', 'wallets write numbers so'],
+  'a permit with a value that is not signed': ['a permit', 'the digest is the same'],
+  'a type with a colon': ['a note', 'applications name their types so'],
+  'a PSBT with the paths of an account': ['a PSBT', 'a path counts if its end fits the key'],
+  'a PSBT whose change has the path of an account': ['a PSBT', 'that output is change, and no payment'],
+  'a PSBT with witnessUtxo alone': ['a PSBT', 'the signature of one SegWit input covers its amount'],
+  'a PSBT with the sequence 0': ['a PSBT', 'that sequence delays nothing'],
+  'a message for Bitcoin': ['a personal message', 'a new kind, which a key signs only if its terms name it'],
+};
 
 /** Messages that fewer rules allow: which rules refuse them, and why. */
 type Losses = Readonly<Record<string, readonly [rules: string, reason: string]>>;
 
-const STRICTER: Losses = {};
+const STRICTER: Losses = {
+  'a certificate for a wildcard': ['names', 'a rule must allow wildcards'],
+  'a certificate for code': ['all names days cas', 'a rule must name purposes other than TLS'],
+  'a certificate for any purpose': ['all names days cas', 'a rule must name purposes other than TLS'],
+  'a certificate that begins in a year': ['days', 'the time until its end counts'],
+};
+
+const [OF_SAFE, OF_ACCOUNT] = ['auto all typed chain contracts types', 'auto all typed chain types'];
 
 /** The same where the catalog lists their contracts. */
-const STRICTER_IF_LISTED: Losses = {};
+const STRICTER_IF_LISTED: Losses = {
+  'a deposit by a Safe': [OF_SAFE, 'a call is grave'],
+  'an unknown call by a Safe': [OF_SAFE, 'a call is grave'],
+  'a transfer with trailing bytes by a Safe': [OF_SAFE, 'unread bytes are grave'],
+  'a batch of a Safe': [OF_SAFE, 'a delegatecall is grave'],
+  'a delegatecall of a Safe to a stranger': [OF_SAFE, 'a delegatecall is grave'],
+  'a new owner of a Safe': [OF_SAFE, 'a self-call is grave'],
+  'a refund by a Safe': [OF_SAFE, 'the refund pays an amount that nobody can read'],
+  'a user operation': [OF_ACCOUNT, 'a call of the account is grave'],
+  'a user operation with initCode': [OF_ACCOUNT, 'a delegation is grave'],
+};
+
+/** Facts that programs get anew. A type has its own name. Whoever lists a chain names its coin, as whoever lists a token names that. */
+const NEW_FACTS = { 'a type with a colon': 'type' };
+const NEW_FACTS_IF_LISTED = { ...NEW_FACTS, 'a payment on a listed chain': 'asset' };
+
+/** Messages that no version reads. */
+const UNREAD = [
+  'a transfer with coin',
+  'a transfer of an unlisted token',
+  'a PSBT with witnessUtxo alone for two inputs',
+  'a PSBT with a delay',
+];
 
 /** The facts by which a program for version 0.2.1 can approve a payment. */
 const KNOWN = ['chain', 'asset', 'function', 'to', 'amount', 'fee', 'contract', 'type'] as const;
@@ -58,12 +96,15 @@ test('the recorded verdicts are of this corpus, which has every kind', () => {
   );
   const read = Object.entries(CORPUS).filter(([name]) => listed[name]!.digests !== undefined);
   assert.deepEqual(new Set(read.map(([, { kind }]) => kind)), new Set(Object.keys(KINDS)));
-  assert.deepEqual(Object.keys(each((name) => (listed[name]!.digests === undefined ? 'refused' : ''))), []);
+  assert.deepEqual(
+    Object.keys(each((name) => (listed[name]!.digests === undefined ? 'refused' : ''))),
+    UNREAD,
+  );
 });
 
-for (const [title, verdicts, losses] of [
-  ['without a catalog', bare, STRICTER],
-  ['with a catalog', listed, { ...STRICTER, ...STRICTER_IF_LISTED }],
+for (const [title, verdicts, losses, newFacts] of [
+  ['without a catalog', bare, STRICTER, NEW_FACTS],
+  ['with a catalog', listed, { ...STRICTER, ...STRICTER_IF_LISTED }, NEW_FACTS_IF_LISTED],
 ] as const) {
   const before = (name: string): Verdict => OLD[SPELLINGS[name]?.[0] ?? name]!;
 
@@ -92,7 +133,7 @@ for (const [title, verdicts, losses] of [
         String(facts?.[fact]) !== String(old?.[fact]);
       return facts === undefined ? '' : KNOWN.filter(isOther).join(' ');
     };
-    assert.deepEqual(each(otherFacts), {});
+    assert.deepEqual(each(otherFacts), newFacts);
     assert.deepEqual(
       each((name) => (OLD[name]!.digests && verdicts[name]!.digests) ?? ''),
       each((name) => OLD[name]!.digests ?? ''),

@@ -5,6 +5,7 @@ import { after, before, test } from 'node:test';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { fromHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { answerKms } from '#src/doors/http/kms.js';
@@ -18,12 +19,15 @@ import { Service } from '#src/service/service.js';
 import { coinAt, psbt } from '../support/corpus/bitcoin.js';
 import { ETHEREUM } from '../support/corpus/ethereum.js';
 import type { Message } from '../support/corpus/message.js';
-import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
+import { Daemons, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/orders.js';
+import { Homes } from '../support/storage/stores.js';
 import { until } from '../support/until.js';
 
-const shared = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('secp256k1'));
-after(() => shared[Symbol.dispose]());
+const PARTIES = ['alice', 'bob'];
+const policy = parsePolicy({ and: PARTIES }, PARTIES);
+const daemons = new Daemons(new Homes(PARTIES, { curve: curveByName('secp256k1'), policy, by: 'ot' }));
+after(() => daemons.dispose());
 
 /** Alice approves everything. At bob, whose clients these are, alice's requests wait. */
 let alice: ServiceParts;
@@ -34,7 +38,6 @@ const order = (at: ServiceParts, line: object, signal?: AbortSignal) =>
   handleLine(at, line, nobody(signal)) as Promise<OperationResult>;
 
 before(async () => {
-  const { daemons } = await shared.make();
   const approvals = new ManualApprovals();
   await daemons.start('alice');
   await daemons.start('bob', { approval: (...asked) => approvals.wait(...asked) });

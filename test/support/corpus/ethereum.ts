@@ -38,7 +38,10 @@ const ABI = {
 export const callOf = (name: keyof typeof ABI, ...args: readonly unknown[]): Hex =>
   viem.encodeFunctionData({ abi: viem.parseAbi([ABI[name]] as readonly string[]), args });
 
-export const TOKENS = [{ chain: 1, address: USDC, symbol: 'USDC', decimals: 6 }];
+export const TOKENS = [
+  { chain: 1, address: USDC, symbol: 'USDC', decimals: 6 },
+  { chain: 1, address: WETH, symbol: 'WETH', decimals: 18 },
+];
 
 const listed = (name: string, at: Hex, ...functions: readonly unknown[]) => ({
   chain: 1,
@@ -266,6 +269,8 @@ export const ETHEREUM: Readonly<Record<string, Message>> = {
   'a payment by a Safe with hex numbers': safeTx({ value: viem.toHex(ETH / 10n) }),
   'a payment by an unlisted Safe': safeTx({ value: ETH / 10n }, STRANGER),
   'a transfer by a Safe': safeTx({ to: USDC, data: PAY }),
+  'a transfer with trailing bytes by a Safe': safeTx({ to: USDC, data: `${PAY}beef` }),
+  'an unknown call by a Safe': safeTx({ to: STRANGER, data: '0xbeefbeef' }),
   'a deposit by a Safe': safeTx({ to: VAULT, data: DEPOSIT }),
   'a batch of a Safe': safeTx(batchOf([PAYEE, 1n, '0x'], [USDC, 0n, PAY])),
   'a new owner of a Safe': safeTx({ to: SAFE, data: callOf('addOwner', STRANGER, 1n) }),
