@@ -210,11 +210,28 @@ test('key generation: the parties agree on name and kinds', async () => {
   assertDisagreement(outcomes, 'terms');
 });
 
+test('key generation and import: a test network is agreed on, shown, and only for secp256k1', async () => {
+  const network = 'signet';
+  assert.throws(() => keygen.participants({ ...generating, network }, alice()), /P-256 cannot belong/);
+  assert.throws(() => importKey.participants({ ...importing, network }, alice()), /P-256 cannot belong/);
+  const outcomes = await at(PARTIES, null, (context, self) =>
+    keygen.run(context, self === 'bob' ? { ...generating, network } : generating),
+  );
+  assertDisagreement(outcomes, 'network');
+  assert.match(importKey.facts({ ...importing, network }).summary, /for test coins on Bitcoin's signet$/);
+  const [read] = await importKey.read!({ ...importing, network }, alice());
+  assert.match(
+    read!.fields.find(({ name }) => name === 'Bitcoin network')!.value,
+    /^signet: .* also real coins/,
+  );
+});
+
 test('key generation: a pending key is completed only by the same operation, policy and terms', async () => {
-  const completes = async (held: Held, wanted = policy): Promise<boolean> => {
+  const completes = async (held: Held, wanted = policy, network?: 'signet'): Promise<boolean> => {
     const outcomes = await at(PARTIES, { ...held, pending: true }, (context) =>
       complete({ ...context, session: { ...context.session, policy: wanted } }, DEFAULT_TERMS, {
         operation: 'keygen',
+        network,
         isWanted: () => true,
       }),
     );
@@ -224,6 +241,7 @@ test('key generation: a pending key is completed only by the same operation, pol
   assert.equal(await completes({ origin: 'import' }), false);
   assert.equal(await completes({}, allOf(PARTIES)), false);
   assert.equal(await completes(named), false);
+  assert.equal(await completes({}, policy, 'signet'), false);
 });
 
 test('import: refused for kinds that pass for one another, strangers, an importer without a share, and a name that is taken', () => {

@@ -6,6 +6,13 @@ const imported = { test: 'daemon/keys/network', named: 'imported' };
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'a pending key of another network is completed',
+    file: 'party/operations/keygen',
+    edits: [['sharing.history?.network === network', 'true']],
+    test: 'party/operations',
+    named: 'a pending key is completed only',
+  },
+  {
     name: 'a refresh forgets the network',
     file: 'protocol/refresh',
     edits: [['onNetwork(history?.network)', 'onNetwork(undefined)']],

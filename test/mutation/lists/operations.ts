@@ -174,7 +174,7 @@ export const mutants: readonly Mutant[] = [
         'rounds: dkgRounds(session),',
       ],
       [
-        'rounds: pendingRounds(session.curve), terms: { terms: termsText(terms) },',
+        'rounds: pendingRounds(session.curve), terms: { terms: termsText(terms), network: network ?? MAIN_NETWORK },',
         'rounds: pendingRounds(session.curve),',
       ],
     ],
