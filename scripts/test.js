@@ -27,6 +27,7 @@ const SLOW = [
   'daemon/upgrade',
   'doors/console/approvals',
   'doors/console/page',
+  'doors/ethereum/tools',
   'faults/',
   'fuzz/',
   'jobs/',

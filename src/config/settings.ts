@@ -14,6 +14,7 @@ import { checkProgram, displayPath, exists, isPlainFile, readText } from '../sto
 import { checkUnalterable } from '../storage/files/private.js';
 import { parseListenAddress } from './cluster.js';
 import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
+import { nodeList } from './node-list.js';
 import { GRAVE } from './operations.js';
 
 /** The output of the schema that a function makes for a folder. Paths in the output are absolute. */
@@ -175,6 +176,11 @@ const apiSchema = z
   .strictObject({
     address: listenField('127.0.0.1:8443'),
     tls: z.boolean().default(true).describe('`false`: plain HTTP, on a loopback address only'),
+    nodes: nodeList
+      .optional()
+      .describe(
+        'the Ethereum nodes that JSON-RPC reads from and sends to, one for each chain; see docs/json-rpc.md',
+      ),
   })
   .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))
   .transform(withAddress);
@@ -330,7 +336,8 @@ function fieldsAt(schema: z.ZodType, path: readonly PropertyKey[]): string[] {
     io: 'input',
     unrepresentable: 'any',
   }) as z.core.JSONSchema.JSONSchema;
-  for (const name of path) object = object.properties?.[String(name)] as typeof object;
+  for (const name of path)
+    object = (typeof name === 'number' ? object.items : object.properties?.[String(name)]) as typeof object;
   return Object.keys(object.properties ?? {});
 }
 

@@ -72,7 +72,7 @@ export function fieldTwice(text: string, fold = (name: string): string => name):
 }
 
 /** Where the quote stands that ends the string which begins at `start`. */
-function endOfString(text: string, start: number): number {
+export function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
     let backslashes = 0;
     while (text[end - backslashes - 1] === '\\') backslashes += 1;

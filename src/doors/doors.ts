@@ -97,6 +97,7 @@ const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContex
       version,
       log: (access) => logger.debug(access, 'api'),
       failed: failedAt('api', logger),
+      warn: ({ message, hint }) => logger.warn({ reason: message, detail: hint }, 'api'),
     });
     return { renew: () => server.renew(identity()), close: () => server.close() };
   },

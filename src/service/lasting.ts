@@ -89,9 +89,11 @@ function toldError({ end, facts, state }: LastingRequest, isForClient: boolean):
   return facts.idempotencyKey === undefined || state === 'undecided' ? told : withNewKeyHint(told);
 }
 
+export const NEW_KEY_ADVICE = 'to ask again, take a new idempotency key: the same key gives this end';
+
 function withNewKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
-  const advice = 'to ask again, take a new idempotency key: the same key gives this end';
-  return new MpcError(code, message, { culprits, hint: hint === undefined ? advice : `${hint}; ${advice}` });
+  const advice = hint === undefined ? NEW_KEY_ADVICE : `${hint}; ${NEW_KEY_ADVICE}`;
+  return new MpcError(code, message, { culprits, hint: advice });
 }
 
 /**

@@ -71,6 +71,35 @@ export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecur
   return client;
 }
 
+/**
+ * The client that shows its secret as Ethereum's tools can: as a bearer token, or as the password of Basic (RFC 7617) with any user.
+ * The access key id and a point may stand before the secret. Throws {@link AuthenticationError}.
+ */
+export function clientBySecret(headers: IncomingHttpHeaders, clients: Clients, isSecure: boolean): Client {
+  const basic = /^basic +(.*)$/i.exec(headers.authorization ?? '')?.[1];
+  const [user = '', ...rest] = Buffer.from(basic ?? '', 'base64')
+    .toString()
+    .split(':');
+  const token = basic === undefined ? bearerToken(headers) : rest.join(':') || user;
+  if (token === undefined)
+    throw new AuthenticationError(
+      'MissingAuthenticationTokenException',
+      'the request does not show the secret of a client',
+      'write the URL as https://NAME:SECRET@HOST/..., or send `Authorization: Bearer SECRET`',
+    );
+  if (!isSecure)
+    throw new AuthenticationError(
+      'MissingAuthenticationTokenException',
+      'a secret must not be sent without TLS',
+      'remove "tls": false from `api` in the settings, and use https',
+    );
+  const point = token.indexOf('.');
+  const client = clients.withSecret(token.slice(point + 1));
+  if (client === undefined || (point >= 0 && token.slice(0, point) !== client.accessKeyId))
+    throw unrecognised();
+  return client;
+}
+
 /** Whether a bearer token ends with the client's secret. */
 function isSecretOf(client: Client, token: string): boolean {
   // Hashes of the same length are compared, so that the time tells nothing of the secret.

@@ -9,6 +9,8 @@ import { clientBackupField, clientBackupOrder } from '../../service/clients/back
 import { askingSchema, idempotencyKeyField } from '../../service/lasting-schemas.js';
 import { operationResult } from '../../service/operation-result.js';
 import { COMMANDS, type CommandName } from '../../service/schemas.js';
+import { MAX_BATCH } from './ethereum/calls.js';
+import { OWN_METHODS, READING_METHODS } from './ethereum/methods.js';
 
 /** `POST /v1/NAME`. Operations wait for approval and may be answered with 202. */
 const OPERATIONS = {
@@ -88,6 +90,58 @@ const failed = {
   }),
 };
 
+const oneOrBatch = (schema: object) => ({
+  oneOf: [schema, { type: 'array', items: schema, maxItems: MAX_BATCH }],
+});
+const rpcCall = {
+  type: 'object',
+  properties: {
+    jsonrpc: { const: '2.0' },
+    id: {},
+    method: { type: 'string', enum: [...OWN_METHODS, ...READING_METHODS] },
+    params: { type: 'array', items: {} },
+  },
+  required: ['jsonrpc', 'method'],
+};
+const rpcAnswer = {
+  type: 'object',
+  properties: {
+    jsonrpc: { const: '2.0' },
+    id: {},
+    result: {},
+    error: {
+      type: 'object',
+      properties: { code: { type: 'integer' }, message: { type: 'string' }, data: {} },
+    },
+  },
+  required: ['jsonrpc', 'id'],
+};
+
+const ethereum = {
+  summary: 'JSON-RPC for the tools of Ethereum: one call, or a batch',
+  security: [{ bearer: [] }, { basic: [] }],
+  parameters: [
+    parameter('chain', 'path', 'id of the chain; 1 is Ethereum', { type: 'integer', minimum: 1 }),
+    parameter('key', 'query', 'only the keys of these names or ids, with commas between them'),
+    parameter(
+      'path',
+      'query',
+      'the derived keys at these paths, such as 0/5 or 7/*, with commas between them',
+    ),
+    parameter(
+      'wait',
+      'query',
+      'how long a call waits for people before it gets the error -32005, such as 30s',
+    ),
+  ],
+  requestBody: body(oneOrBatch(rpcCall)),
+  responses: {
+    200: { description: 'the result or the error of each call', ...json(oneOrBatch(rpcAnswer)) },
+    204: { description: 'no call has an id, and none was carried out' },
+    default: failed,
+  },
+};
+
 export function openApi(version: string): object {
   const result = { $ref: '#/components/schemas/Result' };
   const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
@@ -159,6 +213,7 @@ export function openApi(version: string): object {
           },
         },
       },
+      '/v1/ethereum/{chain}': { post: ethereum },
       ...posted,
       '/v1/requests': {
         ...posted['/v1/requests'],
@@ -177,6 +232,11 @@ export function openApi(version: string): object {
       schemas: { Result: schemaOf(operationResult) },
       securitySchemes: {
         bearer: { type: 'http', scheme: 'bearer', description: 'ACCESS_KEY_ID.SECRET_ACCESS_KEY' },
+        basic: {
+          type: 'http',
+          scheme: 'basic',
+          description: 'any user, and the secret access key as password',
+        },
       },
     },
   };

@@ -1,5 +1,6 @@
 /**
- * The door for applications: HTTPS with commands in JSON, and the protocol of AWS's Key Management Service at `/` (kms.ts).
+ * The door for applications: HTTPS with commands in JSON, the protocol of AWS's Key Management Service at `/` (kms.ts), and
+ * Ethereum's JSON-RPC (ethereum.ts).
  * Every client proves who it is (authenticate.ts), and does what it was given the right to do (service/clients).
  */
 
@@ -28,11 +29,13 @@ import { parse } from '../../service/parse.js';
 import {
   AuthenticationError,
   checkSignature,
+  clientBySecret,
   clientOf,
   IDEMPOTENCY_HEADER,
   isBearer,
   type Signed,
 } from './authenticate.js';
+import { EthereumDoor } from './ethereum.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
 import { answerKms, attemptOf, describeKmsError, TARGET_HEADER } from './kms.js';
 import { openApi } from './openapi.js';
@@ -52,6 +55,8 @@ const MAX_MARKS = 2_000;
 const KEEP_ALIVE_MILLIS = 620_000;
 /** Clients are told {@link KEEP_ALIVE_MILLIS}; a request that they send at the last moment still has time to arrive. */
 const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
+
+const ETHEREUM = '/v1/ethereum/';
 
 /** Commands that change nothing. A repeated request does no harm. */
 const REPEATABLE: readonly string[] = [
@@ -104,6 +109,8 @@ export interface ApiOptions {
   readonly log: (access: Access) => void;
   /** Called with an error of this program. */
   readonly failed: (error: Error) => void;
+  /** Called when a transaction of JSON-RPC has trouble with its node. */
+  readonly warn?: (error: MpcError) => void;
   readonly limits?: Partial<ApiLimits>;
 }
 
@@ -111,9 +118,11 @@ export interface ApiOptions {
 export function serveApplications(options: ApiOptions): Promise<HttpServer> {
   const limits = { ...DEFAULT_LIMITS, ...options.limits };
   const strangers = new Strangers({ most: limits.strangers, millis: limits.strangerMillis });
+  const { context, address, failed, warn = () => {} } = options;
+  const ethereum = new EthereumDoor({ context, nodes: address.nodes ?? [], failed, warn });
   return HttpServer.listen({
     ...options,
-    app: appOf(options, limits, strangers),
+    app: appOf(options, limits, strangers, ethereum),
     setting: 'api',
     strangers,
     keepAliveMillis: KEEP_ALIVE_MILLIS,
@@ -143,6 +152,7 @@ function appOf(
   { context, identity, version, log, failed }: ApiOptions,
   limits: ApiLimits,
   strangers: Strangers,
+  ethereum: EthereumDoor,
 ): Hono<Env> {
   const { clients } = context.service;
   const { clock } = context.service.context;
@@ -178,9 +188,10 @@ function appOf(
     const { incoming } = call.env;
     const { url = '', headers } = incoming;
     // Before the body is read: strangers cannot fill the memory.
-    const client = clientOf(headers, clients, identity !== undefined);
+    const isEthereum = call.req.path.startsWith(ETHEREUM);
+    const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, identity !== undefined);
     // Anybody could name a client: a signed request takes none of the client's room before it is checked.
-    const isProved = isBearer(headers);
+    const isProved = isEthereum || isBearer(headers);
     using proved = isProved ? answered.take(client.accessKeyId, 0) : undefined;
     const body = await bodyOf(incoming, isProved ? MAX_BODY_BYTES : MAX_SIGNED_BYTES, proved);
     const sent = { method: call.req.method, url, headers, body };
@@ -223,6 +234,14 @@ function appOf(
   app.post('/v1/messages', async (call) =>
     call.json({ digests: await call.get('session').announce(orderIn(call)) }),
   );
+  // Some tools end every URL with a slash.
+  const ethereumPaths = [`${ETHEREUM}:chain`, `${ETHEREUM}:chain/`];
+  app.on('POST', ethereumPaths, async (call) => {
+    const [session, body] = [call.get('session'), call.get('body')];
+    const [chain, query] = [call.req.param('chain') ?? '', call.req.queries()];
+    const answer = await ethereum.answer({ ...call.env, session, chain, query, body });
+    return answer === '' ? call.body(null, 204) : call.body(answer, 200, JSON_TYPE);
+  });
   app.post('/v1/:command', async (call) => {
     const session = call.get('session');
     const command = call.req.param('command');
@@ -237,7 +256,7 @@ function appOf(
     return order.detach === true ? accepted(call, request) : await answer(call, request);
   });
 
-  for (const path of ['/', '/v1/messages']) app.all(path, only('POST'));
+  for (const path of ['/', '/v1/messages', ...ethereumPaths]) app.all(path, only('POST'));
   app.all('/v1/keys/:key', only(READS));
   app.all('/v1/requests/:id', only(`${READS}, DELETE`));
   for (const path of ['/v1/keys', '/v1/requests']) app.all(path, only(`${READS}, POST`));

@@ -65,6 +65,13 @@ export class Clients implements Disposable {
     return this.#clients.find((client) => client.accessKeyId === accessKeyId);
   }
 
+  /** The client whose secret is `text`. The time tells nothing of any secret. */
+  withSecret(text: string): Client | undefined {
+    const secret = Buffer.from(text, 'base64url');
+    if (secret.toString('base64url') !== text) return undefined;
+    return this.#clients.filter((client) => equalBytes(client.secret, secret))[0];
+  }
+
   /** Aborted as soon as `client` is removed: its requests end with it. */
   removalOf(client: Client): AbortSignal {
     if (!this.#clients.includes(client)) return AbortSignal.abort(removed(client));

@@ -263,9 +263,9 @@ export class DaemonsWithKey implements Disposable {
   readonly #made: Daemons[] = [];
 
   /** Any `threshold` of `parties` can sign. */
-  constructor(parties: readonly PartyName[], threshold: number) {
+  constructor(parties: readonly PartyName[], threshold: number, on = curve) {
     const policy = parsePolicy({ threshold, of: [...parties] }, parties);
-    this.#homes = new Homes(parties, { curve, policy, by: 'ot' });
+    this.#homes = new Homes(parties, { curve: on, policy, by: 'ot' });
     this.#generated = this.#homes
       .command(({ keys, work }) => keys.generate(work, 'keygen'))
       .then((outcomes) => valuesOf(outcomes)[0]!);

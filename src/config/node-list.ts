@@ -1,0 +1,37 @@
+/** The Ethereum nodes that the settings name. The URL of a node may hold an API key, so no error quotes it. */
+import { z } from 'zod';
+
+const nodeSchema = z.strictObject({
+  chain: z.int().min(1).describe('id of the chain; 1 is Ethereum'),
+  url: z.string().describe("the node's URL, `https://…` or `http://…`; it may hold an API key"),
+});
+export type NodeAddress = Readonly<z.output<typeof nodeSchema>>;
+
+function isNodeUrl(text: unknown): boolean {
+  if (typeof text !== 'string' || !URL.canParse(text)) return false;
+  const { protocol, port, username, password } = new URL(text);
+  try {
+    decodeURIComponent(`${username}:${password}`);
+  } catch {
+    return false;
+  }
+  return (protocol === 'https:' || protocol === 'http:') && port !== '0';
+}
+
+/** The faults whose usual error would quote a URL. */
+function faultOf(value: unknown): string | undefined {
+  if (!Array.isArray(value)) return 'is not a list';
+  const nodes = value as readonly (Partial<NodeAddress> | null)[];
+  const at = nodes.findIndex((node) => !isNodeUrl(node?.url));
+  if (at >= 0) return `has no url of HTTP in its entry ${at + 1}`;
+  const chains = nodes.flatMap((node) => node?.chain ?? []);
+  return new Set(chains).size < chains.length ? 'names a chain twice' : undefined;
+}
+
+export const nodeList = z.preprocess((value, context) => {
+  const message = faultOf(value);
+  if (message === undefined) return value;
+  const hint = 'give one node for each chain, such as [{"chain": 1, "url": "https://node.example.com/KEY"}]';
+  context.addIssue({ code: 'custom', message, params: { hint }, input: '...' });
+  return z.NEVER;
+}, z.array(nodeSchema));

@@ -1,0 +1,77 @@
+/** Writes the message of the kind `ethereum` from the fields of a transaction. */
+import { fromHex, toHex } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
+
+/** The price of gas: one price for the types 0 and 1, and two for the others (EIP-1559). */
+export type Fees =
+  | { readonly gasPrice: bigint }
+  | { readonly maxFeePerGas: bigint; readonly maxPriorityFeePerGas: bigint };
+
+export interface Access {
+  readonly address: string;
+  readonly storageKeys: readonly string[];
+}
+
+/** A signed delegation (EIP-7702). */
+export interface Authorization {
+  readonly chainId: bigint;
+  readonly address: string;
+  readonly nonce: bigint;
+  readonly yParity: number;
+  readonly r: bigint;
+  readonly s: bigint;
+}
+
+/** Addresses and `data` are hex with `0x`. The type follows from the fees and from the lists that are there. */
+export interface TransactionFields {
+  readonly chain: number;
+  readonly nonce: bigint;
+  readonly gas: bigint;
+  readonly fees: Fees;
+  /** Undefined for a new contract. */
+  readonly to: string | undefined;
+  readonly value: bigint;
+  readonly data: string;
+  readonly accessList: readonly Access[] | undefined;
+  readonly authorizationList: readonly Authorization[] | undefined;
+}
+
+/** Throws `USAGE` for fields that no transaction can have. */
+export async function unsignedTransaction(fields: TransactionFields): Promise<Uint8Array> {
+  const { Transaction } = await import('micro-eth-signer');
+  const { chain, nonce, gas, fees, to = '0x', value, data, accessList, authorizationList } = fields;
+  const shared = { chainId: BigInt(chain), nonce, gasLimit: gas, to, value, data, ...fees };
+  const listed = { ...shared, accessList: accessList ?? [] };
+  const [type, raw] =
+    'gasPrice' in fees
+      ? accessList === undefined
+        ? (['legacy', shared] as const)
+        : (['eip2930', listed] as const)
+      : authorizationList === undefined
+        ? (['eip1559', listed] as const)
+        : (['eip7702', { ...listed, authorizationList }] as const);
+  try {
+    return new Transaction(type, raw as never, { strict: false }).toBytes();
+  } catch (cause) {
+    const { errors: [first] = [] } = cause as { errors?: { field: string; error: string }[] };
+    const why = first === undefined ? '' : `: ${printable(`${first.field}: ${first.error}`)}`;
+    throw new MpcError('USAGE', `no transaction can have these fields${why}`, {
+      hint: 'correct the transaction',
+      cause,
+    });
+  }
+}
+
+/** The same unsigned transaction with another nonce. */
+export async function withNonce(message: Uint8Array, nonce: bigint): Promise<Uint8Array> {
+  const { Transaction } = await import('micro-eth-signer');
+  const { type, raw } = Transaction.fromBytes(message);
+  return new Transaction(type, { ...raw, nonce }, { strict: false }).toBytes();
+}
+
+/** The hash by which a chain knows a signed transaction. Both are hex with `0x`. */
+export async function transactionHash(signed: string): Promise<string> {
+  const { keccak_256 } = await import('@noble/hashes/sha3.js');
+  return `0x${toHex(keccak_256(fromHex(signed.slice(2))!))}`;
+}

@@ -1,0 +1,116 @@
+/** The envelope of JSON-RPC 2.0: reads the calls in a body, and writes answers. Ids and parameters stay the texts that they were. */
+import { isUtf8 } from 'node:buffer';
+import { asMpcError, type ErrorCode, MpcError } from '../../../core/errors.js';
+import { jsonOf } from '../../../core/json.js';
+import { entriesIn, fieldsIn, valueIn } from '../../../core/json-parts.js';
+import { quoted } from '../../../core/untrusted.js';
+import { INTERNAL } from '../../../service/clients/client-errors.js';
+import { NodeRefusal } from '../../../service/ethereum/chain-node.js';
+import { RequestError } from '../../../service/ethereum/signing.js';
+
+/** As many calls as ethers puts into a batch. */
+export const MAX_BATCH = 100;
+
+/** The codes of JSON-RPC, EIP-1474 and EIP-1193. */
+export const NUMBERS = {
+  notJson: -32700,
+  notACall: -32600,
+  noMethod: -32601,
+  parameters: -32602,
+  internal: -32603,
+  failed: -32000,
+  unreadable: -32003,
+  later: -32005,
+  rejected: 4001,
+  forbidden: 4100,
+} as const;
+
+/** A fault for which JSON-RPC has a code of its own. */
+export class CallError extends MpcError {
+  constructor(
+    readonly number: number,
+    message: string,
+    hint = 'see docs/json-rpc.md',
+  ) {
+    super('USAGE', message, { hint });
+  }
+}
+
+/** `id` is JSON, and so is each parameter. A call without an id is a notification. */
+export type Call =
+  | { readonly id: string | undefined; readonly method: string; readonly params: readonly string[] }
+  | { readonly id: string; readonly fault: CallError };
+
+export interface Calls {
+  readonly isBatch: boolean;
+  readonly calls: readonly Call[];
+}
+
+const FIELDS: readonly string[] = ['jsonrpc', 'id', 'method', 'params'];
+
+/** Never throws: what is faulty becomes a call with a `fault`. */
+export function callsIn(body: Uint8Array): Calls {
+  const faulty = (number: number, message: string, hint?: string): Calls => ({
+    isBatch: false,
+    calls: [{ id: 'null', fault: new CallError(number, message, hint) }],
+  });
+  const text = isUtf8(body) ? new TextDecoder().decode(body) : '';
+  try {
+    if (jsonOf(text, 'the body', 'USAGE') === undefined)
+      return faulty(NUMBERS.notJson, 'the body is not JSON');
+  } catch (error) {
+    const { message, hint } = asMpcError(error);
+    return faulty(NUMBERS.notACall, message, hint);
+  }
+  const batch = entriesIn(text);
+  if (batch?.length === 0) return faulty(NUMBERS.notACall, 'the batch is empty');
+  if (batch !== undefined && batch.length > MAX_BATCH)
+    return faulty(NUMBERS.notACall, `the batch has more than ${MAX_BATCH} calls`, 'send smaller batches');
+  return { isBatch: batch !== undefined, calls: (batch ?? [text]).map(callIn) };
+}
+
+function callIn(text: string): Call {
+  const fields = fieldsIn(text);
+  const id = fields?.get('id');
+  const faulty = (message: string, number: number = NUMBERS.notACall): Call => ({
+    id: id ?? 'null',
+    fault: new CallError(number, message),
+  });
+  if (fields === undefined) return faulty('the call is not an object');
+  const unknown = [...fields.keys()].find((name) => !FIELDS.includes(name));
+  if (unknown !== undefined) return faulty(`a call has no field ${quoted(unknown, 40)}`);
+  if (valueIn(fields.get('jsonrpc') ?? 'null') !== '2.0') return faulty('the call lacks "jsonrpc": "2.0"');
+  const method = valueIn(fields.get('method') ?? 'null');
+  if (typeof method !== 'string') return faulty('the call names no method');
+  const written = fields.get('params') ?? 'null';
+  const params = written === 'null' ? [] : entriesIn(written);
+  return params === undefined ? faulty('params is not a list', NUMBERS.parameters) : { id, method, params };
+}
+
+/** `id` and `result` are JSON. */
+export const resultAnswer = (id: string, result: string): string =>
+  `{"jsonrpc":"2.0","id":${id},"result":${result}}`;
+
+const NUMBER_OF: Partial<Readonly<Record<ErrorCode, number>>> = {
+  USAGE: NUMBERS.parameters,
+  CONTENT: NUMBERS.unreadable,
+  REJECTED: NUMBERS.rejected,
+  FORBIDDEN: NUMBERS.forbidden,
+  BUG: NUMBERS.internal,
+};
+
+/** Tools print only the message of an error, so the message has the hint, too. `more` are further fields of its `data`. */
+export function errorAnswer(id: string, error: MpcError, more: object = {}): string {
+  const answer = (code: number, message: string, data: string | undefined): string =>
+    `{"jsonrpc":"2.0","id":${id},"error":{"code":${code},"message":${JSON.stringify(message)}${
+      data === undefined ? '' : `,"data":${data}`
+    }}}`;
+  if (error instanceof NodeRefusal) return answer(error.number, error.message, error.data);
+  const { code } = error;
+  const { message, hint } = code === 'BUG' ? { message: INTERNAL, hint: undefined } : error;
+  const { request, goesOn } = error instanceof RequestError ? error : { request: undefined, goesOn: false };
+  const number =
+    error instanceof CallError ? error.number : goesOn ? NUMBERS.later : (NUMBER_OF[code] ?? NUMBERS.failed);
+  const data = JSON.stringify({ code, request, ...more });
+  return answer(number, hint === undefined ? message : `${message} (hint: ${hint})`, data);
+}

@@ -1,0 +1,117 @@
+/** The methods of JSON-RPC that the daemon serves. What is in neither list is refused. */
+import { quoted } from '../../../core/untrusted.js';
+import type { ClientsContext } from '../../../service/clients/session.js';
+import { type Accounts, type Choice, type EthereumKind, keysOf } from '../../../service/ethereum/accounts.js';
+import { hexOf } from '../../../service/ethereum/chain-node.js';
+import { signedBy, signingOrder } from '../../../service/ethereum/signing.js';
+import type { Caller, Transactions } from '../../../service/ethereum/transactions.js';
+import { CallError, NUMBERS } from './calls.js';
+import type { HttpNode, Reader } from './node.js';
+import { type Message, personalSignIn, signIn, transactionIn, typedDataIn } from './parameters.js';
+
+/** Who calls, at which URL, and what the daemon has for the call. */
+export interface Scene {
+  readonly context: ClientsContext;
+  readonly accounts: Accounts;
+  readonly transactions: Transactions;
+  readonly chain: number;
+  readonly choice: Choice;
+  readonly node: HttpNode | undefined;
+  readonly caller: Caller;
+  readonly reader: Reader;
+}
+
+/** Passed to the node. None of them signs, sends, unlocks, administers, or leaves anything at the node. */
+export const READING_METHODS: readonly string[] = [
+  'eth_blobBaseFee',
+  'eth_blockNumber',
+  'eth_call',
+  'eth_createAccessList',
+  'eth_estimateGas',
+  'eth_feeHistory',
+  'eth_gasPrice',
+  'eth_getAccount',
+  'eth_getAccountInfo',
+  'eth_getBalance',
+  'eth_getBlockByHash',
+  'eth_getBlockByNumber',
+  'eth_getBlockReceipts',
+  'eth_getBlockTransactionCountByHash',
+  'eth_getBlockTransactionCountByNumber',
+  'eth_getCode',
+  'eth_getLogs',
+  'eth_getProof',
+  'eth_getStorageAt',
+  'eth_getTransactionByBlockHashAndIndex',
+  'eth_getTransactionByBlockNumberAndIndex',
+  'eth_getTransactionByHash',
+  'eth_getTransactionCount',
+  'eth_getTransactionReceipt',
+  'eth_maxPriorityFeePerGas',
+  'eth_syncing',
+  'web3_clientVersion',
+];
+
+type Method = (params: readonly string[], scene: Scene) => unknown;
+
+const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
+  ['eth_chainId', (_, { chain }) => hexOf(chain)],
+  ['net_version', (_, { chain }) => String(chain)],
+  ['eth_accounts', listAccounts],
+  ['eth_requestAccounts', listAccounts],
+  ['eth_sign', (params, scene) => sign('ethereum-message', signIn(params), scene)],
+  ['personal_sign', (params, scene) => sign('ethereum-message', personalSignIn(params), scene)],
+  [
+    'eth_signTypedData_v4',
+    (params, scene) => sign('ethereum-typed-data', typedDataIn(params, scene.chain), scene),
+  ],
+  ['eth_signTransaction', (params, scene) => transact(params, scene, false)],
+  ['eth_sendTransaction', (params, scene) => transact(params, scene, true)],
+]);
+
+export const OWN_METHODS: readonly string[] = [...METHODS.keys()];
+
+/** The result of a call, as JSON. */
+export async function resultOf(method: string, params: readonly string[], scene: Scene): Promise<string> {
+  const own = METHODS.get(method);
+  if (own !== undefined) return JSON.stringify(await own(params, scene));
+  // ethers knows these words, and then finds another way.
+  if (!READING_METHODS.includes(method))
+    throw new CallError(NUMBERS.noMethod, `the method ${quoted(method, 80)} does not exist here`);
+  // Only a client that signs for Ethereum may use the node.
+  keysOf(scene.caller.session);
+  return await nodeOf(method, scene).pass(method, `[${params.join(',')}]`, scene.reader);
+}
+
+function nodeOf(method: string, { node, chain }: Scene): HttpNode {
+  if (node !== undefined) return node;
+  throw new CallError(
+    NUMBERS.noMethod,
+    `${method} needs a node, and the daemon has none for chain ${chain}`,
+    `name one in its settings: "api": {"nodes": [{"chain": ${chain}, "url": "https://..."}]}`,
+  );
+}
+
+async function listAccounts(_: unknown, { accounts, caller, choice }: Scene): Promise<string[]> {
+  const all = await accounts.list(caller.session, choice);
+  return [...new Set(all.filter(({ isEnabled }) => isEnabled).map(({ address }) => address))];
+}
+
+/** A repeated call joins the first request, as every repeated order of a client does. */
+async function sign(kind: EthereumKind, { from, message }: Message, scene: Scene): Promise<string> {
+  const { session, signal } = scene.caller;
+  const account = await scene.accounts.find(session, scene.choice, from, kind);
+  const { id } = await session.ask('sign', { ...signingOrder(account, kind, message), detach: true });
+  return await signedBy(
+    scene.context.service,
+    { request: id, client: session.client.name, kind, message },
+    signal,
+  );
+}
+
+async function transact(params: readonly string[], scene: Scene, sends: boolean): Promise<string> {
+  if (sends) nodeOf('eth_sendTransaction', scene);
+  const { from, order } = transactionIn(params, scene.chain);
+  const account = await scene.accounts.find(scene.caller.session, scene.choice, from, 'ethereum');
+  return await scene.transactions.order(scene.caller, account, order, sends);
+}

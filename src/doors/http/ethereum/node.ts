@@ -1,0 +1,184 @@
+/**
+ * Calls the node that the settings name for a chain. The node is not trusted: its chain is checked, its answers have limits of size
+ * and time, and no redirection is followed. Its URL may hold an API key, so no error has a part of the URL.
+ */
+import { Agent as HttpAgent, request as requestHttp } from 'node:http';
+import { Agent as HttpsAgent, request as requestHttps } from 'node:https';
+import type { NodeAddress } from '../../../config/node-list.js';
+import { anyOf, type CombinedSignal } from '../../../core/abort-signal.js';
+import type { Clock } from '../../../core/clock.js';
+import { CollectedBytes } from '../../../core/collected-bytes.js';
+import { MpcError } from '../../../core/errors.js';
+import { jsonOf } from '../../../core/json.js';
+import { fieldsIn, valueIn } from '../../../core/json-parts.js';
+import { printable } from '../../../core/untrusted.js';
+import type { DaemonContext } from '../../../daemon/context.js';
+import type { Place } from '../../../service/clients/room.js';
+import { type ChainNode, NodeRefusal, numberFrom } from '../../../service/ethereum/chain-node.js';
+
+export const NODE_MILLIS = 30_000;
+export const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
+/** For so long the node's word on its chain is believed. */
+const CHECKED_MILLIS = 60_000;
+const MAX_CONNECTIONS = 32;
+/** A shorter part of a URL, such as `v3`, is no key. */
+const MIN_SECRET = 8;
+
+/** A client whose call is passed on. */
+export interface Reader {
+  readonly signal: AbortSignal;
+  /** Holds the bytes of the answer. */
+  readonly place: Place;
+}
+
+export class HttpNode implements ChainNode {
+  readonly chain: number;
+  readonly #url: URL;
+  readonly #secrets: readonly string[];
+  readonly #clock: Clock;
+  /** The daemon's own calls never wait behind those of clients. */
+  readonly #agents: { readonly own: HttpAgent; readonly clients: HttpAgent };
+  /** Aborted when the daemon ends. */
+  readonly #signal: AbortSignal;
+  #checked: { readonly until: number; readonly done: Promise<void> } | undefined;
+
+  constructor({ chain, url }: NodeAddress, { clock, signal }: Pick<DaemonContext, 'clock' | 'signal'>) {
+    this.chain = chain;
+    this.#url = new URL(url);
+    this.#secrets = secretsOf(this.#url);
+    this.#clock = clock;
+    this.#signal = signal;
+    const Agent = this.#url.protocol === 'https:' ? HttpsAgent : HttpAgent;
+    const options = { keepAlive: true, maxSockets: MAX_CONNECTIONS };
+    this.#agents = { own: new Agent(options), clients: new Agent(options) };
+  }
+
+  async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
+    return valueIn(await this.pass(method, JSON.stringify(params)));
+  }
+
+  /** As {@link call}, with the parameters and the result as JSON. */
+  async pass(method: string, params: string, reader?: Reader): Promise<string> {
+    if (this.#checked === undefined || this.#clock.millis() >= this.#checked.until) {
+      const done = this.#checkChain();
+      this.#checked = { until: this.#clock.millis() + CHECKED_MILLIS, done };
+      done.catch(() => {
+        this.#checked = undefined;
+      });
+    }
+    await this.#checked.done;
+    return await this.#exchange(method, params, reader);
+  }
+
+  async #checkChain(): Promise<void> {
+    const answer = await this.#exchange('eth_chainId', '[]').catch((error: unknown) => {
+      throw error instanceof NodeRefusal ? this.#fault(`does not name its chain: ${error.message}`) : error;
+    });
+    const chain = numberFrom(this, valueIn(answer), 'eth_chainId');
+    if (chain !== BigInt(this.chain))
+      throw new MpcError('CONFIG', `the node that is named for chain ${this.chain} serves chain ${chain}`, {
+        hint: 'correct `api.nodes` in the settings of the daemon',
+      });
+  }
+
+  async #exchange(method: string, params: string, reader?: Reader): Promise<string> {
+    using ending = anyOf(this.#signal, reader?.signal);
+    using _timer = this.#clock.after(NODE_MILLIS, () =>
+      ending.abort(this.#fault(`gives no answer within ${NODE_MILLIS / 1000} seconds`)),
+    );
+    const call = `{"jsonrpc":"2.0","id":1,"method":${JSON.stringify(method)},"params":${params}}`;
+    const { status, text } = await this.#post(call, ending, reader);
+    const fields = isJson(text) ? fieldsIn(text) : undefined;
+    const [result, error] = [fields?.get('result'), fieldsIn(fields?.get('error') ?? 'null')];
+    const [number, message] = ['code', 'message'].map((name) => valueIn(error?.get(name) ?? 'null'));
+    if (typeof number === 'number' && Number.isSafeInteger(number) && typeof message === 'string') {
+      const data = error?.get('data');
+      const isClean = data !== undefined && this.#cleaned(data) === data;
+      throw new NodeRefusal(number, printable(this.#cleaned(message), 1_000), isClean ? data : undefined);
+    }
+    if (status !== 200) throw this.#fault(`answers with status ${status}`);
+    if (result === undefined) throw this.#fault('does not answer in JSON-RPC');
+    return result;
+  }
+
+  #post(
+    call: string,
+    { signal, abort }: CombinedSignal,
+    reader: Reader | undefined,
+  ): Promise<{ readonly status: number; readonly text: string }> {
+    return new Promise((resolve, reject) => {
+      const send = (): void => {
+        let isAnswered = false;
+        const request = (this.#url.protocol === 'https:' ? requestHttps : requestHttp)(this.#url, {
+          method: 'POST',
+          headers: { 'content-type': 'application/json', 'user-agent': 'ecdsa-mpc' },
+          agent: reader === undefined ? this.#agents.own : this.#agents.clients,
+          signal,
+          // Whatever NODE_TLS_REJECT_UNAUTHORIZED says.
+          rejectUnauthorized: true,
+        });
+        // The message of such an error names the host.
+        const fail = ({ code = 'no reason' }: NodeJS.ErrnoException): void =>
+          reject(this.#fault(`cannot be reached (${code})`));
+        request.on('error', (error: NodeJS.ErrnoException) => {
+          // The node has closed an idle connection at this moment.
+          if (request.reusedSocket && error.code === 'ECONNRESET' && !isAnswered && !signal.aborted) send();
+          else fail(error);
+        });
+        request.on('response', (response) => {
+          isAnswered = true;
+          const [status, body] = [response.statusCode ?? 0, new CollectedBytes()];
+          response.on('error', fail);
+          // Some nodes give an error of JSON-RPC the status 400. Any other status is not the node's word on the call.
+          if (status !== 200 && status !== 400) return abort(this.#fault(`answers with status ${status}`));
+          response.on('data', (chunk: Buffer) => {
+            try {
+              if (body.length + chunk.length > MAX_ANSWER_BYTES)
+                throw this.#fault(
+                  `answers with more than ${MAX_ANSWER_BYTES} bytes`,
+                  'ask for less at a time',
+                );
+              if (!signal.aborted) reader?.place.grow(chunk.length);
+              body.add(chunk);
+            } catch (error) {
+              abort(error as MpcError);
+            }
+          });
+          response.on('end', () => resolve({ status, text: new TextDecoder().decode(body.take()) }));
+        });
+        request.end(call);
+      };
+      if (signal.aborted) return reject(signal.reason);
+      signal.addEventListener('abort', () => reject(signal.reason));
+      send();
+    });
+  }
+
+  /** `text` without the parts of the URL: a node may quote a key that it does not like. */
+  #cleaned(text: string): string {
+    return this.#secrets.reduce((rest, secret) => rest.replaceAll(secret, '...'), text);
+  }
+
+  #fault(what: string, hint = 'check the node that `api.nodes` of the settings names'): MpcError {
+    return new MpcError('UNREACHABLE', `the node of chain ${this.chain} ${what}`, { hint });
+  }
+}
+
+function isJson(text: string): boolean {
+  try {
+    return jsonOf(text, 'the answer', 'UNREACHABLE') !== undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** The parts of a URL that may be a key, as written and as a server reads them, the longest first. */
+function secretsOf({ hostname, pathname, search, searchParams, username, password }: URL): string[] {
+  const [user, secret] = [decodeURIComponent(username), decodeURIComponent(password)];
+  const basic = Buffer.from(`${user}:${secret}`).toString('base64');
+  const parts = [...hostname.split('.'), ...`${pathname}${search}`.split(/[/?&=]/), ...searchParams.values()];
+  const long = [...parts, username, user, basic].filter(({ length }) => length >= MIN_SECRET);
+  return [...long, password, secret]
+    .filter((part) => part !== '')
+    .sort((one, other) => other.length - one.length);
+}

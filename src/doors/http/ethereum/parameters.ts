@@ -1,0 +1,253 @@
+/** Reads the parameters of the methods that sign. A field that is unknown, or contradicts another one, is refused with `USAGE`. */
+import { hasWrongChecksum } from '../../../content/checksums.js';
+import type { Access, Authorization } from '../../../content/ethereum/unsigned.js';
+import { fromHex } from '../../../core/bytes.js';
+import { MpcError } from '../../../core/errors.js';
+import { jsonOf } from '../../../core/json.js';
+import { valueIn } from '../../../core/json-parts.js';
+import { quoted } from '../../../core/untrusted.js';
+import type { TransactionOrder } from '../../../service/ethereum/fill.js';
+
+const faulty = (what: string, hint = 'see docs/json-rpc.md'): MpcError =>
+  new MpcError('USAGE', what, { hint });
+
+type Read<T> = (value: unknown, name: string) => T;
+
+const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+const isAddress = (value: unknown): value is string =>
+  typeof value === 'string' && /^0x[0-9a-fA-F]{40}$/.test(value);
+
+const address: Read<string> = (value, name) => {
+  if (!isAddress(value)) throw faulty(`${name} is not an address`, 'write 0x and 40 hex digits');
+  if (hasWrongChecksum(value))
+    throw faulty(`${name} has a wrong checksum`, 'compare the address with its source: it may be mistyped');
+  return value.toLowerCase();
+};
+
+/** Digits in a text need `0x`: tools differ in how they read "10". */
+const quantity: Read<bigint> = (value, name) => {
+  if (typeof value === 'string' && /^0x[0-9a-fA-F]{1,64}$/.test(value)) return BigInt(value);
+  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return BigInt(value);
+  throw faulty(
+    `${name} is not a number of JSON-RPC`,
+    'write a text with 0x and up to 64 hex digits, such as "0x1a"',
+  );
+};
+
+const bytes: Read<string> = (value, name) => {
+  if (typeof value === 'string' && /^0x[0-9a-fA-F]*$/.test(value) && value.length % 2 === 0)
+    return value.toLowerCase();
+  throw faulty(`${name} is not bytes in hex`, 'write 0x and two hex digits for each byte');
+};
+
+const word: Read<string> = (value, name) => {
+  const hex = bytes(value, name);
+  if (hex.length !== 66) throw faulty(`${name} does not have 32 bytes`);
+  return hex;
+};
+
+const listOf =
+  <T>(read: Read<T>): Read<T[]> =>
+  (value, name) => {
+    if (!Array.isArray(value)) throw faulty(`${name} is not a list`);
+    return value.map((each, at) => read(each, `${name}[${at}]`));
+  };
+
+/** The fields of an object. `null` stands for a field that is left out. */
+class Fields {
+  readonly #object: Readonly<Record<string, unknown>>;
+  readonly #name: string;
+  readonly #unread: Set<string>;
+
+  constructor(value: unknown, name: string) {
+    if (!isObject(value)) throw faulty(`${name} is not an object`);
+    this.#object = value;
+    this.#name = name;
+    this.#unread = new Set(Object.keys(value).filter((field) => value[field] !== null));
+  }
+
+  /** `other` is a second name of the field. */
+  optional<T>(field: string, read: Read<T>, other?: string): T | undefined {
+    const value = this.#unread.delete(field)
+      ? read(this.#object[field], `${this.#name}.${field}`)
+      : undefined;
+    const second = other === undefined ? undefined : this.optional(other, read);
+    if (value !== undefined && second !== undefined && value !== second)
+      throw faulty(`${this.#name} has ${field} and ${other}, and they differ`, 'give one of them');
+    return value ?? second;
+  }
+
+  required<T>(field: string, read: Read<T>, other?: string): T {
+    const value = this.optional(field, read, other);
+    if (value === undefined) throw faulty(`${this.#name} lacks ${field}`);
+    return value;
+  }
+
+  /** Refuses a field that was not read. */
+  end(): void {
+    const [unknown] = this.#unread;
+    if (unknown !== undefined)
+      throw faulty(
+        `${this.#name} has the field ${quoted(unknown, 40)}`,
+        'remove the field: it would not be signed',
+      );
+  }
+}
+
+const access: Read<Access> = (value, name) => {
+  const fields = new Fields(value, name);
+  const read = {
+    address: fields.required('address', address),
+    storageKeys: fields.required('storageKeys', listOf(word)),
+  };
+  fields.end();
+  return read;
+};
+
+const parity: Read<number> = (value, name) => {
+  const number = Number(quantity(value, name));
+  if (![0, 1, 27, 28].includes(number)) throw faulty(`${name} is neither 0 nor 1`);
+  return number % 27;
+};
+
+const authorization: Read<Authorization> = (value, name) => {
+  const fields = new Fields(value, name);
+  const read = {
+    chainId: fields.required('chainId', quantity),
+    address: fields.required('address', address),
+    nonce: fields.required('nonce', quantity),
+    yParity: fields.required('yParity', parity, 'v'),
+    r: fields.required('r', quantity),
+    s: fields.required('s', quantity),
+  };
+  fields.end();
+  return read;
+};
+
+function checkChain(what: string, named: bigint | undefined, chain: number): void {
+  if (named !== undefined && named !== BigInt(chain))
+    throw faulty(
+      `${what} is for chain ${named}, and this URL is for chain ${chain}`,
+      'use the URL of that chain',
+    );
+}
+
+function valuesOf(params: readonly string[], ...names: readonly string[]): unknown[] {
+  if (params.length !== names.length)
+    throw faulty(`the method takes [${names.join(', ')}], and params has ${params.length} entries`);
+  return params.map(valueIn);
+}
+
+/** The fields of which a transaction of each type cannot have any. */
+const NOT_IN_TYPE = {
+  0: ['maxFeePerGas', 'maxPriorityFeePerGas', 'accessList', 'authorizationList'],
+  1: ['maxFeePerGas', 'maxPriorityFeePerGas', 'authorizationList'],
+  2: ['gasPrice', 'authorizationList'],
+  4: ['gasPrice'],
+} as const;
+
+const transactionType: Read<0 | 1 | 2 | 4> = (value, name) => {
+  const type = Number(quantity(value, name));
+  if (type === 0 || type === 1 || type === 2 || type === 4) return type;
+  throw faulty(`the transaction is of type ${type}`, 'use type 0, 1, 2 or 4: blobs are not signed');
+};
+
+/** `[transaction]` of `eth_sendTransaction` and `eth_signTransaction`. */
+export function transactionIn(
+  params: readonly string[],
+  chain: number,
+): { readonly from: string; readonly order: TransactionOrder } {
+  const fields = new Fields(valuesOf(params, 'transaction')[0], 'transaction');
+  const filled = <T>(list: T[] | undefined): T[] | undefined => (list?.length ? list : undefined);
+  const from = fields.required('from', address);
+  checkChain('the transaction', fields.optional('chainId', quantity), chain);
+  const named = fields.optional('type', transactionType);
+  const given = {
+    chain,
+    to: fields.optional('to', address),
+    value: fields.optional('value', quantity) ?? 0n,
+    data: fields.optional('data', bytes, 'input') ?? '0x',
+    nonce: fields.optional('nonce', quantity),
+    gas: fields.optional('gas', quantity, 'gasLimit'),
+    gasPrice: fields.optional('gasPrice', quantity),
+    maxFeePerGas: fields.optional('maxFeePerGas', quantity),
+    maxPriorityFeePerGas: fields.optional('maxPriorityFeePerGas', quantity),
+    accessList: filled(fields.optional('accessList', listOf(access))),
+    authorizationList: filled(fields.optional('authorizationList', listOf(authorization))),
+  };
+  fields.end();
+  const type = named ?? typeOf(given);
+  const stray =
+    type === undefined ? undefined : NOT_IN_TYPE[type].find((field) => given[field] !== undefined);
+  if (stray !== undefined)
+    throw faulty(
+      `the transaction has ${stray}, and its other fields make it one of type ${type}`,
+      'give the fields of one type',
+    );
+  if (given.to === undefined && given.data === '0x')
+    throw faulty(
+      'the transaction has neither to nor data',
+      'name the receiver, or give the code of a new contract',
+    );
+  if (type === 4 && given.authorizationList === undefined)
+    throw faulty('a transaction of type 4 needs an authorizationList', 'give the list, or use type 2');
+  // The reader of the transaction judges a delegation for all chains.
+  for (const { chainId } of given.authorizationList ?? [])
+    checkChain('a delegation', chainId || undefined, chain);
+  return { from, order: { ...given, type, accessList: given.accessList ?? (type === 1 ? [] : undefined) } };
+}
+
+function typeOf(given: Omit<TransactionOrder, 'type'>): TransactionOrder['type'] {
+  if (given.authorizationList !== undefined) return 4;
+  if ((given.maxFeePerGas ?? given.maxPriorityFeePerGas) !== undefined) return 2;
+  if (given.gasPrice === undefined) return undefined;
+  return given.accessList === undefined ? 0 : 1;
+}
+
+export interface Message {
+  readonly from: string;
+  readonly message: Uint8Array;
+}
+
+function encoded(text: string, name: string): Uint8Array {
+  if (/\p{Surrogate}/u.test(text)) throw faulty(`${name} has half a character`, 'remove that character');
+  return new TextEncoder().encode(text);
+}
+
+/** A message is hex; wallets take a text without `0x` as it stands. */
+function messageOf(from: unknown, message: unknown): Message {
+  const isText = typeof message === 'string' && !/^0x/i.test(message);
+  return {
+    from: address(from, 'the account'),
+    message: isText ? encoded(message, 'the message') : fromHex(bytes(message, 'the message').slice(2))!,
+  };
+}
+
+/** `[account, message]` of `eth_sign`. */
+export function signIn(params: readonly string[]): Message {
+  const [from, message] = valuesOf(params, 'account', 'message');
+  return messageOf(from, message);
+}
+
+/** `[message, account]` of `personal_sign`. Some tools change the order, or add an empty password. */
+export function personalSignIn(params: readonly string[]): Message {
+  const given = params.length === 3 && ['""', 'null'].includes(params[2]!) ? params.slice(0, 2) : params;
+  const [first, second] = valuesOf(given, 'message', 'account');
+  return isAddress(first) && !isAddress(second) ? messageOf(first, second) : messageOf(second, first);
+}
+
+/** `[account, typed data]` of `eth_signTypedData_v4`. The data is an object, or a text with its JSON. */
+export function typedDataIn(params: readonly string[], chain: number): Message {
+  const [from, given] = valuesOf(params, 'account', 'typed data');
+  const text = typeof given === 'string' ? given : params[1]!;
+  const data = jsonOf(text, 'the typed data', 'USAGE');
+  if (!isObject(data) || !isObject(data.domain))
+    throw faulty('the typed data is not a JSON object with a domain', 'see EIP-712');
+  const { chainId = null } = data.domain;
+  const isDecimal = typeof chainId === 'string' && /^\d{1,78}$/.test(chainId);
+  if (chainId !== null)
+    checkChain('the typed data', isDecimal ? BigInt(chainId) : quantity(chainId, 'domain.chainId'), chain);
+  return { from: address(from, 'the account'), message: encoded(text, 'the typed data') };
+}

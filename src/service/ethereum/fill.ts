@@ -1,0 +1,88 @@
+/** Fills in the gas and the fees that a client has left out of a transaction. */
+import type { Fees, TransactionFields } from '../../content/ethereum/unsigned.js';
+import { MpcError } from '../../core/errors.js';
+import { askNumber, type ChainNode, hexOf, NodeRefusal, numberFrom } from './chain-node.js';
+
+/** A transaction as a client has ordered it. No field contradicts another one. */
+export interface TransactionOrder extends Omit<TransactionFields, 'nonce' | 'gas' | 'fees'> {
+  /** Undefined when no field decides on the type. */
+  readonly type: 0 | 1 | 2 | 4 | undefined;
+  readonly nonce: bigint | undefined;
+  readonly gas: bigint | undefined;
+  readonly gasPrice: bigint | undefined;
+  readonly maxFeePerGas: bigint | undefined;
+  readonly maxPriorityFeePerGas: bigint | undefined;
+}
+
+/** The gas of a plain payment, which never changes. */
+const PAYMENT_GAS = 21_000n;
+
+/** The node that is to fill in `field`. Throws `USAGE` without one. */
+export function nodeFor(field: string, node: ChainNode | undefined): ChainNode {
+  if (node !== undefined) return node;
+  throw new MpcError('USAGE', `the transaction has no ${field}, and the daemon has no node for this chain`, {
+    hint: 'give nonce, gas and fees, or name a node in `api.nodes` of the settings',
+  });
+}
+
+export async function gasOf(
+  order: TransactionOrder,
+  from: string,
+  node: ChainNode | undefined,
+): Promise<bigint> {
+  if (order.gas !== undefined) return order.gas;
+  const { to, value, data, accessList } = order;
+  const authorizationList = order.authorizationList?.map(({ address, ...numbers }) => ({
+    address,
+    ...Object.fromEntries(Object.entries(numbers).map(([name, number]) => [name, hexOf(number)])),
+  }));
+  const call = { from, to, value: hexOf(value), data, accessList, authorizationList };
+  const gas = await askNumber(nodeFor('gas', node), 'eth_estimateGas', call);
+  // Contracts change while people decide.
+  return gas === PAYMENT_GAS ? gas : gas + gas / 5n;
+}
+
+export async function feesOf(order: TransactionOrder, given: ChainNode | undefined): Promise<Fees> {
+  const { type, gasPrice, maxFeePerGas: most, maxPriorityFeePerGas: tip } = order;
+  if (gasPrice !== undefined) return { gasPrice };
+  if (most !== undefined && tip !== undefined) return { maxFeePerGas: most, maxPriorityFeePerGas: tip };
+  const isOnePrice = type === 0 || type === 1;
+  const node = nodeFor(
+    isOnePrice ? 'gasPrice' : most === undefined ? 'maxFeePerGas' : 'maxPriorityFeePerGas',
+    given,
+  );
+  const base = isOnePrice ? undefined : await baseFeeOf(node);
+  if (base === undefined && type !== 2 && type !== 4)
+    return { gasPrice: await askNumber(node, 'eth_gasPrice') };
+  if (base === undefined)
+    throw new MpcError(
+      'USAGE',
+      `chain ${node.chain} has no base fee, which a transaction of type ${type} needs`,
+      {
+        hint: 'send a transaction of type 0, with gasPrice',
+      },
+    );
+  const usual = tip ?? (await tipOf(node, base));
+  const maxFeePerGas = most ?? 2n * base + usual;
+  return { maxFeePerGas, maxPriorityFeePerGas: usual < maxFeePerGas ? usual : maxFeePerGas };
+}
+
+/** `undefined` on a chain without EIP-1559. */
+async function baseFeeOf(node: ChainNode): Promise<bigint | undefined> {
+  const block = (await node.call('eth_getBlockByNumber', 'latest', false)) as {
+    baseFeePerGas?: unknown;
+  } | null;
+  const base = block?.baseFeePerGas ?? undefined;
+  return base === undefined ? undefined : numberFrom(node, base, 'the base fee');
+}
+
+async function tipOf(node: ChainNode, base: bigint): Promise<bigint> {
+  try {
+    return await askNumber(node, 'eth_maxPriorityFeePerGas');
+  } catch (error) {
+    // Not every node has this method.
+    if (!(error instanceof NodeRefusal)) throw error;
+    const price = await askNumber(node, 'eth_gasPrice');
+    return price > base ? price - base : 0n;
+  }
+}

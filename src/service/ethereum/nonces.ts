@@ -1,0 +1,62 @@
+/** Chooses the nonces of an account: the lowest that neither the node nor a transaction under way has. */
+import { anyOf } from '../../core/abort-signal.js';
+import type { Clock } from '../../core/clock.js';
+import { MpcError } from '../../core/errors.js';
+import { askNumber, type ChainNode, isKnownTo } from './chain-node.js';
+import { isOpen, type OrderedTransaction } from './transaction-store.js';
+
+/** For so long a signed transaction holds its nonce although the node does not know it: a node may be several machines. */
+const SPREADING_MILLIS = 10_000;
+/** Rules decide within this time. People take longer, and get the further transactions of the account meanwhile. */
+const HEAD_START_MILLIS = 2_000;
+
+/** `all` are the transactions of the account `from`. */
+export async function freeNonce(
+  node: ChainNode,
+  from: string,
+  all: readonly OrderedTransaction[],
+  clock: Clock,
+): Promise<bigint> {
+  const byNonce = new Map<string, OrderedTransaction[]>();
+  for (const each of all) byNonce.set(each.head.nonce, [...(byNonce.get(each.head.nonce) ?? []), each]);
+  const isTaken = async (nonce: bigint): Promise<boolean> => {
+    for (const { head } of byNonce.get(String(nonce)) ?? []) {
+      if (head.ended === undefined) return true;
+      if (head.hash === undefined) continue;
+      if (clock.now().getTime() < head.ended + SPREADING_MILLIS || (await isKnownTo(node, head.hash)))
+        return true;
+    }
+    return false;
+  };
+  let nonce = await askNumber(node, 'eth_getTransactionCount', from, 'pending');
+  while (await isTaken(nonce)) nonce += 1n;
+  return nonce;
+}
+
+/** Throws `USAGE` for a nonce that the chain has used: nobody is to be asked in vain. */
+export async function checkUnused(node: ChainNode, from: string, nonce: bigint): Promise<void> {
+  const next = await askNumber(node, 'eth_getTransactionCount', from, 'latest');
+  if (nonce < next)
+    throw new MpcError(
+      'USAGE',
+      `nonce too low: the account has used ${nonce}, and its next nonce is ${next}`,
+      {
+        hint: 'look at the chain for the transaction with that nonce before you pay again',
+      },
+    );
+}
+
+/** Lets rules decide on one transaction after the other. So a refusal by rules leaves no gap below a signed transaction. */
+export async function giveHeadStart(
+  all: readonly OrderedTransaction[],
+  clock: Clock,
+  ending: AbortSignal,
+): Promise<void> {
+  const oldest = all.find(isOpen);
+  if (oldest === undefined) return;
+  const left = Math.min(oldest.head.since + HEAD_START_MILLIS - clock.now().getTime(), HEAD_START_MILLIS);
+  if (left <= 0) return;
+  using patience = anyOf(ending);
+  using _timer = clock.after(left, () => patience.abort(new MpcError('TIMEOUT', 'the head start is over')));
+  await oldest.news.until(() => !isOpen(oldest), patience.signal).catch(() => {});
+}

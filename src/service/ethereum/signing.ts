@@ -1,0 +1,67 @@
+/** Has one message signed with an account, by a lasting request, and tells the end as wallets do. */
+import { finisherOf } from '../../content/signed.js';
+import { fromHex } from '../../core/bytes.js';
+import { asMpcError, MpcError, type MpcErrorDetails } from '../../core/errors.js';
+import { Signature } from '../../crypto/curve/ecdsa.js';
+import type { Order } from '../clients/clients.js';
+import { NEW_KEY_ADVICE, resultOfLasting } from '../lasting.js';
+import type { ServiceParts } from '../parts.js';
+import type { Account, EthereumKind } from './accounts.js';
+
+/** An error that belongs to a request. */
+export class RequestError extends MpcError {
+  constructor(
+    readonly request: string,
+    { code, message, hint }: Pick<MpcError, 'code' | 'message'> & MpcErrorDetails,
+    /** Whether the order goes on, so that the same call may get its result. */
+    readonly goesOn = false,
+  ) {
+    super(code, message, { hint });
+  }
+}
+
+/** The error for a client whose waiting ends before its request does. */
+export const stillOpen = (request: string): RequestError =>
+  new RequestError(
+    request,
+    {
+      code: 'TIMEOUT',
+      message: `the request ${request} waits for approval, and goes on`,
+      hint: `repeat the same call to wait longer, or withdraw the request: DELETE /v1/requests/${request}`,
+    },
+    true,
+  );
+
+export const signingOrder = (
+  { key, path }: Pick<Account, 'key' | 'path'>,
+  kind: EthereumKind,
+  message: Uint8Array,
+): Order => ({ key, items: [{ kind, message: Buffer.from(message).toString('base64'), path }] });
+
+export interface Signing {
+  /** The id of the request, and the name of its client. */
+  readonly request: string;
+  readonly client: string;
+  readonly kind: EthereumKind;
+  readonly message: Uint8Array;
+}
+
+/** The signed transaction or the signature, in hex. Throws {@link RequestError}, also when `signal` or the daemon ends first. */
+export async function signedBy(
+  parts: ServiceParts,
+  { request, client, kind, message }: Signing,
+  signal: AbortSignal,
+): Promise<string> {
+  const result = await resultOfLasting(parts, request, { client, signal }).catch((cause: unknown) => {
+    const { code, message: what, hint } = asMpcError(cause);
+    // A client of JSON-RPC has no idempotency keys.
+    const own = hint?.split('; ').filter((part) => part !== NEW_KEY_ADVICE);
+    throw new RequestError(request, { code, message: what, hint: own?.join('; ') || undefined });
+  });
+  if (result === undefined) throw stillOpen(request);
+  const signatures = result.signatures!.map(
+    ({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery),
+  );
+  const [signed] = await finisherOf(kind, [message])(signatures, fromHex(result.publicKey!)!);
+  return signed!;
+}

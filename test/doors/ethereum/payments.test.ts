@@ -1,0 +1,272 @@
+// eth_sendTransaction pays exactly once, whatever callers, people, the node and the daemon do meanwhile.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { Transaction } from 'ethers';
+import { nobody } from '../../support/daemons/daemons.js';
+import { JsonRpcDoor, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
+import { APPROVED } from '../../support/daemons/lasting.js';
+import { until } from '../../support/until.js';
+
+const door = await JsonRpcDoor.open();
+const { node, pair } = door;
+let account: { readonly from: string; readonly at: string };
+let made: number;
+
+beforeEach(async () => {
+  door.decision = undefined;
+  node.instead = undefined;
+  node.baseFee = 100;
+  account = await door.newAccount();
+  made = pair.made;
+});
+
+const pay = (value: number, fields: object = {}, way: Way = {}) =>
+  door.call('eth_sendTransaction', [{ from: account.from, to: PAYEE, value, ...fields }], {
+    at: account.at,
+    ...way,
+  });
+/** Nonce and value of what the node has taken. */
+const paid = () => node.of(account.from).map(({ nonce, value }) => `${nonce}: ${value}`);
+const untilPaid = (count: number) => until(() => paid().length === count, `the node has ${count} payments`);
+const asked = () => pair.made - made;
+
+/** Orders a payment, and hangs up when it waits for bob. Returns the id of its request. */
+async function abandon(value: number, fields?: object): Promise<string> {
+  const [caller, answered] = [new AbortController(), door.answered];
+  const call = assert.rejects(pay(value, fields, { signal: caller.signal }));
+  const [id] = await door.open(1);
+  caller.abort();
+  await call;
+  await until(() => door.answered > answered, 'the door has seen the caller leave');
+  return id!;
+}
+
+test('nonce, gas and fees are filled in, and what the client gives is kept', async () => {
+  door.decision = APPROVED;
+  const sent = async (fields: object) => {
+    const { result } = await pay(1, fields);
+    const { hash, type, nonce, gasLimit, gasPrice, maxFeePerGas, maxPriorityFeePerGas } = node
+      .of(account.from)
+      .at(-1)!;
+    assert.equal(result, hash);
+    return [type, nonce, gasLimit, gasPrice ?? `${maxFeePerGas}/${maxPriorityFeePerGas}`].join(' ');
+  };
+  assert.equal(await sent({}), '2 0 21000 205/5');
+  assert.equal(await sent({ gas: 30_000, maxFeePerGas: 3 }), '2 1 30000 3/3');
+  assert.equal(await sent({ type: 0, nonce: 2 }), '0 2 21000 107');
+  node.instead = (method, response) =>
+    method === 'eth_estimateGas'
+      ? response.end('{"result":"0xc350"}')
+      : method === 'eth_maxPriorityFeePerGas' && response.end('{"error":{"code":-32601,"message":"no"}}');
+  assert.equal(await sent({}), '2 3 60000 207/7');
+  node.baseFee = undefined;
+  assert.equal(await sent({}), '0 4 60000 107');
+  assert.match((await pay(1, { type: 2 })).error!.message, /has no base fee/);
+  assert.match((await pay(1, { nonce: 4 })).error!.message, /^nonce too low/);
+  assert.equal(asked(), 5);
+});
+
+test('eth_signTransaction fills in too, and sends nothing', async () => {
+  door.decision = APPROVED;
+  const sign = async () =>
+    Transaction.from(await door.result('eth_signTransaction', [{ from: account.from, to: PAYEE }], account));
+  const [first, second] = [await sign(), await sign()];
+  assert.deepEqual([first.from, first.nonce, second.nonce, paid()], [account.from, 0, 1, []]);
+});
+
+test('equal calls are one request while it is open, and its fees are filled once', async () => {
+  const id = await abandon(1);
+  node.baseFee = 999;
+  const { error } = await pay(1, { value: '0x01' }, { at: `${account.at}&wait=1s` });
+  assert.deepEqual(
+    [error?.code, error?.data],
+    [-32005, { code: 'TIMEOUT', request: id, rate: { backoff_seconds: 1 } }],
+  );
+  const again = pay(1);
+  door.decide(id);
+  assert.equal((await again).result, node.of(account.from)[0]?.hash);
+  assert.deepEqual([asked(), paid(), node.of(account.from)[0]?.maxFeePerGas], [1, ['0: 1'], 205n]);
+});
+
+test('equal calls that come together are one request, and those of two clients are two', async () => {
+  const client = pair.alice.clients.add({ name: 'second', keys: ['treasury'], may: ['sign'] });
+  const calls = Promise.all([pay(1), pay(1), pay(1, {}, { client })]);
+  for (const id of await door.open(2)) door.decide(id);
+  const [one, same, other] = (await calls).map(({ result }) => result);
+  assert.deepEqual([one === same, one === other, asked()], [true, false, 2]);
+});
+
+test('a payment goes on without its caller, the next equal call gets its hash, and the one after that pays again', async () => {
+  door.decide(await abandon(1));
+  await untilPaid(1);
+  door.decision = APPROVED;
+  assert.equal((await pay(1)).result, node.of(account.from)[0]?.hash);
+  assert.equal(asked(), 1);
+  assert.equal((await pay(1)).result, node.of(account.from)[1]?.hash);
+  assert.deepEqual(paid(), ['0: 1', '1: 1']);
+});
+
+test('a caller of a batch that hangs up is not told of the payment that has ended', async () => {
+  const batch = [1, 2].map((value) => ({
+    jsonrpc: '2.0',
+    id: value,
+    method: 'eth_sendTransaction',
+    params: [{ from: account.from, to: PAYEE, value }],
+  }));
+  const caller = new AbortController();
+  const call = assert.rejects(door.post(JSON.stringify(batch), { at: account.at, signal: caller.signal }));
+  const [first, second] = await door.open(2);
+  door.decide(first);
+  await untilPaid(1);
+  door.decision = APPROVED;
+  await pay(3);
+  const answered = door.answered;
+  caller.abort();
+  await call;
+  await until(() => door.answered > answered, 'the door has seen the caller leave');
+  door.decide(second);
+  await Promise.all([pay(1), pay(2)]);
+  assert.deepEqual(paid(), ['0: 1', '2: 3', '1: 2']);
+});
+
+test('an end that nobody has fetched answers equal calls for ten minutes only', async (t) => {
+  door.decide(await abandon(1), REJECTED);
+  await door.open(0);
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  // The end is stored when a further payment gets the nonce.
+  door.decision = APPROVED;
+  await pay(2);
+  pair.ahead = 10 * 60_000;
+  await pay(1);
+  assert.equal(asked(), 3);
+});
+
+test('a call with a nonce gets its rejection again for some seconds, as forge repeats it', async (t) => {
+  door.decision = REJECTED;
+  const { error } = await pay(1, { nonce: 0 });
+  assert.equal(error?.code, 4001);
+  assert.doesNotMatch(error.message, /idempotency/);
+  door.decision = APPROVED;
+  assert.deepEqual([(await pay(1, { nonce: 0 })).error, asked()], [error, 1]);
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  pair.ahead = 15_000;
+  await pay(1, { nonce: 0 });
+  assert.deepEqual(paid(), ['0: 1']);
+});
+
+test('payments at the same time get different nonces, in whatever order they are approved', async (t) => {
+  const calls = [pay(1)];
+  await door.open(1);
+  calls.push(pay(2));
+  const [first, second] = await door.open(2);
+  door.decide(second);
+  await untilPaid(1);
+  await calls[1];
+  // The node keeps the second payment, and does not count it.
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  pair.ahead = 11_000;
+  calls.push(pay(3));
+  door.decide((await door.open(2))[1]);
+  await untilPaid(2);
+  door.decide(first);
+  await Promise.all(calls);
+  assert.deepEqual(paid(), ['1: 2', '2: 3', '0: 1']);
+});
+
+test('a rejected payment leaves no gap: the last open one takes its nonce, or else the next one', async () => {
+  const calls = [pay(1)];
+  for (const value of [2, 3]) {
+    await door.open(value - 1);
+    calls.push(pay(value));
+  }
+  const [first, second, third] = await door.open(3);
+  door.decide(first, REJECTED);
+  assert.equal((await calls[0]!).error?.code, 4001);
+  assert.match((await pair.endOf(third!)).error!.message, /asks again with the nonce 0/);
+  const [, moved] = await door.open(2);
+  door.decide(second);
+  await calls[1];
+  await pair.run('cancel', { id: moved }, nobody());
+  assert.equal((await calls[2]!).error?.data?.request, moved);
+  door.decision = APPROVED;
+  await pay(4);
+  assert.deepEqual([paid(), asked()], [['1: 2', '0: 4'], 5]);
+});
+
+test('a payment that was moved is paid once, and one with a given nonce is never moved', async () => {
+  const calls = [pay(1)];
+  await door.open(1);
+  calls.push(pay(2));
+  await door.open(2);
+  calls.push(pay(3, { nonce: 2 }));
+  const [first, second, given] = await door.open(3);
+  door.decide(first, REJECTED);
+  await pair.endOf(second!);
+  const [kept, moved] = await door.open(2);
+  assert.equal(kept, given);
+  door.decide(moved);
+  assert.equal((await calls[1]!).result, node.of(account.from)[0]?.hash);
+  door.decide(given);
+  await Promise.all(calls);
+  assert.deepEqual(paid(), ['0: 2', '2: 3']);
+});
+
+test('a payment goes on after a restart, with its nonce, and equal calls still join it', async () => {
+  const id = await abandon(1);
+  await door.restart();
+  const other = pay(2);
+  door.decision = APPROVED;
+  await other;
+  await door.open(1);
+  door.decide(id);
+  await untilPaid(2);
+  await door.restart();
+  assert.equal((await pay(1)).result, node.of(account.from)[1]?.hash);
+  assert.deepEqual([paid(), asked()], [['1: 2', '0: 1'], 2]);
+});
+
+test('a signed payment is sent again until the node answers, also after a restart', async () => {
+  door.decision = APPROVED;
+  node.instead = (method, response) => method === 'eth_sendRawTransaction' && response.writeHead(502).end();
+  const { error } = await pay(1);
+  assert.match(
+    `${error?.code} ${error?.message}`,
+    /^-32005 the transaction 0x\w{64} is signed, but .* status 502/,
+  );
+  assert.match(door.logged.join('\n'), /is signed, but/);
+  node.instead = undefined;
+  await door.restart();
+  assert.equal((await pay(1)).result, node.of(account.from)[0]?.hash);
+  assert.deepEqual([paid(), asked()], [['0: 1'], 1]);
+});
+
+test("a node's refusal ends a payment and frees its nonce, unless the node has the transaction", async () => {
+  door.decision = APPROVED;
+  const refuse = (has: boolean) => {
+    node.instead = (method, response) => {
+      if (method !== 'eth_sendRawTransaction') return false;
+      if (has) node.taken.push(Transaction.from(JSON.parse(node.calls.at(-1)!.text).params[0]));
+      return response.end('{"error":{"code":-32000,"message":"insufficient funds"}}');
+    };
+  };
+  refuse(false);
+  assert.match(
+    (await pay(1)).error!.message,
+    /is signed, but the node refuses it: insufficient funds.*nonce 0/,
+  );
+  refuse(true);
+  assert.equal((await pay(2)).result, node.of(account.from)[0]?.hash);
+  assert.deepEqual(paid(), ['0: 2']);
+});
+
+test('the payment of a client that is removed ends, and frees its nonce', async () => {
+  const client = pair.alice.clients.add({ name: 'leaving', keys: ['treasury'], may: ['sign'] });
+  const call = pay(1, {}, { client });
+  await door.open(1);
+  pair.alice.clients.remove('leaving');
+  assert.equal((await call).error?.code, 4100);
+  door.decision = APPROVED;
+  await pay(2);
+  assert.deepEqual(paid(), ['0: 2']);
+});

@@ -1,0 +1,108 @@
+/** The door for Ethereum's tools: who may call, what is refused, the node, and that a payment is made once. */
+import type { Edit, Mutant } from '../mutant.js';
+
+const inTest =
+  (test: string) =>
+  (name: string, file: string, edit: Edit, named: string): Mutant => ({
+    name,
+    file,
+    edits: [edit],
+    test,
+    named,
+  });
+const [call, payment] = [inTest('doors/ethereum/calls'), inTest('doors/ethereum/payments')];
+
+const [DOOR, SERVICE] = ['doors/http/ethereum', 'service/ethereum'];
+
+export const mutants: readonly Mutant[] = [
+  call(
+    'any secret is that of a client',
+    'service/clients/clients',
+    ['equalBytes(client.secret, secret)', 'true'],
+    'a client shows its secret',
+  ),
+  call(
+    'a secret is taken without TLS',
+    'doors/http/authenticate',
+    ['if (!isSecure)', 'if (false)'],
+    'a client shows its secret',
+  ),
+  call(
+    'a message is for any chain',
+    `${DOOR}/parameters`,
+    ['named !== BigInt(chain)', 'false'],
+    'typed data is an object or a text',
+  ),
+  call(
+    'an unknown field is dropped',
+    `${DOOR}/parameters`,
+    ['if (unknown !== undefined)', 'if (false)'],
+    'an unknown or contradictory field',
+  ),
+  call(
+    'data and input may differ',
+    `${DOOR}/parameters`,
+    ['value !== second', 'false'],
+    'an unknown or contradictory field',
+  ),
+  call(
+    'any method reaches the node',
+    `${DOOR}/methods`,
+    ['!READING_METHODS.includes(method)', 'false'],
+    'only reading methods reach the node',
+  ),
+  call(
+    'any client uses the node',
+    `${DOOR}/methods`,
+    ['keysOf(scene.caller.session);', ';'],
+    'a client signs only its kinds',
+  ),
+  call(
+    'the node serves any chain',
+    `${DOOR}/node`,
+    ['chain !== BigInt(this.chain)', 'false'],
+    'a node is held to its chain',
+  ),
+  call(
+    'an answer of the node has any size',
+    `${DOOR}/node`,
+    ['body.length + chunk.length > MAX_ANSWER_BYTES', 'false'],
+    'a node is held to its chain',
+  ),
+  call(
+    'the key of the node reaches clients',
+    `${DOOR}/node`,
+    ["rest.replaceAll(secret, '...')", 'rest'],
+    "a node's error reaches the client",
+  ),
+  payment(
+    'a caller that has gone counts as told',
+    DOOR,
+    ['!present.signal.aborted && socket.writable', 'true'],
+    'a caller of a batch',
+  ),
+  payment(
+    'an end that nobody has got answers no call',
+    `${SERVICE}/transactions`,
+    ['ended + REMEMBERED_MILLIS', 'undefined'],
+    'a payment goes on without its caller',
+  ),
+  payment(
+    'a second equal payment is the first',
+    `${SERVICE}/transactions`,
+    ["nonceIs === 'given'", 'true'],
+    'a payment goes on without its caller',
+  ),
+  payment(
+    'a used nonce is signed',
+    `${SERVICE}/nonces`,
+    ['nonce < next', 'false'],
+    'nonce, gas and fees are filled in',
+  ),
+  payment(
+    'an open payment holds no nonce',
+    `${SERVICE}/nonces`,
+    ['if (head.ended === undefined) return true;', ';'],
+    'payments at the same time get different nonces',
+  ),
+];

@@ -1,0 +1,161 @@
+/** Alice's door for JSON-RPC, in memory: a key for Ethereum, a node that the test controls, and bob, who decides on each request. */
+import assert from 'node:assert/strict';
+import { request } from 'node:https';
+import { after } from 'node:test';
+import { whenAborted } from '#src/core/abort-signal.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import type { Decision } from '#src/daemon/approvals/approval-request.js';
+import type { HttpServer } from '#src/doors/http/http-server.js';
+import { serveApplications } from '#src/doors/http/server.js';
+import { type Client, secretText } from '#src/service/clients/clients.js';
+import { TestAuthority } from '../network/certs.js';
+import { TestNode } from '../network/chain-node.js';
+import { until } from '../until.js';
+import { DaemonsWithKey } from './daemons.js';
+import { APPROVED, LastingPair } from './lasting.js';
+
+/** The chain with a node, and one without. */
+export const [CHAIN, BARE_CHAIN] = [1, 10];
+export const PAYEE = `0x${'35'.repeat(20)}`;
+export const REJECTED: Decision = { decision: 'rejected', by: 'user', reason: 'not this month' };
+
+export interface Answer {
+  readonly id?: unknown;
+  readonly result?: string;
+  readonly error?: {
+    readonly code: number;
+    readonly message: string;
+    readonly data?: { readonly code: string; readonly request?: string; readonly rate?: object };
+  };
+}
+
+export interface Way {
+  /** What follows `/v1/ethereum/`. */
+  readonly at?: string | undefined;
+  readonly client?: Client;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal;
+}
+
+export class JsonRpcDoor {
+  /** What the daemon has logged. */
+  readonly logged: string[] = [];
+  /** Bob's decision on new requests. Without one, they wait for {@link decide}. */
+  decision: Decision | undefined = APPROVED;
+  client!: Client;
+  #server!: HttpServer;
+  readonly #waiting = new Map<string, (decision: Decision) => void>();
+  #accounts = 0;
+
+  private constructor(
+    readonly pair: LastingPair,
+    readonly node: TestNode,
+    private readonly authority: TestAuthority,
+  ) {}
+
+  static async open(): Promise<JsonRpcDoor> {
+    const shared = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('secp256k1'));
+    const pair = await LastingPair.of(shared);
+    const door = new JsonRpcDoor(pair, await TestNode.start(CHAIN), await TestAuthority.create());
+    pair.daemons.kill('bob');
+    await pair.daemons.start('bob', {
+      approval: async ({ id }, signal) =>
+        door.decision ??
+        (await new Promise<Decision>((resolve, reject) => {
+          door.#waiting.set(id, resolve);
+          whenAborted(signal, reject);
+        })),
+    });
+    const kinds = ['ethereum', 'ethereum-message', 'ethereum-typed-data'];
+    await (await pair.ask({ name: 'treasury', curve: 'secp256k1', kinds, detach: true }, 'keygen')).outcome;
+    door.client = pair.alice.clients.add({ name: 'tools', keys: ['treasury', pair.key], may: ['sign'] });
+    await door.serve();
+    after(async () => {
+      await door.#server.close();
+      door.node.stop();
+      shared[Symbol.dispose]();
+    });
+    return door;
+  }
+
+  /** Opens the door of the alice that runs, in the place of the earlier one. */
+  async serve(tls = true): Promise<void> {
+    await this.#server?.close();
+    this.#server = await serveApplications({
+      address: {
+        host: '127.0.0.1',
+        port: 0,
+        address: '',
+        tls,
+        nodes: [{ chain: CHAIN, url: this.node.url }],
+      },
+      identity: tls ? await this.authority.issue(['localhost']) : undefined,
+      context: this.pair.context,
+      version: '0.0.0',
+      log: (access) => this.logged.push(JSON.stringify(access)),
+      warn: ({ message }) => this.logged.push(message),
+      failed: assert.fail,
+    });
+  }
+
+  get port(): number {
+    return this.#server.port;
+  }
+
+  /** How many requests of HTTP the door has answered, also to callers that have gone. */
+  get answered(): number {
+    return this.logged.filter((line) => line.includes('"status"')).length;
+  }
+
+  post(body: string, way: Way = {}): Promise<{ readonly status: number; readonly text: string }> {
+    const { at = String(CHAIN), client = this.client, signal } = way;
+    const headers = { authorization: `Bearer ${secretText(client)}`, ...way.headers };
+    const place = { host: '127.0.0.1', port: this.port, servername: 'localhost', ca: this.authority.cert };
+    return new Promise((resolve, reject) => {
+      request({ ...place, method: 'POST', path: `/v1/ethereum/${at}`, headers, signal }, async (response) =>
+        resolve({ status: response.statusCode!, text: (await response.toArray()).join('') }),
+      )
+        .on('error', reject)
+        .end(body);
+    });
+  }
+
+  async call(method: string, params: readonly unknown[] = [], way?: Way): Promise<Answer> {
+    const { status, text } = await this.post(JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }), way);
+    assert.equal(status, 200, text);
+    return JSON.parse(text);
+  }
+
+  async result(method: string, params: readonly unknown[] = [], way?: Way): Promise<string> {
+    const { result, error } = await this.call(method, params, way);
+    assert.equal(error, undefined);
+    return result!;
+  }
+
+  /** A derived key that has sent nothing, and the end of the URL at which it is an account. */
+  async newAccount(): Promise<{ readonly from: string; readonly at: string }> {
+    this.#accounts += 1;
+    const at = `${CHAIN}?path=0/${this.#accounts}`;
+    return { from: (await this.result('eth_accounts', [], { at }))[0]!, at };
+  }
+
+  /** The ids of alice's open requests, the oldest first, once there are so many and bob has them. */
+  open(count: number): Promise<string[]> {
+    return until(async () => {
+      const ids = [...this.pair.alice.daemon.lasting.after()]
+        .filter(({ until }) => until === undefined)
+        .map(({ id }) => id);
+      return ids.length === count && ids.every((id) => this.#waiting.has(id)) ? ids : undefined;
+    }, `${count} requests are open`);
+  }
+
+  decide(id: string | undefined, decision: Decision = APPROVED): void {
+    this.#waiting.get(id!)!(decision);
+  }
+
+  /** Kills alice, and starts her again. */
+  async restart(): Promise<void> {
+    await this.pair.restart();
+    await this.serve();
+  }
+}
