@@ -40,6 +40,9 @@ export const coinOf = (chain: number, listing?: Listing): string | undefined => 
 export const coins = (chain: number, wei: bigint, listing?: Listing): string =>
   `${decimal(wei, COIN_DECIMALS)} ${coinOf(chain, listing) ?? `of the coin of chain ${chain}`}`;
 
+/** A price of gas. */
+export const gwei = (wei: bigint): string => `${decimal(wei, 9)} gwei`;
+
 export const coinAmount = (wei: bigint): string => decimal(wei, COIN_DECIMALS);
 
 /** The item of a list that has this chain and address. */

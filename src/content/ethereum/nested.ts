@@ -154,7 +154,9 @@ export class CallReader {
     this.#show(place, [
       { name: 'contract', value: addressText(to, scene) },
       { name: 'function', value: signature.text },
-      ...(isDelegated ? [] : [{ name: 'attached', value: coins(scene.chain, value, scene.context) }]),
+      ...(isDelegated || value === 0n
+        ? []
+        : [{ name: 'attached', value: coins(scene.chain, value, scene.context) }]),
       ...restFields(rest),
     ]);
     // The contract keeps the attached coin, or spends it in its own name.

@@ -57,9 +57,7 @@ export function headline(steps: readonly Step[], scene: Scene): string {
   const text = isOnePayer
     ? `${named.map(({ what }) => what).join(' and ')}${by(gravest)}`
     : named.map((step) => `${step.what}${by(step)}`).join(', and ');
-  return steps.length === 1
-    ? text
-    : `${text} (${named.length} of ${steps.length} calls${totals(steps, named, scene)})`;
+  return steps.length === 1 ? text : `${text} (in all ${steps.length} calls${totals(steps, named, scene)})`;
 }
 
 const MAX_ASSETS = 4;

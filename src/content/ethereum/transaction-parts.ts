@@ -1,10 +1,9 @@
 /** The parts of an unsigned transaction, and the fields for those that belong to no call. Every signed byte shows in them. */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { equalBytes, fromHex } from '../../core/bytes.js';
-import { decimal } from '../amount.js';
 import { type Context, countOf, type Field, refusal } from '../kind.js';
 import type { Library } from './action.js';
-import { chainText, coins } from './assets.js';
+import { chainText, coins, gwei } from './assets.js';
 import type { Delegation } from './delegation.js';
 import { MAX_CALLS } from './move.js';
 import { hexText } from './shown.js';
@@ -110,8 +109,6 @@ function authorizationsOf(
     }
   });
 }
-
-const gwei = (wei: bigint): string => `${decimal(wei, 9)} gwei`;
 
 export function frameFields(transaction: Transaction, context: Context): readonly Field[] {
   const { type, chain, nonce, gasLimit, price, tip, accessList } = transaction;

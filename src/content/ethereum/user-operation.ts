@@ -2,7 +2,7 @@
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { type Field, refusal } from '../kind.js';
 import type { Scene } from './action.js';
-import { coins } from './assets.js';
+import { coins, gwei } from './assets.js';
 import type { Move } from './move.js';
 import { addressText, hexText } from './shown.js';
 
@@ -47,7 +47,7 @@ export function unpack(operation: UserOperation, scene: Scene): Unpacked {
     { name: 'sender', value: addressText(sender, scene) },
     { name: 'gas', value: `at most ${coins(scene.chain, fee, scene.context)}` },
     { name: 'gas limits', value: `${preVerificationGas} before, ${verification} to verify, ${call} to call` },
-    { name: 'gas price', value: `at most ${price} wei, with a tip of at most ${tip} wei` },
+    { name: 'gas price', value: `at most ${gwei(price)}, tip ${gwei(tip)}` },
     { name: 'nonce', value: String(operation.nonce) },
   ];
   if (paid.length > 0)

@@ -1,0 +1,180 @@
+// Ways past a rule through calls inside calls. The real readers give the real judge its messages.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { zeroAddress, zeroHash } from 'viem';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { judge } from '#src/approvals/rules.js';
+import { GRAVE_READING_NAMES } from '#src/content/grave.js';
+import type { Reading } from '#src/content/kind.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import {
+  ACCOUNT,
+  addOwner,
+  BOB,
+  CONTEXT,
+  call,
+  DELEGATE,
+  ETHER,
+  ether,
+  exec,
+  execute,
+  executeBatch,
+  FACTORY,
+  KEY,
+  LIBRARY,
+  multicall,
+  multiSend,
+  OTHER_SAFE,
+  ROUTER,
+  readSent,
+  readTyped,
+  SAFE,
+  type Sent,
+  STRANGER,
+  safeTx,
+  swap,
+  TAKEOVER,
+  typedOperation,
+  UNKNOWN,
+  usdc,
+  WALLET,
+  without,
+} from '../support/input/wrapped-calls.js';
+
+async function isAllowed(read: Promise<Reading>, ...fields: readonly object[]): Promise<boolean> {
+  const reading = await read;
+  const rules = fields.map((rule, at) => ({ name: `rule ${at}`, operation: 'sign', approvals: 0, ...rule }));
+  const policy = readApprovalPolicy(
+    JSON.stringify({ ...policyFile(), tokens: CONTEXT.tokens, rules }),
+    'approvals.json',
+  );
+  const messages = [
+    { ...reading, kind: reading.facts.type === undefined ? 'ethereum' : 'ethereum-typed-data' },
+  ];
+  const circumstances = { now: new Date(), spent: () => '0' };
+  return (
+    judge(policy, { from: 'alice', operation: 'sign', messages }, [], circumstances).decision === 'approved'
+  );
+}
+
+const allows = async (read: Promise<Reading>, ...rules: readonly object[]) =>
+  assert.ok(await isAllowed(read, ...rules), (await read).summary);
+const refuses = async (read: Promise<Reading>, ...rules: readonly object[]) =>
+  assert.ok(!(await isAllowed(read, ...rules)), (await read).summary);
+
+const signed = (sent: Sent): Promise<Reading> => readTyped(safeTx(sent));
+const OWN = { chain: 1, asset: 'USDC', function: 'transfer', to: [BOB], amount: '100' };
+const PAYMENTS = { ...OWN, account: SAFE, allow: [] };
+const BATCHES = { ...PAYMENTS, allow: ['calls', 'delegatecalls'] };
+
+test("a Safe's payment meets only a rule that has allow and names the Safe", async () => {
+  await allows(signed(usdc(100n)), PAYMENTS);
+  await refuses(signed(usdc(101n)), PAYMENTS);
+  await refuses(signed(usdc(1n, STRANGER)), PAYMENTS);
+  await refuses(signed(usdc(1n)), OWN);
+  await refuses(signed(usdc(1n)), { ...OWN, allow: [] });
+  await refuses(readTyped(safeTx(usdc(1n), { chainId: 1, verifyingContract: OTHER_SAFE })), PAYMENTS);
+  await refuses(readTyped(safeTx(usdc(1n), { verifyingContract: SAFE })), PAYMENTS);
+  await refuses(readSent(usdc(1n)), PAYMENTS);
+  await refuses(readSent(exec(usdc(1n))), PAYMENTS);
+  await allows(readSent(exec(usdc(1n))), BATCHES);
+});
+
+test('a batch adds up, and each of its calls needs a rule', async () => {
+  await allows(signed(multiSend(usdc(50n), usdc(50n))), BATCHES);
+  await refuses(signed(multiSend(usdc(50n), usdc(50n))), PAYMENTS);
+  await refuses(signed(multiSend(usdc(50n), multiSend(usdc(51n)))), BATCHES);
+  await refuses(signed(multiSend(usdc(50n), ether(1n))), BATCHES);
+  await allows(signed(multiSend(usdc(50n), ether(1n))), BATCHES, { ...BATCHES, asset: 'ETH' });
+});
+
+test('a SafeTx that cannot be read meets no rule for payments, whatever that rule allows', async () => {
+  const unread = [
+    TAKEOVER,
+    UNKNOWN,
+    { ...usdc(1n), gasPrice: 1n },
+    multiSend(usdc(1n), TAKEOVER),
+    multiSend(usdc(1n), UNKNOWN),
+  ];
+  for (const sent of unread) {
+    await refuses(signed(sent), { ...PAYMENTS, allow: GRAVE_READING_NAMES });
+    await refuses(signed(sent), { account: SAFE, allow: GRAVE_READING_NAMES });
+    await refuses(signed(sent), { type: 'SafeTx', contract: SAFE });
+    await allows(readTyped(safeTx(sent), without(SAFE)), { type: 'SafeTx', contract: SAFE });
+    await allows(signed(sent), { type: 'SafeTx', contract: SAFE, allow: GRAVE_READING_NAMES });
+  }
+});
+
+test('no detour hides a self-call or a delegatecall from allow', async () => {
+  const selfCalls = [
+    addOwner(),
+    { ...addOwner(), gasPrice: 1n },
+    multiSend(addOwner(zeroAddress)),
+    multiSend(UNKNOWN, addOwner()),
+    exec(addOwner(OTHER_SAFE), OTHER_SAFE),
+    call(OTHER_SAFE, 'approveHash(bytes32)', zeroHash),
+  ];
+  const migrate = { ...call(LIBRARY, 'migrate(address)', BOB), operation: 1 };
+  const delegatecalls = [migrate, { ...migrate, gasPrice: 1n }, TAKEOVER, exec(migrate, OTHER_SAFE)];
+  const rulesWith = (allow: readonly string[]) => [{ allow }, { allow, account: [SAFE, OTHER_SAFE] }];
+  for (const [name, detours] of [
+    ['self-calls', selfCalls],
+    ['delegatecalls', delegatecalls],
+  ] as const)
+    for (const sent of detours) {
+      await allows(signed(sent), ...rulesWith(GRAVE_READING_NAMES));
+      await refuses(signed(sent), ...rulesWith(GRAVE_READING_NAMES.filter((other) => other !== name)));
+    }
+});
+
+test('a rule for a wrapper does not stand in for its calls, and attached coin counts', async () => {
+  const swaps = {
+    allow: ['calls'],
+    chain: 1,
+    contract: ROUTER,
+    function: 'swap',
+    arguments: { receiver: '@own' },
+  };
+  await allows(readSent(multicall(swap())), swaps);
+  await refuses(readSent(multicall(swap(), swap(STRANGER))), swaps, {
+    ...swaps,
+    function: 'multicall',
+    arguments: undefined,
+  });
+  const inEther = { ...swaps, asset: 'ETH', amount: '1' };
+  await allows(readSent({ ...multicall(swap(), swap()), value: ETHER }), inEther);
+  await refuses(readSent({ ...multicall(swap()), value: 2n * ETHER }), inEther);
+  await refuses(readSent({ ...exec(usdc(1n)), value: ETHER }), BATCHES);
+  await allows(signed(swap(SAFE)), { ...swaps, account: SAFE });
+  await refuses(signed(swap(KEY)), { ...swaps, account: SAFE });
+});
+
+test('gas and initCode of a user operation need their rules', async () => {
+  const rule = { ...BATCHES, account: ACCOUNT, fee: '0.006' };
+  const read = (more: object) => readTyped(typedOperation(execute(ACCOUNT, usdc(1n)), more));
+  await allows(read({}), rule);
+  await refuses(read({ preVerificationGas: 300_001n }), rule);
+  const init = {
+    factory: FACTORY,
+    factoryData: call(FACTORY, 'createAccount(address,uint256)', KEY, 0n).data,
+  };
+  const creation = { allow: ['calls', 'delegations'], account: ACCOUNT, function: 'createAccount' };
+  await refuses(read(init), rule, creation);
+  await allows(read(init), rule, { ...creation, contract: FACTORY });
+});
+
+test('a payment carries no delegation past its rule, nor a delegation a payment', async () => {
+  const more = {
+    authorizationList: [await WALLET.signAuthorization({ address: DELEGATE, chainId: 1, nonce: 4 })],
+  };
+  const delegations = { allow: ['delegations'], contract: DELEGATE };
+  await allows(readSent({ to: KEY }, CONTEXT, more), delegations);
+  await refuses(readSent(usdc(1n), CONTEXT, more), OWN);
+  await refuses(readSent(usdc(1n), CONTEXT, more), { ...OWN, allow: ['delegations'] });
+  await refuses(readSent(ether(1n, KEY), CONTEXT, more), delegations);
+  await allows(readSent(executeBatch(KEY, usdc(1n)), CONTEXT, more), delegations, {
+    ...OWN,
+    allow: ['calls'],
+  });
+  await refuses(readSent(executeBatch(KEY, usdc(1n))), OWN);
+});

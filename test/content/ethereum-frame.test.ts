@@ -1,0 +1,70 @@
+// What every transaction has around its call: fee, prices, type and access list.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { getContractAddress, keccak256, zeroHash } from 'viem';
+import {
+  BOB,
+  CONTEXT,
+  ETHER,
+  ether,
+  fieldOf,
+  KEY,
+  readSent,
+  STRANGER,
+  swap,
+  usdc,
+} from '../support/input/wrapped-calls.js';
+
+test('transactions that differ in their frame have different fields', async () => {
+  const legacy = { maxFeePerGas: undefined, maxPriorityFeePerGas: undefined, gasPrice: 10n ** 10n };
+  const frames = [
+    {},
+    { gas: 200_000n, maxFeePerGas: 5n * 10n ** 9n },
+    { maxPriorityFeePerGas: 2n },
+    { maxPriorityFeePerGas: 10n ** 10n },
+    { ...legacy, type: 'legacy' },
+    { ...legacy, type: 'eip2930' },
+    ...[BOB, STRANGER].flatMap((address) =>
+      [zeroHash, keccak256('0x')].map((key) => ({ accessList: [{ address, storageKeys: [key] }] })),
+    ),
+  ];
+  const readings = await Promise.all(frames.map((frame) => readSent(ether(1n), CONTEXT, frame)));
+  assert.ok(readings.every(({ facts }) => facts.fee === '0.001'));
+  assert.equal(new Set(readings.map(({ fields }) => JSON.stringify(fields))).size, frames.length);
+});
+
+test('a summary begins with a fee that is out of proportion', async () => {
+  const cases = [
+    [ether(1n), 900n * ETHER, `WARNING: a fee of up to 900 ETH for a payment of 1 ETH to ${BOB} on Ethereum`],
+    [ether(1_000_000n), 900n * ETHER, 'WARNING: a fee of up to 900 ETH for'],
+    [usdc(1n), ETHER / 10n, 'WARNING: a fee of up to 0.1 ETH for'],
+    [{ to: BOB, value: 1n }, ETHER / 100n, 'WARNING: a fee of up to 0.01 ETH for'],
+    [{ to: BOB, value: 1n }, ETHER / 1000n, 'a payment of'],
+    [usdc(1n), ETHER / 20n, 'a payment of'],
+  ] as const;
+  for (const [sent, fee, start] of cases) {
+    const { summary } = await readSent(sent, CONTEXT, { maxFeePerGas: fee / 100_000n });
+    assert.equal(summary.slice(0, start.length), start);
+  }
+});
+
+test('rules without allow see a payment without contract, value and arguments', async () => {
+  const { basicFacts, signer, calls } = await readSent(usdc(2n));
+  assert.deepEqual(basicFacts, {
+    chain: 1,
+    fee: '0.001',
+    asset: 'USDC',
+    function: 'transfer',
+    to: [BOB],
+    amount: '2',
+  });
+  assert.deepEqual([signer, calls], [KEY, undefined]);
+  assert.deepEqual((await readSent(swap())).grave, ['calls']);
+});
+
+test('a transaction without a receiver is a deployment', async () => {
+  const reading = await readSent({ data: '0x6000', value: ETHER });
+  assert.deepEqual(reading.facts, { chain: 1, fee: '0.001', codeHash: keccak256('0x6000'), value: '1' });
+  assert.deepEqual(reading.grave, ['deployments']);
+  assert.equal(fieldOf(reading, 'new contract'), getContractAddress({ from: KEY, nonce: 3n }));
+});

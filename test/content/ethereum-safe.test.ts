@@ -1,0 +1,246 @@
+// A Safe's transactions, signed by an owner and sent by an executor.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { TypedDataEncoder } from 'ethers';
+import { bytesToHex, hashTypedData, zeroAddress, zeroHash } from 'viem';
+import { refused } from '../support/input/content.js';
+import {
+  addOwner,
+  BOB,
+  CONTEXT,
+  CONTRACTS,
+  call,
+  ETHER,
+  ether,
+  exec,
+  fieldOf,
+  LIBRARY,
+  MULTI_SEND,
+  multiSend,
+  OTHER_SAFE,
+  outline,
+  packed,
+  readSent,
+  readTyped,
+  SAFE,
+  type Sent,
+  SIGNATURES,
+  STRANGER,
+  safeTx,
+  swap,
+  TAKEOVER,
+  transaction,
+  UNKNOWN,
+  USDC,
+  usdc,
+  without,
+} from '../support/input/wrapped-calls.js';
+
+const signed = (sent: Sent, context = without()) => readTyped(safeTx(sent), context);
+const REFUND: Sent = { ...usdc(1n), gasPrice: 1n };
+
+test('the payment in a SafeTx is a call of the Safe, and is not grave', async () => {
+  const data = safeTx(usdc(250n));
+  const reading = await readTyped(data);
+  assert.equal(reading.summary, `a payment of 250 USDC to ${BOB}, by ${SAFE} (Treasury) on Ethereum`);
+  assert.deepEqual(outline(reading), [`${SAFE} transfer 250 USDC []`]);
+  const { chain, type, to, contract } = reading.calls![0]!.facts;
+  assert.deepEqual([chain, type, to, contract], [1, 'SafeTx', [BOB], USDC]);
+  assert.deepEqual(reading.grave, []);
+  assert.deepEqual(Object.keys(reading.facts), ['chain', 'contract', 'type', 'arguments']);
+  assert.equal(fieldOf(reading, 'call 1 amount'), '250 USDC');
+  const digest = bytesToHex(reading.digests[0]!.digest);
+  assert.equal(digest, hashTypedData(data as never));
+  assert.equal(digest, TypedDataEncoder.hash(data.domain, data.types, data.message));
+});
+
+test('the summary of a batch has the largest payment, the count and the sums', async () => {
+  const reading = await signed(multiSend(usdc(1n, STRANGER), usdc(900n), ether(2n), usdc(99n)));
+  assert.equal(
+    reading.summary,
+    `a payment of 900 USDC to ${BOB}, by ${SAFE} (Treasury) (in all 4 calls, which pay 2 ETH and 1000 USDC) on Ethereum`,
+  );
+  assert.equal(outline(reading)?.[2], `${SAFE} transfer 2 ETH [calls,delegatecalls]`);
+  assert.equal(fieldOf(reading, 'call 1.3 to'), BOB);
+  const grave = await signed(multiSend({ to: SAFE }, usdc(900n), swap(), addOwner()));
+  assert.match(
+    grave.summary,
+    /^WARNING: a self-call.*addOwnerWithThreshold.* and a payment of 900 USDC.*in all 4 calls/,
+  );
+});
+
+test('every way to a self-call is grave', async () => {
+  const changes = [
+    addOwner(),
+    call(SAFE, 'swapOwner(address,address,address)', BOB, BOB, STRANGER),
+    call(SAFE, 'removeOwner(address,address,uint256)', BOB, BOB, 1n),
+    call(SAFE, 'changeThreshold(uint256)', 1n),
+    ...['enableModule', 'setGuard', 'setFallbackHandler'].map((name) =>
+      call(SAFE, `${name}(address)`, STRANGER),
+    ),
+    call(OTHER_SAFE, 'approveHash(bytes32)', zeroHash),
+    multiSend(usdc(1n), addOwner()),
+    multiSend(multiSend(addOwner())),
+    multiSend(addOwner(zeroAddress)),
+    exec(addOwner(OTHER_SAFE), OTHER_SAFE),
+  ];
+  for (const sent of changes)
+    for (const reading of [await signed(sent), await readSent(exec(sent))]) {
+      assert.ok(reading.calls?.at(-1)?.grave.includes('self-calls'), reading.summary);
+      assert.ok(reading.grave?.includes('self-calls') && !reading.grave.includes('unread-bytes'));
+      assert.match(reading.summary, /^WARNING/);
+    }
+  assert.deepEqual((await signed(addOwner())).calls?.[0]?.facts.arguments, {
+    owner: [STRANGER],
+    threshold: ['1'],
+  });
+  assert.deepEqual(outline(await signed(exec(usdc(1n)))), [`${SAFE} transfer 1 USDC [calls,self-calls]`]);
+  const rejection = await signed({ to: SAFE });
+  assert.match(rejection.summary, /^an empty self-call, which only uses up a nonce/);
+  assert.deepEqual(rejection.grave, ['self-calls']);
+});
+
+test('a delegatecall of an ordinary function is grave, and is no payment', async () => {
+  const migrate = { ...call(LIBRARY, 'migrate(address)', BOB), operation: 1, value: 5n };
+  const functions = [{ abi: 'function migrate(address to)', asset: 'ETH', to: 'to' }];
+  const contracts = CONTRACTS.map((each) => (each.address === LIBRARY ? { ...each, functions } : each));
+  const reading = await signed(migrate, { ...CONTEXT, contracts });
+  assert.deepEqual(outline(reading), [`${SAFE} migrate ${LIBRARY} [calls,delegatecalls]`]);
+  assert.equal(reading.calls?.[0]?.facts.to, undefined);
+  assert.match(reading.summary, /^WARNING: a delegatecall of migrate/);
+});
+
+const UNREAD: readonly (readonly [Sent, summary: RegExp, grave: string, refusal: RegExp])[] = [
+  [TAKEOVER, /^WARNING: a delegatecall to 0x66/, 'calls,delegatecalls', /not listed as a delegate/],
+  [
+    { ...swap(), operation: 1 },
+    /^WARNING: a delegatecall/,
+    'calls,delegatecalls',
+    /not listed as a delegate/,
+  ],
+  [
+    { ...swap(), operation: 2 },
+    /^WARNING: a delegatecall/,
+    'calls,delegatecalls',
+    /not listed as a delegate/,
+  ],
+  [{ to: LIBRARY, operation: 1 }, /^WARNING: a delegatecall/, 'calls,delegatecalls', /names no function/],
+  [multiSend(UNKNOWN, TAKEOVER), /^WARNING: a delegatecall to 0x66/, 'calls,delegatecalls', /^call 1\.1: /],
+  [exec(TAKEOVER, OTHER_SAFE), /^WARNING: a delegatecall to 0x66/, 'calls,delegatecalls', /^call 1\.1: /],
+  [REFUND, /^WARNING: a refund/, '', /gasPrice is not 0/],
+  [{ ...TAKEOVER, gasPrice: 1n }, /^WARNING: a delegatecall.*; a refund/, 'calls,delegatecalls', /gasPrice/],
+  [{ ...addOwner(), gasPrice: 1n }, /^WARNING: a refund.*; a self-call/, 'calls,self-calls', /gasPrice/],
+  [
+    { ...UNKNOWN, to: SAFE },
+    /^WARNING: a self-call that cannot be read/,
+    'calls,self-calls',
+    /is not listed/,
+  ],
+  [
+    multiSend(UNKNOWN, addOwner()),
+    /^WARNING: a self-call/,
+    'calls,delegatecalls,self-calls',
+    /not in the list/,
+  ],
+  ...(
+    [
+      [call(MULTI_SEND, 'multiSend(bytes)', packed(addOwner()).slice(0, -2)), /cut off/],
+      [multiSend(ether(1n, zeroAddress)), /coins to the address 0/],
+      [call(MULTI_SEND, 'multiSend(bytes)', '0x'), /has no calls/],
+      [call(LIBRARY, 'execute(address,uint256,bytes)', BOB, 1n, '0x'), /cannot be read in a delegatecall/],
+    ] as const
+  ).map(
+    ([sent, why]) =>
+      [{ ...sent, operation: 1 }, /^WARNING: a delegatecall/, 'calls,delegatecalls,self-calls', why] as const,
+  ),
+];
+
+test('a SafeTx that cannot be read has no new facts, warns first, and keeps all that is grave', async () => {
+  for (const [sent, summary, grave] of [
+    ...UNREAD,
+    [UNKNOWN, /^WARNING: a call of 0x66\w+ that cannot/, 'calls'] as const,
+  ]) {
+    const reading = await signed(sent);
+    assert.match(reading.summary, summary);
+    assert.deepEqual(reading.grave, [...grave.split(',').filter(Boolean), 'unread-bytes'], reading.summary);
+    assert.equal(reading.calls, undefined);
+    assert.deepEqual(reading.facts, reading.basicFacts);
+    assert.ok(fieldOf(reading, 'not read'));
+  }
+});
+
+test('an execTransaction that cannot be read is refused', async () => {
+  for (const [sent, , , why] of UNREAD) await refused('ethereum', transaction(exec(sent)), CONTEXT, why);
+  await assert.rejects(readSent(exec(usdc(1n)), without(SAFE)), {
+    message: /is not in the list of contracts, so its execTransaction cannot be read/,
+    hint: `add { "chain": 1, "address": "${SAFE}", "name": "NAME" } to contracts`,
+  });
+});
+
+test('at a Safe that is not listed, rules learn nothing, and the summary warns all the same', async () => {
+  const cases = [
+    ...UNREAD,
+    [addOwner(), /^WARNING: a self-call/],
+    [multiSend(...Array(300).fill(usdc(1n))), /^WARNING: more calls than can be read/],
+    [usdc(5n), /^typed data \(SafeTx\).*; if that is a Safe, a payment of 5 USDC/],
+  ] as const;
+  for (const [sent, summary] of cases) {
+    const reading = await signed(sent, without(SAFE));
+    assert.match(reading.summary, summary);
+    assert.deepEqual(
+      [reading.grave, reading.calls, reading.facts],
+      [undefined, undefined, reading.basicFacts],
+    );
+    assert.match(fieldOf(reading, 'not listed') ?? '', new RegExp(`add .*"chain": 1, "address": "${SAFE}"`));
+  }
+  const elsewhere = await readTyped(safeTx(usdc(1n), { chainId: 10, verifyingContract: SAFE }));
+  assert.equal(elsewhere.calls, undefined);
+});
+
+test('a SafeTx without a chain id is read by the list, and meets no rule for one chain', async () => {
+  const data = safeTx(usdc(3n), { verifyingContract: SAFE });
+  const reading = await readTyped(data);
+  assert.match(reading.summary, /^a payment of 3 USDC .* on any chain$/);
+  assert.equal(reading.calls?.[0]?.facts.chain, undefined);
+  assert.equal(bytesToHex(reading.digests[0]!.digest), hashTypedData(data as never));
+  const twice = await readTyped(data, {
+    ...CONTEXT,
+    contracts: [...CONTRACTS, { ...CONTRACTS[0]!, chain: 10 }],
+  });
+  assert.deepEqual([twice.calls, twice.grave], [undefined, ['unread-bytes']]);
+  const unlisted = await readTyped(safeTx(TAKEOVER, { verifyingContract: STRANGER }));
+  assert.match(unlisted.summary, /^WARNING: a delegatecall/);
+});
+
+test('a type is known by its whole text, not by the name SafeTx', async () => {
+  const data = safeTx(usdc(1n));
+  const other = { ...data, types: { SafeTx: data.types.SafeTx.toReversed() } };
+  assert.equal((await readTyped(other)).calls, undefined);
+});
+
+test('an executor sees the call and the signatures, and coin for the Safe is a call of its own', async () => {
+  const reading = await readSent({ ...exec(usdc(7n)), value: 2n * ETHER });
+  assert.deepEqual(outline(reading), ['key transfer 2 ETH [calls]', `${SAFE} transfer 7 USDC [calls]`]);
+  assert.deepEqual(reading.calls?.[0]?.facts.to, [SAFE]);
+  assert.ok(reading.calls?.every(({ facts }) => facts.chain === 1 && facts.fee === '0.001'));
+  assert.deepEqual(reading.facts, {
+    chain: 1,
+    fee: '0.001',
+    contract: SAFE,
+    function: 'execTransaction',
+    value: '2',
+  });
+  assert.equal(fieldOf(reading, 'signatures'), SIGNATURES);
+  const marked = await readSent({ to: SAFE, data: `${exec(usdc(7n)).data!}5afe` });
+  assert.deepEqual(outline(marked), [`${SAFE} transfer 7 USDC [calls,unread-bytes]`]);
+  const module = call(SAFE, 'execTransactionFromModule(address,uint256,bytes,uint8)', BOB, ETHER, '0x', 0);
+  assert.deepEqual(outline(await readSent(module)), [`${SAFE} transfer 1 ETH [calls]`]);
+});
+
+test('MultiSend that is called, and not delegated to, pays in its own name', async () => {
+  const reading = await signed({ ...multiSend(ether(1n)), operation: 0, value: ETHER });
+  assert.deepEqual(outline(reading), [
+    `${SAFE} transfer 1 ETH [calls]`,
+    `${MULTI_SEND} transfer 1 ETH [calls]`,
+  ]);
+});

@@ -1,0 +1,158 @@
+/** Calls inside calls, spoiled and at their limits: each is refused in words, or shown as no other call is. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { bytesToHex, hexToBytes, zeroAddress, zeroHash } from 'viem';
+import { entryPoint08Abi, toPackedUserOperation } from 'viem/account-abstraction';
+import { encodeFunctionData } from 'viem/utils';
+import { describe, readContent } from '#src/content/content.js';
+import type { Reading } from '#src/content/kind.js';
+import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
+import {
+  ACCOUNT,
+  addOwner,
+  BOB,
+  CONTEXT,
+  call,
+  DELEGATE,
+  ENTRY_POINT,
+  ether,
+  exec,
+  execute,
+  executeBatch,
+  FACTORY,
+  KEY,
+  LIBRARY,
+  MULTICALL3,
+  multicall,
+  multiSend,
+  ROUTER,
+  readSent,
+  readTyped,
+  SAFE,
+  type Sent,
+  safeTx,
+  swap,
+  transaction,
+  usdc,
+  userOperation,
+  WALLET,
+  without,
+} from '../support/input/wrapped-calls.js';
+
+const isRefusal = refusalWith('CONTENT');
+
+async function unlessRefused(read: Promise<Reading>): Promise<Reading | undefined> {
+  const reading = await read.catch((error: unknown) =>
+    isRefusal(error) ? undefined : Promise.reject(error),
+  );
+  for (const line of reading === undefined ? [] : describe(reading)) assert.match(line, /^[ -~]{0,80}$/);
+  assert.notEqual(reading?.calls?.length, 0);
+  return reading;
+}
+
+const operation = userOperation(execute(ACCOUNT, ether(1n)), {
+  factory: FACTORY,
+  factoryData: call(FACTORY, 'createAccount(address,uint256)', KEY, 0n).data,
+  paymaster: BOB,
+  paymasterData: '0x0102',
+});
+
+const HONEST: readonly Sent[] = [
+  exec(
+    multiSend(usdc(1n), addOwner(zeroAddress), { ...call(LIBRARY, 'migrate(address)', BOB), operation: 1 }),
+  ),
+  exec(multicall(swap(), swap(BOB))),
+  call(ROUTER, 'multicall(uint256,bytes[])', 5n, [swap().data]),
+  call(ROUTER, 'multicall(bytes32,bytes[])', zeroHash, [swap().data]),
+  executeBatch(KEY, usdc(1n), ether(1n)),
+  call(ACCOUNT, 'executeBatch(address[],uint256[],bytes[])', [BOB], [0n], ['0x']),
+  call(MULTICALL3, 'aggregate3Value((address,bool,uint256,bytes)[])', [[BOB, false, 1n, '0x']]),
+  call(MULTICALL3, 'tryAggregate(bool,(address,bytes)[])', false, [[BOB, '0x']]),
+  {
+    to: ENTRY_POINT,
+    data: encodeFunctionData({
+      abi: entryPoint08Abi,
+      functionName: 'handleOps',
+      args: [[toPackedUserOperation(operation)], BOB],
+    }),
+  },
+];
+
+test('two wrapped transactions that differ in any byte never have the same fields', async () => {
+  const authorizationList = [await WALLET.signAuthorization({ address: DELEGATE, chainId: 1, nonce: 4 })];
+  const accessList = [{ address: BOB, storageKeys: [zeroHash] }];
+  const honest = [
+    ...HONEST.map((sent) => transaction(sent)),
+    transaction({ to: KEY }, { authorizationList, accessList }),
+  ];
+  const seen = new Map<string, string>();
+  const remember = (message: Uint8Array, { fields }: Reading): void => {
+    const shown = JSON.stringify(fields);
+    assert.equal(seen.get(shown) ?? bytesToHex(message), bytesToHex(message), shown);
+    seen.set(shown, bytesToHex(message));
+  };
+  for (const message of honest) remember(message, await readContent('ethereum', message, CONTEXT));
+  const flipped = fc
+    .tuple(fc.constantFrom(...honest), fc.integer({ min: 0, max: 2 ** 20 }), fc.constantFrom(1, 2, 128))
+    .map(([message, at, bit]) => message.with(at % message.length, message[at % message.length]! ^ bit));
+  await fc.assert(
+    fc.asyncProperty(
+      fc.oneof(
+        { weight: 4, arbitrary: flipped },
+        { weight: 1, arbitrary: spoiled(fc.constantFrom(...honest)) },
+      ),
+      async (message) => {
+        const reading = await unlessRefused(readContent('ethereum', message, CONTEXT));
+        if (reading !== undefined) remember(message, reading);
+      },
+    ),
+    cases(1000),
+  );
+  assert.ok(seen.size > 100, `only ${seen.size} transactions were read`);
+});
+
+test('a spoiled call is as grave in a SafeTx as in execTransaction, and is signed at a Safe that is not listed', async () => {
+  const inner = [multiSend(usdc(1n), addOwner(), multiSend(ether(1n))), usdc(1n), ...HONEST];
+  const sents = fc
+    .constantFrom(...inner)
+    .chain((sent) =>
+      spoiled(fc.constant(hexToBytes(sent.data!))).map((data) => ({ ...sent, data: bytesToHex(data) })),
+    );
+  await fc.assert(
+    fc.asyncProperty(sents, async (sent) => {
+      const [sentByKey, signed] = [
+        await unlessRefused(readSent(exec(sent))),
+        await unlessRefused(readTyped(safeTx(sent))),
+      ];
+      assert.equal(signed?.calls?.length, sentByKey?.calls?.length);
+      if (signed !== undefined && signed.calls === undefined)
+        assert.ok(signed.grave?.includes('unread-bytes'));
+      for (const name of sentByKey?.grave ?? []) assert.ok(name === 'calls' || signed?.grave?.includes(name));
+      assert.equal((await readTyped(safeTx(sent), without(SAFE))).grave, undefined);
+    }),
+    cases(100),
+  );
+});
+
+test('trees of calls are read whole within the limits, and refused past them', async () => {
+  const widths = fc.array(fc.oneof(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 140 })), {
+    minLength: 1,
+    maxLength: 6,
+  });
+  await fc.assert(
+    fc.asyncProperty(widths, async (levels) => {
+      const tree = levels.reduce(
+        (inner, width) => multicall(...Array(width - 1).fill(swap()), inner),
+        swap(),
+      );
+      const count = levels.reduce((sum, width) => sum + width);
+      const reading = await unlessRefused(readSent(tree));
+      assert.equal(
+        reading?.calls?.length,
+        levels.length <= 4 && count <= 256 ? count - levels.length + 1 : undefined,
+      );
+    }),
+    cases(20),
+  );
+});
