@@ -13,6 +13,7 @@ import {
   ETHER,
   ether,
   exec,
+  FACTORY,
   fieldOf,
   LIBRARY,
   MULTI_SEND,
@@ -83,6 +84,7 @@ test('every way to a self-call is grave', async () => {
     multiSend(multiSend(addOwner())),
     multiSend(addOwner(zeroAddress)),
     exec(addOwner(OTHER_SAFE), OTHER_SAFE),
+    exec(usdc(1n)),
   ];
   for (const sent of changes)
     for (const reading of [await signed(sent), await readSent(exec(sent))]) {
@@ -243,4 +245,20 @@ test('MultiSend that is called, and not delegated to, pays in its own name', asy
     `${SAFE} transfer 1 ETH [calls]`,
     `${MULTI_SEND} transfer 1 ETH [calls]`,
   ]);
+});
+
+test('a new Safe shows its owners and threshold', async () => {
+  const abi = 'createProxyWithNonce(address singleton, bytes initializer, uint256 salt)';
+  const context = { ...CONTEXT, contracts: [{ chain: 1, address: FACTORY, name: 'Factory', functions: [{ abi }] }] };
+  const create = (delegate: string) => {
+    const rest = [delegate, '0x', zeroAddress, zeroAddress, 0n, zeroAddress];
+    const setup = call(SAFE, 'setup(address[],uint256,address,bytes,address,address,uint256,address)', [BOB, STRANGER], 2n, ...rest);
+    return readSent(call(FACTORY, abi, LIBRARY, setup.data, 0n), context);
+  };
+  const reading = await create(zeroAddress);
+  assert.match(reading.summary, /^a new Safe for 2 of 2 owners/);
+  assert.equal(fieldOf(reading, 'setup.owners[1]'), STRANGER);
+  assert.deepEqual(reading.facts.arguments?.['setup.owners'], [BOB, STRANGER]);
+  assert.deepEqual(reading.grave, ['calls', 'unread-bytes']);
+  assert.match((await create(STRANGER)).summary, /^WARNING: a delegatecall to 0x66/);
 });

@@ -47,7 +47,7 @@ export function otherAmount({ tree }: Decoded, roles: Roles, scene: Scene): stri
 /** The last second of the year 9999. */
 const LAST_TIME = 253_402_300_799n;
 
-const secondsText = (seconds: bigint): string =>
+export const secondsText = (seconds: bigint): string =>
   seconds > 0n && seconds <= LAST_TIME ? `${seconds} (${timeText(Number(seconds))})` : String(seconds);
 
 /** The numbers whose unit the entry knows. An amount in a list of payments has its payee beside it. */

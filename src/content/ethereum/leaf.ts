@@ -9,6 +9,7 @@ import { readCall } from './call.js';
 import { signatureOf } from './entry.js';
 import type { Move } from './move.js';
 import { APPROVE_HASH, SAFE_FUNCTIONS } from './safe.js';
+import { withSafeSetup } from './safe-creation.js';
 import { addressInSummary, addressText, hexText } from './shown.js';
 import { parseSignature, type Signature } from './signature.js';
 import { WARNING } from './steps.js';
@@ -31,7 +32,7 @@ export function readLeaf(move: Move, scene: Scene): Action {
   if (move.way === 'delegatecall') return readDelegatecall(move, scene);
   const abi = OWN_FUNCTIONS.get(selectorOf(move.data));
   const isSelf = isSelfCall(move);
-  if (!isSelf && abi !== APPROVE_HASH) return readCall(move, scene);
+  if (!isSelf && abi !== APPROVE_HASH) return withSafeSetup(readCall(move, scene), move, scene);
   const action = readCall(move, abi === undefined ? scene : withFunction(scene, move.to, abi));
   const what =
     move.data.length === 0 && move.value === 0n

@@ -12,7 +12,7 @@ import { readCall } from './call.js';
 import { isSelfCall, listedSignature, readLeaf } from './leaf.js';
 import { type Contents, MAX_CALLS, MAX_DEPTH, type Move } from './move.js';
 import { addressText, restFields } from './shown.js';
-import type { Step } from './steps.js';
+import { type Step, WARNING } from './steps.js';
 import { WRAPPERS, type Wrapper } from './wrappers.js';
 
 /** Where a call stands in the message. */
@@ -168,7 +168,8 @@ export class CallReader {
   #readLeaf(move: Move, place: Place): void {
     try {
       const action = readLeaf(move, { ...this.scene, account: move.account });
-      this.#show(place, action.fields);
+      // The coin of a multicall stands once, at the wrapper.
+      this.#show(place, action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached'));
       this.#add(action, move.account, place);
     } catch (error) {
       if (!isRefusal(error)) throw error;
@@ -184,7 +185,10 @@ export class CallReader {
 
   #add({ what, facts, grave: own = [] }: Action, account: string, { grave, purse }: Place): void {
     const paid = account === this.scene.signer ? facts : { ...facts, account };
-    this.steps.push({ what, facts: paid, own, grave: graveOf(grave, own), purse });
+    // A wrapper around the call can be a self-call, too.
+    const isWarned = grave.includes('self-calls') && !what.startsWith(WARNING);
+    const text = isWarned ? `${WARNING}a self-call with ${what}` : what;
+    this.steps.push({ what: text, facts: paid, own, grave: graveOf(grave, own), purse });
   }
 
   #fail({ path, grave }: Place, gravity: readonly GraveReading[], what: string, error: MpcError): void {

@@ -1,6 +1,7 @@
 /** The functions that hold other calls. Each is known by its whole signature, and only at a listed contract. */
 import { type Field, refusal } from '../kind.js';
 import type { Scene } from './action.js';
+import { secondsText } from './arguments.js';
 import type { Contents, Move } from './move.js';
 import { multiSendMoves, safeMove } from './safe.js';
 import { addressText, hexText } from './shown.js';
@@ -95,7 +96,7 @@ const SAFE: readonly Wrapper[] = [
 const MULTICALL: readonly Wrapper[] = [
   wrapper<[Bytes[]]>('multicall(bytes[] data)', 'other', ([calls], move) => multicall(calls, move)),
   wrapper<[bigint, Bytes[]]>('multicall(uint256 deadline,bytes[] data)', 'other', ([deadline, calls], move) =>
-    multicall(calls, move, field('deadline', deadline)),
+    multicall(calls, move, field('deadline', secondsText(deadline))),
   ),
   wrapper<[Bytes, Bytes[]]>(
     'multicall(bytes32 previousBlockhash,bytes[] data)',

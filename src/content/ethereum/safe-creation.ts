@@ -1,0 +1,43 @@
+/** A new Safe. Its factory gets owners and threshold as the bytes of a call of `setup`. */
+import { countOf } from '../kind.js';
+import { decodeCall, selectorOf } from './abi.js';
+import { type Action, type Call, NO_ADDRESS, type Scene } from './action.js';
+import { argumentFacts, argumentFields } from './arguments.js';
+import { contractAt } from './assets.js';
+import { rolesOf, signatureOf } from './entry.js';
+import { addressInSummary } from './shown.js';
+import { WARNING } from './steps.js';
+
+const CREATIONS = /^create(ChainSpecific)?ProxyWithNonce(L2)?\(address,bytes,uint256\)$/;
+
+const SETUP = {
+  abi: 'setup(address[] owners, uint256 threshold, address to, bytes data, address fallbackHandler, address paymentToken, uint256 payment, address paymentReceiver)',
+};
+
+/**
+ * `action`, with the arguments of `setup` if `call` makes a Safe. Their bytes stay unread for rules: the caller chooses the code
+ * that gets them. Throws `CONTENT` unless they are canonical.
+ */
+export function withSafeSetup(action: Action, call: Call, scene: Scene): Action {
+  const { chain, context, library } = scene;
+  const creation = contractAt(context.contracts, chain, call.to)
+    ?.functions.map(signatureOf)
+    .find(({ selector }) => selector === selectorOf(call.data));
+  if (creation === undefined || !CREATIONS.test(creation.text)) return action;
+  const [code, initializer] = decodeCall(creation, call.data, library).values as [string, Uint8Array];
+  const setup = signatureOf(SETUP);
+  if (selectorOf(initializer) !== setup.selector) return action;
+  const decoded = decodeCall(setup, initializer, library);
+  const [owners, threshold, delegate] = decoded.values as [string[], bigint, string];
+  const isTrusted = delegate === NO_ADDRESS || contractAt(context.contracts, chain, delegate)?.delegate === true;
+  const warning = isTrusted ? '' : `${WARNING}a delegatecall to ${delegate}, whose code can take over `;
+  const attached = action.fields.find(({ name }) => name === 'attached')?.value;
+  const fields = argumentFields(decoded, rolesOf(SETUP, chain, context), scene);
+  const values = Object.entries(argumentFacts(setup, decoded)).map(([name, each]) => [`setup.${name}`, each]);
+  return {
+    what: `${warning}a new Safe for ${threshold} of ${countOf(owners.length, 'owner')}, with the code of ${addressInSummary(code, scene)}${attached === undefined ? '' : ` and ${attached} attached`}`,
+    fields: [...action.fields, ...fields.map(({ name, value }) => ({ name: `setup${name}`, value }))],
+    facts: { ...action.facts, arguments: { ...action.facts.arguments, ...Object.fromEntries(values) } },
+    grave: action.grave,
+  };
+}
