@@ -249,10 +249,19 @@ test('MultiSend that is called, and not delegated to, pays in its own name', asy
 
 test('a new Safe shows its owners and threshold', async () => {
   const abi = 'createProxyWithNonce(address singleton, bytes initializer, uint256 salt)';
-  const context = { ...CONTEXT, contracts: [{ chain: 1, address: FACTORY, name: 'Factory', functions: [{ abi }] }] };
+  const context = {
+    ...CONTEXT,
+    contracts: [{ chain: 1, address: FACTORY, name: 'Factory', functions: [{ abi }] }],
+  };
   const create = (delegate: string) => {
     const rest = [delegate, '0x', zeroAddress, zeroAddress, 0n, zeroAddress];
-    const setup = call(SAFE, 'setup(address[],uint256,address,bytes,address,address,uint256,address)', [BOB, STRANGER], 2n, ...rest);
+    const setup = call(
+      SAFE,
+      'setup(address[],uint256,address,bytes,address,address,uint256,address)',
+      [BOB, STRANGER],
+      2n,
+      ...rest,
+    );
     return readSent(call(FACTORY, abi, LIBRARY, setup.data, 0n), context);
   };
   const reading = await create(zeroAddress);

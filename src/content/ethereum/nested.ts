@@ -169,7 +169,10 @@ export class CallReader {
     try {
       const action = readLeaf(move, { ...this.scene, account: move.account });
       // The coin of a multicall stands once, at the wrapper.
-      this.#show(place, action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached'));
+      this.#show(
+        place,
+        action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached'),
+      );
       this.#add(action, move.account, place);
     } catch (error) {
       if (!isRefusal(error)) throw error;

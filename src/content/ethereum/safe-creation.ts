@@ -29,7 +29,8 @@ export function withSafeSetup(action: Action, call: Call, scene: Scene): Action 
   if (selectorOf(initializer) !== setup.selector) return action;
   const decoded = decodeCall(setup, initializer, library);
   const [owners, threshold, delegate] = decoded.values as [string[], bigint, string];
-  const isTrusted = delegate === NO_ADDRESS || contractAt(context.contracts, chain, delegate)?.delegate === true;
+  const isTrusted =
+    delegate === NO_ADDRESS || contractAt(context.contracts, chain, delegate)?.delegate === true;
   const warning = isTrusted ? '' : `${WARNING}a delegatecall to ${delegate}, whose code can take over `;
   const attached = action.fields.find(({ name }) => name === 'attached')?.value;
   const fields = argumentFields(decoded, rolesOf(SETUP, chain, context), scene);
