@@ -180,7 +180,7 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
     key,
     quorum,
     receivers,
-    contents: messages.slice(0, LISTED).map(({ summary }) => printable(summary, 200)),
+    contents: messages.slice(0, LISTED).map(({ summary }) => printable(summary)),
     more: messages.length > LISTED ? messages.length - LISTED : undefined,
     grave: graveIn(messages),
     until: until?.toISOString(),

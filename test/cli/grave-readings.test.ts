@@ -94,6 +94,12 @@ test('"auto" says what approveAlso lacks, and signs once it is there', async () 
   await daemons.atRest();
 });
 
+test('`clients add --path` restricts a client, which the list and the log tell', async () => {
+  await printed('clients', 'add', 'shop', '--keys=treasury', '--path', 'm/7/*, m', '--path=8/1');
+  assert.match(await printed('clients', 'list'), /; path 7\/\*, m, 8\/1$/m);
+  assert.match(await printed('audit', 'show'), /client-added .* path=7\/\*,m,8\/1$/m);
+});
+
 test('the history finds each payment of a batch, with its account', async () => {
   const payee = ['history', '--payee', payeeOf(39)];
   assert.match(

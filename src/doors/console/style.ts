@@ -38,13 +38,20 @@ code { font: 0.875em ui-monospace, monospace; }
 .warning { color: var(--warning); }
 .grave { padding-left: 0.75rem; border-left: 3px solid var(--warning); font-weight: 600; }
 
-dl { display: grid; grid-template-columns: 6rem 1fr; gap: 0.125rem 1rem; margin: 0.5rem 0; }
-dt { color: var(--quiet); }
+dl { display: grid; grid-template-columns: fit-content(11rem) 1fr; gap: 0.125rem 1rem; margin: 0.5rem 0; }
+dt { min-width: 6rem; color: var(--quiet); }
 dd { margin: 0; white-space: pre-wrap; }
 blockquote { margin: 0; padding-left: 0.75rem; border-left: 3px solid var(--line); }
 
 .request { padding: 1.25rem 0; }
-.content { max-height: 40rem; overflow: auto; }
+/* A shadow at the lower edge says that more follows. The paper covers it at the end. */
+.content {
+  max-height: 40rem;
+  overflow: auto;
+  background:
+    linear-gradient(var(--paper), var(--paper)) bottom / 100% 1.5rem no-repeat local,
+    linear-gradient(transparent, var(--line)) bottom / 100% 1.5rem no-repeat;
+}
 h4 { margin: 0.75rem 0 0; font-size: 1rem; }
 
 button, input {
@@ -93,6 +100,7 @@ dialog h2 { margin: 0 0 0.75rem; font-size: 1.25rem; letter-spacing: 0; color: i
 
 @media (max-width: 30rem) {
   dl { grid-template-columns: 5rem 1fr; }
+  dt { min-width: 0; }
   .buttons button { flex: 1 0 auto; }
 }
 `;

@@ -5,6 +5,7 @@ import { before, test } from 'node:test';
 import type { BrowserContext, Page } from 'playwright-core';
 import { STYLE } from '#src/doors/console/style.js';
 import { freePort, HOST } from '../../network/node.js';
+import { ETHEREUM } from '../../support/corpus/ethereum.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
 import { NO_BROWSER, newBrowser, newPage } from '../../support/programs/browser.js';
@@ -70,6 +71,26 @@ test('a deleted key says what is lost, and then when', { skip: NO_BROWSER }, asy
   await daemons.approve(['bob']);
   await cancelled;
   await page.getByText('text, on P-256').waitFor();
+  assert.deepEqual(faults, []);
+});
+
+test('a request says first what is grave about it', { skip: NO_BROWSER }, async () => {
+  const made = daemons.request('alice', 'keygen', {
+    name: 'treasury',
+    curve: 'secp256k1',
+    kinds: ['ethereum'],
+  });
+  await daemons.approve(['bob']);
+  await made;
+  const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
+  const { message } = ETHEREUM['a deployment']!;
+  const signed = daemons.request('alice', 'sign', {
+    key: 'treasury',
+    items: [{ kind: 'ethereum', message }],
+  });
+  await page.locator('.content > :first-child').filter({ hasText: 'Grave: a new contract' }).waitFor();
+  await daemons.approve(['bob']);
+  await signed;
   assert.deepEqual(faults, []);
 });
 
