@@ -20,15 +20,7 @@ import {
   shown,
   shownAll,
 } from './comparisons.js';
-import {
-  allTexts,
-  type Condition,
-  condition,
-  coversTexts,
-  type Judged,
-  ofEach,
-  oneText,
-} from './condition.js';
+import { allTexts, type Condition, condition, coversTexts, ofEach, oneText } from './condition.js';
 import { hoursSchema, keyName, kindName, oneOf, partyName, personName, purpose, text } from './fields.js';
 import { movesOnlyCoin } from './parts.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
@@ -276,11 +268,3 @@ export const EXAMPLE_FACTS = Object.fromEntries(
 
 export const REQUEST_ROWS = rowsOf(REQUEST_CONDITIONS);
 export const CONTENT_ROWS = rowsOf(CONTENT_CONDITIONS);
-
-/** The reasons why the parts do not meet the conditions of `rule` on what is signed. */
-export function* contentRefusals(
-  rule: { readonly [K in ConditionName]?: unknown },
-  judged: Judged,
-): Generator<string> {
-  for (const row of CONTENT_ROWS) yield* row.refusals(rule[row.field], judged);
-}

@@ -3,9 +3,9 @@
  * `allow` take part. A wrapper needs no rule of its own, and no rule can allow a call by naming its wrapper.
  */
 import type { Judged } from './condition.js';
-import { contentRefusals } from './conditions.js';
 import { type Part, partsOf, Tally, type Totals, totalsOf } from './parts.js';
 import type { Rule } from './policy.js';
+import { contentRefusals, isEmpty, type Refusal } from './refusals.js';
 
 /** What is the same for all rules. */
 export type Setting = Omit<Judged, 'rule' | 'parts' | 'totals'>;
@@ -19,7 +19,7 @@ export interface Share {
 export interface Division {
   readonly shares: ReadonlyMap<Rule, Share>;
   /** The first part that no rule takes, with the reasons of each rule. */
-  readonly left?: { readonly part: Part; readonly reasons: (rule: Rule) => Iterable<string> } | undefined;
+  readonly left?: { readonly part: Part; readonly reasons: (rule: Rule) => Iterable<Refusal> } | undefined;
 }
 
 /** A rule with all parts of a request. */
@@ -33,8 +33,6 @@ export const hasDailyLimit = ({ perDay, feesPerDay }: Rule): boolean => (perDay 
 
 const hasLimit = (rule: Rule): boolean =>
   hasDailyLimit(rule) || (rule.amount ?? rule.fee ?? rule.value) !== undefined;
-
-const isEmpty = (reasons: Iterable<string>): boolean => reasons[Symbol.iterator]().next().done === true;
 
 export class Divider {
   readonly #parts: readonly Part[];
@@ -65,7 +63,7 @@ export class Divider {
     const shares = (): Division['shares'] =>
       new Map(Array.from(taken, ([rule, { parts, tally }]) => [rule, { parts, totals: tally.totals }]));
     for (const { part, rules } of choices) {
-      const reasons = (rule: Rule): Iterable<string> => this.#refusals(rule, part, takenBy(rule).tally);
+      const reasons = (rule: Rule): Iterable<Refusal> => this.#refusals(rule, part, takenBy(rule).tally);
       const rule = rules.find((each) => isEmpty(reasons(each)));
       if (rule === undefined) return { shares: shares(), left: { part, reasons } };
       const own = takenBy(rule);
@@ -81,7 +79,7 @@ export class Divider {
     return this.#parts.filter((part) => this.#takers.get(part)!.includes(rule));
   }
 
-  #refusals(rule: Rule, part: Part, tally: Tally): Iterable<string> {
+  #refusals(rule: Rule, part: Part, tally: Tally): Iterable<Refusal> {
     return contentRefusals(rule, { ...this.setting, rule, parts: [part], totals: () => tally.with(part) });
   }
 }

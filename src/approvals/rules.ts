@@ -3,16 +3,23 @@
  * or cannot be judged because something is not known. Otherwise it allows the request, once enough people have approved.
  */
 
-import { ruleOperationOf } from '../config/operations.js';
 import { DIGITS, decimal } from '../content/amount.js';
+import { graveOf } from '../content/grave.js';
 import type { PartyName } from '../core/errors.js';
 import { approversOf, consolesOf } from './checks.js';
 import type { Judged, ReadRequest, SumName } from './condition.js';
-import { contentRefusals, REQUEST_ROWS } from './conditions.js';
 import { Divider, hasDailyLimit, judgedBy, type Setting } from './division.js';
 import { guardedNames } from './key-names.js';
 import { type Part, partsOf, type Totals } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
+import {
+  contentRefusals,
+  type Explanation,
+  explain,
+  isEmpty,
+  type Refusal,
+  requestRefusals,
+} from './refusals.js';
 
 /** What rules see of a request. An `ApprovalRequest` with the names of its key is one. */
 export interface JudgedRequest extends ReadRequest {
@@ -59,6 +66,8 @@ export interface Judgement {
   /** Where those rules have limits per day. */
   readonly counts: readonly Count[];
   readonly verdicts: readonly RuleVerdict[];
+  /** The verdicts of the rules that come nearest to allowing the request, the nearest first. */
+  readonly nearest: readonly RuleVerdict[];
   /** People who could still approve the request. */
   readonly people: readonly string[];
 }
@@ -93,7 +102,11 @@ export function judge(
     : notApproved(judged);
 }
 
-export type RuleJudgement = Omit<RuleVerdict, 'rule'> & { readonly people: readonly string[] };
+export type RuleJudgement = Omit<RuleVerdict, 'rule'> & {
+  readonly people: readonly string[];
+  /** Of a rule whose conditions do not hold: see `Explanation`. */
+  readonly distance?: number;
+};
 type Verdict = RuleJudgement & { readonly rule: Rule };
 
 const verdictsOf = (judged: readonly Verdict[]): readonly RuleVerdict[] =>
@@ -109,13 +122,31 @@ function approvedBy(
     return [...count('amount', perDay), ...count('fee', feesPerDay)];
   });
   const rules = shares.map(([{ name }]) => name);
-  return { decision: 'approved', rule: rules[0], rules, counts, verdicts: verdictsOf(judged), people: [] };
+  return {
+    decision: 'approved',
+    rule: rules[0],
+    rules,
+    counts,
+    verdicts: verdictsOf(judged),
+    nearest: [],
+    people: [],
+  };
 }
 
 function notApproved(judged: readonly Verdict[]): Judgement {
   const people = [...new Set(judged.flatMap((each) => each.people))];
   const decision = people.length > 0 ? 'waiting' : 'rejected';
-  return { decision, rules: [], counts: [], verdicts: verdictsOf(judged), people };
+  const ofOperation = judged.filter(({ distance = 0 }) => Number.isFinite(distance));
+  const nearest =
+    ofOperation.length === 0 ? judged : ofOperation.toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
+  return {
+    decision,
+    rules: [],
+    counts: [],
+    verdicts: verdictsOf(judged),
+    nearest: verdictsOf(nearest),
+    people,
+  };
 }
 
 /** Judges a request whose calls may meet different rules. `whole` is what each rule says of all calls together. */
@@ -123,10 +154,7 @@ function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
   const setting = settingOf(asked);
   const people = new Map(
     asked.policy.rules
-      .filter(
-        (rule) =>
-          rule.allow !== undefined && [...requestRefusals(rule, judgedBy(rule, setting))].length === 0,
-      )
+      .filter((rule) => rule.allow !== undefined && isEmpty(requestRefusals(rule, judgedBy(rule, setting))))
       .map((rule) => [rule, judgeApprovals(rule, asked)]),
   );
   const divider = new Divider([...people.keys()], setting);
@@ -138,11 +166,11 @@ function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
     const own = people.get(rule);
     if (own === undefined || verdict.state !== 'refuses') return verdict;
     if (left !== undefined) {
-      const reasons = firstOf(left.reasons(rule));
+      const { reasons, distance } = explain(left.reasons(rule));
       const told = (reasons.length > 0 ? reasons : own.reasons).map(
         (reason) => `${placeOf(left.part, asked)}: ${reason}`,
       );
-      return { ...verdict, reasons: told };
+      return { ...verdict, reasons: told, distance };
     }
     const parts = now.left === undefined ? (now.shares.get(rule)?.parts ?? []) : divider.partsFor(rule);
     return parts.length === 0
@@ -175,38 +203,34 @@ const settingOf = ({ policy: { lists, chains }, request, now, spent }: Case): Se
   spent,
 });
 
-/** The reasons why the conditions of `rule` on who asks for what, for which key and when, do not hold. */
-function* requestRefusals(rule: Rule, judged: Judged): Generator<string> {
-  if (ruleOperationOf(judged.request.operation) !== rule.operation) {
-    yield `the rule is for ${rule.operation}`;
-    return;
-  }
-  for (const row of REQUEST_ROWS) yield* row.refusals(rule[row.field], judged);
-}
-
-/** The reasons why the conditions of `rule` do not hold. */
-function* refusals(rule: Rule, asked: Case): Generator<string> {
+/** Why the conditions of `rule` do not hold. */
+function* refusals(rule: Rule, asked: Case): Generator<Refusal> {
   const judged = judgedBy(rule, settingOf(asked));
   yield* requestRefusals(rule, judged);
   if (rule.operation !== 'sign' || asked.request.operation !== 'sign') return;
   // Every condition would hold for each of no messages.
-  if (judged.parts.length === 0) yield 'there is nothing to sign';
+  if (judged.parts.length === 0) yield { field: 'kind', reason: 'there is nothing to sign' };
   yield* contentRefusals(rule, judged);
 }
 
-/** A batch can have a thousand calls, each with a reason of its own. */
-const MAX_REASONS = 20;
-
-/** The first reasons, each once. */
-function firstOf(reasons: Iterable<string>): readonly string[] {
-  const first = new Set<string>();
-  for (const reason of reasons) if (first.add(reason).size === MAX_REASONS) break;
-  return [...first];
+/** A rule without `allow` may refuse only since it sees too little. Its own reasons would then mislead. */
+function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
+  const { messages } = asked.request;
+  if (rule.allow !== undefined || !messages.some(({ basicFacts, calls }) => basicFacts ?? calls))
+    return undefined;
+  const allow = graveOf(...messages.map(({ grave }) => grave));
+  if (!isEmpty(refusals({ ...rule, allow: [...allow] }, asked))) return undefined;
+  const reason =
+    allow.length === 0
+      ? 'the rule sees too little of the message: it has no allow'
+      : `the rule does not allow ${allow.join(', ')}`;
+  return { reasons: [reason], distance: 1 };
 }
 
 function judgeBy(rule: Rule, asked: Case): RuleJudgement {
-  const reasons = firstOf(refusals(rule, asked));
-  if (reasons.length > 0) return { state: 'refuses', reasons, people: [] };
+  const refused = explain(refusals(rule, asked));
+  if (refused.reasons.length > 0)
+    return { state: 'refuses', ...(lackOfAllow(rule, asked) ?? refused), people: [] };
   const own = judgeApprovals(rule, asked);
   const names = guardedNames(asked.policy, rule, asked.request.names);
   if (names.length === 0) return own;

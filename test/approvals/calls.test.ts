@@ -107,9 +107,10 @@ test('a rule without allow sees only the basic facts, and no inner calls', () =>
   const basicFacts = { chain: 1, type: 'TransferWithAuthorization' };
   const facts = { ...basicFacts, asset: 'USDC', to: [PAYEE], amount: '1' };
   const message = { kind: 'ethereum-typed-data', facts, basicFacts };
-  assert.match(said(rule, message), /^the asset is not known/);
+  const blind = 'the rule sees too little of the message: it has no allow';
+  assert.equal(said(rule, message), blind);
   assert.equal(said({ ...rule, allow: [] }, message), 'approved');
-  assert.match(said({ ...USDC, allow: undefined }, batch(payment('1'))), /^the asset is not known/);
+  assert.equal(said({ ...USDC, allow: undefined }, batch(payment('1'))), blind);
   assert.equal(said({ contract: SAFE, type: 'SafeTx' }, batch(payment('1'))), 'approved');
 });
 
@@ -439,14 +440,18 @@ test('the summary of a file tells the conditions on calls', () => {
   );
 });
 
-test('a refusal begins with the rule that is nearest', () => {
+test('a refusal begins with the rule that is about the request, however many others fail by less', () => {
   const policy = policyOf([
     { operation: 'refresh' },
-    { kind: 'text', chain: 5 },
-    { contract: VAULT, allow: [] },
+    { ...CALLS, contract: SAFE },
+    { ...CALLS, contract: VAULT, value: '1', arguments: { to: '@own' } },
   ]);
   assert.match(
-    whyNot(judgeBy(policy, [call()])),
-    /^rule 2: the rule does not allow calls; rule 1: .*; rule 0: the rule is for refresh$/,
+    whyNot(judgeBy(policy, [call({ value: '2' })])),
+    /^rule 2: the attached coin 2 is above 1, there is no argument to; rule 1: the contract \w+ is not \w+$/,
+  );
+  assert.equal(
+    whyNot(judgeBy(policyOf([{ operation: 'refresh' }]), [call()])),
+    'rule 0: the rule is for refresh',
   );
 });

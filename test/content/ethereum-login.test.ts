@@ -35,7 +35,7 @@ test('a login names its site, and gives rules without allow no chain', async () 
   assert.deepEqual(describe(reading, 120).slice(0, 11), [
     'a login at app.example.com with its Ethereum account, for 2 resources',
     '  site:        https://app.example.com',
-    `  account:     ${address}`,
+    `  account:     ${address} (this key)`,
     '  statement:   Sign in to "Caf\\u{e9}".',
     `  URI:         ${least.uri}`,
     '  chain:       Ethereum (chain 1)',

@@ -240,3 +240,29 @@ test('a transfer of Permit2 is a permission for one use, with any witness', asyn
     );
   }
 });
+
+test('an order of CoW Protocol tells what is sold with its fee, the least that is bought, and for whom', async () => {
+  const type =
+    'Order(address sellToken,address buyToken,address receiver,uint256 sellAmount,uint256 buyAmount,uint32 validTo,' +
+    'bytes32 appData,uint256 feeAmount,string kind,bool partiallyFillable,string sellTokenBalance,string buyTokenBalance)';
+  const domain = { name: 'Gnosis Protocol', version: 'v2', chainId: 1, verifyingContract: OTHER };
+  const order = {
+    ...{ sellToken: USDC, buyToken: `0x${'ee'.repeat(20)}`, receiver: `0x${'00'.repeat(20)}`, validTo: SOON },
+    ...{
+      sellAmount: '6000000000',
+      buyAmount: '2950000000000000000',
+      feeAmount: '500000',
+      appData: toBeHex(0, 32),
+    },
+    ...{ kind: 'sell', partiallyFillable: false, sellTokenBalance: 'erc20', buyTokenBalance: 'erc20' },
+  };
+  const own = await read(type, domain, order);
+  assert.equal(own.summary, 'an order to sell up to 6000.5 USDC for at least 2.95 ETH on Ethereum');
+  assert.deepEqual(
+    [lines(own).slice(2), added(own.facts)],
+    [['to: the account that sells', `usable until: ${SOON_TEXT}`], {}],
+  );
+  const other = await read(type, domain, { ...order, receiver: BOB, buyToken: OTHER });
+  assert.match(other.summary, new RegExp(`0 units of the unlisted token ${OTHER} to ${BOB} on Ethereum$`));
+  assertUnknown(await read(type, { ...domain, name: 'Other' }, order));
+});

@@ -59,7 +59,7 @@ export function readLogin(text: string, signer: string, context: Context): Login
     summary: `a login at ${scheme === 'http://' ? scheme : ''}${host} with its Ethereum account${access}`,
     fields: [
       { name: 'site', value: scheme + host },
-      { name: 'account', value: address },
+      { name: 'account', value: `${address} (this key)` },
       ...optional('statement', statement),
       { name: 'URI', value: uri },
       { name: 'chain', value: chainText(chain, context) },

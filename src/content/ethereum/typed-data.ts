@@ -20,6 +20,7 @@ import type { Library } from './action.js';
 import { chainName, contractAt } from './assets.js';
 import { loadLibrary } from './library.js';
 import { walletSignature } from './message.js';
+import { ORDER_TYPES } from './orders.js';
 import { PERMIT2_TYPES } from './permit2.js';
 import { TOKEN_TYPES } from './permits.js';
 import { encodeType, parseTypedData } from './typed-json.js';
@@ -27,7 +28,12 @@ import { addressShown, type KnownType, type TypedScene } from './typed-meaning.j
 import { type Hashed, hashTypedData, type Leaf } from './typed-values.js';
 
 /** A type is known by its whole text, never by its name: anybody can call a type `Permit`. */
-const KNOWN_TYPES: readonly KnownType[] = [...TOKEN_TYPES, ...PERMIT2_TYPES, ...ACCOUNT_TYPES];
+const KNOWN_TYPES: readonly KnownType[] = [
+  ...TOKEN_TYPES,
+  ...PERMIT2_TYPES,
+  ...ORDER_TYPES,
+  ...ACCOUNT_TYPES,
+];
 
 /** The JSON inside a string of JSON, as it stands among the parameters of `eth_signTypedData_v4`. */
 const JSON_STRING: TextForm = {

@@ -61,7 +61,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rule takes calls from anybody',
     file: 'approvals/rules',
-    edits: [['[...requestRefusals(rule, judgedBy(rule, setting))].length === 0', 'true']],
+    edits: [['isEmpty(requestRefusals(rule, judgedBy(rule, setting)))', 'true']],
     test: 'approvals/calls',
     named: 'only from whom it names',
   },

@@ -5,7 +5,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'conditions do not refuse',
     file: 'approvals/rules',
-    edits: [['if (reasons.length > 0)', 'if (false)']],
+    edits: [['if (refused.reasons.length > 0)', 'if (false)']],
     test: 'approvals/rules',
     named: 'every condition must hold',
   },
@@ -53,7 +53,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a rule allows other operations',
-    file: 'approvals/rules',
+    file: 'approvals/refusals',
     edits: [['if (ruleOperationOf(judged.request.operation) !== rule.operation)', 'if (false)']],
     test: 'approvals/rules',
     named: 'a rule for the terms of keys allows no deletion',

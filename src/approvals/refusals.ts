@@ -1,0 +1,58 @@
+/** Why a rule refuses, and how far it is from allowing. Of thirty rules, the reasons of the nearest are those that help. */
+import { ruleOperationOf } from '../config/operations.js';
+import type { Judged } from './condition.js';
+import { CONTENT_ROWS, type ConditionName, REQUEST_ROWS } from './conditions.js';
+import type { Rule } from './policy.js';
+
+export interface Refusal {
+  readonly reason: string;
+  /** The field of the rule that is not met. */
+  readonly field: ConditionName | 'operation';
+}
+
+/** The refusals by the conditions on who asks for what, for which key and when. */
+export function* requestRefusals(rule: Rule, judged: Judged): Generator<Refusal> {
+  if (ruleOperationOf(judged.request.operation) !== rule.operation) {
+    yield { field: 'operation', reason: `the rule is for ${rule.operation}` };
+    return;
+  }
+  for (const { field, refusals } of REQUEST_ROWS)
+    for (const reason of refusals(rule[field], judged)) yield { field, reason };
+}
+
+/** The refusals by the conditions on what is signed. */
+export function* contentRefusals(rule: Rule, judged: Judged): Generator<Refusal> {
+  for (const { field, refusals } of CONTENT_ROWS)
+    for (const reason of refusals(rule[field], judged)) yield { field, reason };
+}
+
+export const isEmpty = (refusals: Iterable<Refusal>): boolean =>
+  refusals[Symbol.iterator]().next().done === true;
+
+/** A batch can have a thousand calls, each with a reason of its own. */
+const MAX_REASONS = 20;
+
+/** A rule that fails by one of these fields is about other requests. */
+const SUBJECT: ReadonlySet<Refusal['field']> = new Set([
+  ...(['key', 'kind', 'chain', 'asset', 'account', 'function', 'contract', 'type'] as const),
+  ...(['codeHash', 'domain', 'user', 'namespace', 'issuer'] as const),
+]);
+
+const weightOf = (field: Refusal['field']): number =>
+  field === 'operation' ? Number.POSITIVE_INFINITY : SUBJECT.has(field) ? MAX_REASONS : 1;
+
+export interface Explanation {
+  /** The first reasons, each once. */
+  readonly reasons: readonly string[];
+  readonly distance: number;
+}
+
+export function explain(refusals: Iterable<Refusal>): Explanation {
+  const reasons = new Set<string>();
+  const fields = new Set<Refusal['field']>();
+  for (const { field, reason } of refusals) {
+    fields.add(field);
+    if (reasons.add(reason).size === MAX_REASONS) break;
+  }
+  return { reasons: [...reasons], distance: [...fields].reduce((sum, field) => sum + weightOf(field), 0) };
+}
