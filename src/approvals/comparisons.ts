@@ -2,7 +2,7 @@
 import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import type { Facts } from '../content/kind.js';
-import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../content/purposes.js';
+import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../content/x509/purposes.js';
 import { memoized } from '../core/memoized.js';
 import { quoted } from '../core/untrusted.js';
 import type { Hours } from './fields.js';

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { Facts } from '../content/kind.js';
-import { TLS_PURPOSES } from '../content/purposes.js';
+import { TLS_PURPOSES } from '../content/x509/purposes.js';
 import { account, allow, callArguments, calledFunction, codeHash } from './call-conditions.js';
 import {
   asAddress,

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { rule } from '../config/json-file.js';
 import { DIGITS } from '../content/amount.js';
 import { isKindName } from '../content/content.js';
-import { isPurpose, PURPOSE_NAMES } from '../content/purposes.js';
+import { isPurpose, PURPOSE_NAMES } from '../content/x509/purposes.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 

@@ -17,8 +17,6 @@ import type { CurveName } from '../crypto/curve/curve.js';
 import { bitcoinMessage } from './bitcoin/message.js';
 import { bitcoin } from './bitcoin/psbt.js';
 import { bytes } from './bytes.js';
-import { certificate } from './certificate.js';
-import { certificateRequest } from './certificate-request.js';
 import { digest } from './digest.js';
 import { ethereumAuthorization } from './ethereum/authorization.js';
 import { ethereumMessage } from './ethereum/message.js';
@@ -29,6 +27,8 @@ import { jwt } from './jwt.js';
 import { type Context, type Forms, type Kind, type Reading, refusal } from './kind.js';
 import { ssh } from './ssh.js';
 import { text } from './text.js';
+import { certificate } from './x509/certificate.js';
+import { certificateRequest } from './x509/certificate-request.js';
 
 export type { Token } from './catalog.js';
 export type { Context, Digest, Facts, Field, Kind, Reading, SigningKey } from './kind.js';

@@ -1,19 +1,12 @@
 /** `certificate`: the TBSCertificate (RFC 5280 §4.1) that a CA signs with ECDSA and SHA-256. */
-import { toHex } from '../core/bytes.js';
-import { type Kind, one, refusal, sha256, timeText } from './kind.js';
+import { toHex } from '../../core/bytes.js';
+import { type Kind, one, refusal, sha256, timeText } from '../kind.js';
+import { ECDSA_WITH_SHA256, exactly, loadAsn1 } from './asn1.js';
+import { checkUnsigned, formsOf, signedAs } from './forms.js';
+import { holderOf } from './holder.js';
+import { isSigningKey, keyText, readKey } from './keys.js';
+import { nameFields, namesText } from './names.js';
 import { ANY_PURPOSE } from './purposes.js';
-import {
-  ECDSA_WITH_SHA256,
-  exactly,
-  holderOf,
-  isSigningKey,
-  keyText,
-  loadAsn1,
-  nameFields,
-  namesText,
-  readKey,
-} from './x509.js';
-import { checkUnsigned, formsOf, signedAs } from './x509-forms.js';
 
 const V3 = 2;
 const DAY_MILLIS = 24 * 60 * 60 * 1000;

@@ -1,8 +1,8 @@
 /** Certificates and requests as tools write them: before the signature, and with it (RFC 5280 §4.1, RFC 2986 §4). */
-import { element, sequenceOf } from '../core/der.js';
-import { armored, BASE64, HEX, PEM } from './forms.js';
-import { type Forms, refusal, type SignedForm } from './kind.js';
-import { ECDSA_WITH_SHA256, loadAsn1, MAX_BYTES } from './x509.js';
+import { element, sequenceOf } from '../../core/der.js';
+import { armored, BASE64, HEX, PEM } from '../forms.js';
+import { type Forms, refusal, type SignedForm } from '../kind.js';
+import { ECDSA_WITH_SHA256, loadAsn1, MAX_BYTES } from './asn1.js';
 
 type Subject = 'certificate' | 'request';
 

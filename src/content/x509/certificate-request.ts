@@ -1,7 +1,10 @@
 /** `certificate-request`: the CertificationRequestInfo (RFC 2986 §4.1) by which this key asks for a certificate of itself. */
-import { type Kind, one, refusal, sha256 } from './kind.js';
-import { type Asn1, exactly, holderOf, isSigningKey, keyText, loadAsn1, namesText, readKey } from './x509.js';
-import { checkUnsigned, formsOf, signedAs } from './x509-forms.js';
+import { type Kind, one, refusal, sha256 } from '../kind.js';
+import { type Asn1, exactly, loadAsn1 } from './asn1.js';
+import { checkUnsigned, formsOf, signedAs } from './forms.js';
+import { holderOf } from './holder.js';
+import { isSigningKey, keyText, readKey } from './keys.js';
+import { namesText } from './names.js';
 
 const EXTENSION_REQUEST = '1.2.840.113549.1.9.14';
 

@@ -1,0 +1,36 @@
+/** The ASN.1 library, and how a value is read with it so that nothing is overlooked. */
+import { equalBytes } from '../../core/bytes.js';
+import { refusal } from '../kind.js';
+
+export const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
+
+/** The library for ASN.1 and X.509. */
+export type Asn1 = typeof import('@peculiar/asn1-schema') & typeof import('@peculiar/asn1-x509');
+
+/** Loads the ASN.1 library when it is first needed: loading takes a quarter of a second. */
+export const loadAsn1 = async (): Promise<Asn1> => ({
+  ...(await import('@peculiar/asn1-schema')),
+  ...(await import('@peculiar/asn1-x509')),
+});
+
+/** Enough for thousands of names. The library can take 350 bytes of memory for each byte. */
+export const MAX_BYTES = 128 * 1024;
+
+/**
+ * `der` as a value of `type`. Throws `CONTENT` unless it is the one encoding of it: what the library has overlooked is
+ * missing when it writes the value again.
+ */
+export function exactly<T>({ AsnConvert }: Asn1, der: Uint8Array, type: new () => T, what: string): T {
+  if (der.length > MAX_BYTES)
+    throw refusal(`${what} has more than ${MAX_BYTES} bytes`, 'use fewer names and extensions');
+  try {
+    const value = AsnConvert.parse(der, type);
+    if (equalBytes(new Uint8Array(AsnConvert.serialize(value)), der)) return value;
+  } catch {
+    // Told below.
+  }
+  throw refusal(
+    `${what} is not encoded in DER as X.509 describes it`,
+    'use an X.509 library for the encoding',
+  );
+}
