@@ -141,7 +141,7 @@ test('each authorization of a transaction is a call of its own', async () => {
   const delegation = `key - ${DELEGATE} [delegations]`;
   const alone = await readSent({ to: KEY }, CONTEXT, more);
   assert.deepEqual(outline(alone), [delegation]);
-  assert.equal(fieldOf(alone, 'authorization 1 authority'), `${KEY} (this key)`);
+  assert.equal(fieldOf(alone, 'call 1 authority'), `${KEY} (this key)`);
   assert.deepEqual(
     [alone.calls?.[0]?.facts.fee, alone.grave, alone.basicFacts],
     ['0.001', ['delegations'], undefined],
@@ -161,7 +161,7 @@ test('each authorization of a transaction is a call of its own', async () => {
     await authorized(DELEGATE, 1, other),
   );
   assert.equal(outline(sponsored)?.[1], `${other.address} transfer 2 USDC [calls]`);
-  assert.equal(fieldOf(sponsored, 'authorization 1 authority'), other.address);
+  assert.equal(fieldOf(sponsored, 'call 1 authority'), other.address);
   const serializedTransaction = (await signedForm(
     'ethereum',
     transaction({ to: KEY }, more),

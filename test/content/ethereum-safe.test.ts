@@ -62,7 +62,14 @@ test('the summary of a batch has the largest payment, the count and the sums', a
     `a payment of 900 USDC to ${BOB}, by ${SAFE} (Treasury) (in all 4 calls, which pay 2 ETH and 1000 USDC) on Ethereum`,
   );
   assert.equal(outline(reading)?.[2], `${SAFE} transfer 2 ETH [calls,delegatecalls]`);
-  assert.equal(fieldOf(reading, 'call 1.3 to'), BOB);
+  assert.deepEqual(
+    ['call 3 amount', 'wrapper 1 holds'].map((name) => fieldOf(reading, name)),
+    ['2 ETH', 'calls 1 to 4'],
+  );
+  assert.deepEqual(
+    reading.fields.filter(({ name }) => name.endsWith(' by')),
+    [{ name: 'call 1 by', value: `${SAFE} (the contract Treasury)` }],
+  );
   const grave = await signed(multiSend({ to: SAFE }, usdc(900n), swap(), addOwner()));
   assert.match(
     grave.summary,
@@ -127,8 +134,8 @@ const UNREAD: readonly (readonly [Sent, summary: RegExp, grave: string, refusal:
     /not listed as a delegate/,
   ],
   [{ to: LIBRARY, operation: 1 }, /^WARNING: a delegatecall/, 'calls,delegatecalls', /names no function/],
-  [multiSend(UNKNOWN, TAKEOVER), /^WARNING: a delegatecall to 0x66/, 'calls,delegatecalls', /^call 1\.1: /],
-  [exec(TAKEOVER, OTHER_SAFE), /^WARNING: a delegatecall to 0x66/, 'calls,delegatecalls', /^call 1\.1: /],
+  [multiSend(UNKNOWN, TAKEOVER), /^WARNING: a delegatecall to 0x66/, 'calls,delegatecalls', /^call 1: /],
+  [exec(TAKEOVER, OTHER_SAFE), /^WARNING: a delegatecall to 0x66/, 'calls,delegatecalls', /^call 1: /],
   [REFUND, /^WARNING: a refund/, '', /gasPrice is not 0/],
   [{ ...TAKEOVER, gasPrice: 1n }, /^WARNING: a delegatecall.*; a refund/, 'calls,delegatecalls', /gasPrice/],
   [{ ...addOwner(), gasPrice: 1n }, /^WARNING: a refund.*; a self-call/, 'calls,self-calls', /gasPrice/],

@@ -241,5 +241,5 @@ test('handleOps has the calls of all its operations', async () => {
   const reading = await readSent({ to: ENTRY_POINT, data });
   assert.deepEqual(outline(reading), [`${ACCOUNT} transfer 5 USDC [calls]`, 'key transfer 1 ETH [calls]']);
   assert.equal(fieldOf(reading, 'beneficiary'), BOB);
-  assert.equal(fieldOf(reading, 'call 2 operation gas'), 'at most 0.006 ETH');
+  assert.equal(fieldOf(reading, 'wrapper 2 operation gas'), 'at most 0.006 ETH');
 });

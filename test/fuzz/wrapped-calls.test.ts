@@ -63,6 +63,8 @@ const HONEST: readonly Sent[] = [
     multiSend(usdc(1n), addOwner(zeroAddress), { ...call(LIBRARY, 'migrate(address)', BOB), operation: 1 }),
   ),
   exec(multicall(swap(), swap(BOB))),
+  multicall(multicall(swap()), swap()),
+  multicall(multicall(swap(), swap())),
   call(ROUTER, 'multicall(uint256,bytes[])', 5n, [swap().data]),
   call(ROUTER, 'multicall(bytes32,bytes[])', zeroHash, [swap().data]),
   executeBatch(KEY, usdc(1n), ether(1n)),

@@ -17,14 +17,14 @@ import { WRAPPERS, type Wrapper } from './wrappers.js';
 
 /** Where a call stands in the message. */
 interface Place {
-  /** Its number in each wrapper around it. */
-  readonly path: readonly number[];
+  /** How many wrappers stand around it. */
+  readonly depth: number;
   /** What it inherits from these wrappers. */
   readonly grave: readonly GraveReading[];
   readonly purse?: number | undefined;
 }
 
-const TOP: Place = { path: [], grave: [] };
+const TOP: Place = { depth: 0, grave: [] };
 
 /** All that a wrapper which cannot be opened may hold. */
 const WORST: readonly GraveReading[] = ['calls', 'delegatecalls', 'self-calls', 'unread-bytes'];
@@ -34,11 +34,16 @@ export const REFUND = 'a refund of gas, which can empty the Safe';
 export const isRefusal = (error: unknown): error is MpcError =>
   error instanceof MpcError && error.code === 'CONTENT';
 
-/** Reads the calls of one message. Its methods throw `CONTENT` only past the limits: other faults stand in the steps. */
+/**
+ * Reads the calls of one message. Its methods throw `CONTENT` only past the limits: other faults stand in the steps. Fields
+ * number the calls as rules and records do.
+ */
 export class CallReader {
   readonly steps: Step[] = [];
   readonly fields: Field[] = [];
   #count = 0;
+  #wrappers = 0;
+  #lastPayer: string | undefined;
 
   constructor(private readonly scene: Scene) {}
 
@@ -51,11 +56,6 @@ export class CallReader {
     const { chain, context } = this.scene;
     const place = { ...outer, grave: graveOf(outer.grave, move.grave) };
     const isDelegated = move.way === 'delegatecall';
-    if (outer.path.length > 0)
-      this.#show(place, [{ name: 'by', value: addressText(move.account, this.scene) }]);
-    this.#show(place, move.fields ?? []);
-    if (isDelegated && move.value !== 0n)
-      this.#show(place, [{ name: 'unused value', value: coins(chain, move.value, context) }]);
     if (isDelegated && contractAt(context.contracts, chain, move.to)?.delegate !== true) {
       this.#fail(
         place,
@@ -75,17 +75,17 @@ export class CallReader {
   }
 
   /** Reads what a wrapper holds. */
-  readContents({ fields, moves, hasRefund }: Contents, { path, grave, purse }: Place = TOP): void {
-    if (path.length >= MAX_DEPTH)
+  readContents({ fields, moves, hasRefund }: Contents, { depth, grave, purse }: Place = TOP): void {
+    if (depth >= MAX_DEPTH)
       throw refusal(
         `the message has calls inside more than ${MAX_DEPTH} wrappers`,
         'nest the calls less deeply',
       );
-    this.count(moves.length);
-    this.#show({ path, grave }, fields);
+    this.#tally(moves.length);
+    this.#show('', fields);
     if (hasRefund)
       this.#fail(
-        { path, grave },
+        { depth, grave },
         [],
         REFUND,
         refusal(
@@ -94,16 +94,25 @@ export class CallReader {
         ),
       );
     const shared = purse ?? this.#count;
-    for (const [index, move] of moves.entries())
+    for (const move of moves)
       this.read(move, {
-        path: [...path, index + 1],
+        depth: depth + 1,
         grave,
         purse: move.way === 'shared' && move.value !== 0n ? shared : undefined,
       });
   }
 
-  /** Counts calls against the limit. */
-  count(calls: number): void {
+  /** Takes a call of the key that another reader has read. */
+  take(action: Action): void {
+    this.#tally(1);
+    this.#add(action, this.scene.signer, TOP, this.#nextCall);
+  }
+
+  get #nextCall(): string {
+    return `call ${this.steps.length + 1} `;
+  }
+
+  #tally(calls: number): void {
     this.#count += calls;
     if (this.#count > MAX_CALLS)
       throw refusal(`the message has more than ${MAX_CALLS} calls`, 'split the calls among several messages');
@@ -151,29 +160,37 @@ export class CallReader {
       ...(rest.length > 0 ? (['unread-bytes'] as const) : []),
     ]);
     const place = { ...outer, grave };
-    this.#show(place, [
+    const label = outer.depth === 0 ? '' : `wrapper ${++this.#wrappers} `;
+    this.#show(label, [
+      ...moveFields(move, scene),
       { name: 'contract', value: addressText(to, scene) },
       { name: 'function', value: signature.text },
       ...(isDelegated || value === 0n
         ? []
         : [{ name: 'attached', value: coins(scene.chain, value, scene.context) }]),
+      ...contents.fields,
       ...restFields(rest),
     ]);
+    const [first, at] = [this.steps.length + 1, this.fields.length];
     // The contract keeps the attached coin, or spends it in its own name.
-    if (value !== 0n && !isDelegated && to !== account && contents.moves[0]!.way !== 'shared')
-      this.#add(readCall({ to, value, data: new Uint8Array() }, { ...scene, account }), account, place);
-    this.readContents(contents, place);
+    if (value !== 0n && !isDelegated && to !== account && contents.moves[0]!.way !== 'shared') {
+      const payment = readCall({ to, value, data: new Uint8Array() }, { ...scene, account });
+      this.#add(payment, account, place, this.#nextCall);
+    }
+    this.readContents({ ...contents, fields: [] }, place);
+    const last = this.steps.length;
+    const range = first === last ? `call ${first}` : `calls ${first} to ${last}`;
+    if (label !== '') this.fields.splice(at, 0, { name: `${label}holds`, value: range });
   }
 
   #readLeaf(move: Move, place: Place): void {
     try {
       const action = readLeaf(move, { ...this.scene, account: move.account });
       // The coin of a multicall stands once, at the wrapper.
-      this.#show(
-        place,
-        action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached'),
-      );
-      this.#add(action, move.account, place);
+      const own = action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached');
+      const fields = [...moveFields(move, this.scene), ...own];
+      const isAlone = place.depth === 0 && this.steps.length === 0;
+      this.#add({ ...action, fields }, move.account, place, isAlone ? '' : this.#nextCall);
     } catch (error) {
       if (!isRefusal(error)) throw error;
       const what =
@@ -186,7 +203,17 @@ export class CallReader {
     }
   }
 
-  #add({ what, facts, grave: own = [] }: Action, account: string, { grave, purse }: Place): void {
+  #add(
+    { what, fields, facts, grave: own = [] }: Action,
+    account: string,
+    { grave, purse }: Place,
+    label: string,
+  ): void {
+    // The payer stands wherever it changes. At first the key pays.
+    if (account !== (this.#lastPayer ?? this.scene.signer))
+      this.#show(label, [{ name: 'by', value: addressText(account, this.scene) }]);
+    this.#lastPayer = account;
+    this.#show(label, fields);
     const paid = account === this.scene.signer ? facts : { ...facts, account };
     // A wrapper around the call can be a self-call, too.
     const isWarned = grave.includes('self-calls') && !what.startsWith(WARNING);
@@ -194,22 +221,28 @@ export class CallReader {
     this.steps.push({ what: text, facts: paid, own, grave: graveOf(grave, own), purse });
   }
 
-  #fail({ path, grave }: Place, gravity: readonly GraveReading[], what: string, error: MpcError): void {
+  #fail({ depth, grave }: Place, gravity: readonly GraveReading[], what: string, error: MpcError): void {
     const own = graveOf(gravity, ['unread-bytes']);
     const fault =
-      path.length === 0
+      depth === 0
         ? error
-        : new MpcError('CONTENT', `call ${path.join('.')}: ${error.message}`, {
+        : new MpcError('CONTENT', `call ${this.steps.length + 1}: ${error.message}`, {
             hint: error.hint,
             cause: error,
           });
     this.steps.push({ what, facts: {}, own, grave: graveOf(grave, own), fault });
   }
 
-  #show({ path }: Place, fields: readonly Field[]): void {
-    const prefix = path.length === 0 ? '' : `call ${path.join('.')} `;
-    for (const { name, value } of fields) this.fields.push({ name: `${prefix}${name}`, value });
+  #show(label: string, fields: readonly Field[]): void {
+    for (const { name, value } of fields) this.fields.push({ name: `${label}${name}`, value });
   }
+}
+
+/** What the wrapper around a call says about it. */
+function moveFields({ fields = [], way, value }: Move, { chain, context }: Scene): readonly Field[] {
+  return way === 'delegatecall' && value !== 0n
+    ? [...fields, { name: 'unused value', value: coins(chain, value, context) }]
+    : fields;
 }
 
 /** What to list, if the call looks like a wrapper at a contract that is not listed. */

@@ -26,7 +26,7 @@ export const safeMove = (call: Call, operation: bigint, safe: string): Move => (
   ...call,
   account: safe,
   way: operation === 0n ? 'call' : 'delegatecall',
-  fields: [{ name: 'operation', value: `${operation} (${operation === 0n ? 'call' : 'delegatecall'})` }],
+  fields: operation === 0n ? [] : [{ name: 'operation', value: `${operation} (delegatecall)` }],
 });
 
 /** Operation, address, value and the length of the data. */

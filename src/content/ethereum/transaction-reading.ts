@@ -1,6 +1,5 @@
 /** What a transaction does: its authorizations, and its call or new contract. */
 import { keccak_256 } from '@noble/hashes/sha3.js';
-import { graveOf } from '../grave.js';
 import { type Context, type Facts, one, publicKeyOf, type Reading } from '../kind.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
 import { chainName, coinAmount, contractAt } from './assets.js';
@@ -9,7 +8,7 @@ import { readDeployment } from './deployment.js';
 import { loadLibrary } from './library.js';
 import { CallReader } from './nested.js';
 import { addressText } from './shown.js';
-import { callsOf, headline, type Step, withFee } from './steps.js';
+import { callsOf, headline, withFee } from './steps.js';
 import { frameFields, partsOf, type Transaction } from './transaction-parts.js';
 
 /** Throws `CONTENT` unless it reads all of `message`. */
@@ -40,35 +39,25 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
 /** Reads the authorizations and the call. Each inner call inherits the facts `whole`. Throws `CONTENT` unless it reads all. */
 function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Scene): Action {
   const { value, data, authorizations } = transaction;
-  const delegations = authorizations.map((each) => readDelegation(each, scene));
+
   const reader = new CallReader(withDelegate(transaction, to, scene));
-  reader.count(authorizations.length);
+  for (const each of authorizations) {
+    const action = readDelegation(each, scene);
+    reader.take({ ...action, fields: [...action.fields, { name: 'signature', value: each.signature }] });
+  }
   // A transaction of type 4 needs a receiver, even if it only carries authorizations.
   const idle = [scene.signer, NO_ADDRESS, ...authorizations.map(({ authority }) => authority)];
   const isIdle = authorizations.length > 0 && value === 0n && data.length === 0 && idle.includes(to);
   const wrapper = isIdle ? undefined : reader.read({ to, value, data, account: scene.signer, way: 'entry' });
-  const fault = reader.steps.find((step) => step.fault !== undefined)?.fault;
+  const { steps, fields, grave } = reader;
+  const fault = steps.find((step) => step.fault !== undefined)?.fault;
   if (fault !== undefined) throw fault;
-  if (wrapper === undefined && authorizations.length === 0)
-    return { ...reader.steps[0]!, fields: reader.fields };
-  const steps: readonly Step[] = [
-    ...delegations.map(({ what, facts, grave = [] }) => ({ what, facts, grave, own: grave })),
-    ...reader.steps,
-  ];
-  const delegationFields = delegations.flatMap(({ fields }, index) =>
-    [...fields, { name: 'signature', value: authorizations[index]!.signature }].map((field) => ({
-      name: `authorization ${index + 1} ${field.name}`,
-      value: field.value,
-    })),
-  );
+  if (wrapper === undefined && authorizations.length === 0) return { ...steps[0]!, fields };
   return {
     what: headline(steps, scene),
-    fields: [
-      ...delegationFields,
-      ...(isIdle ? [{ name: 'empty call of', value: addressText(to, scene) }] : reader.fields),
-    ],
+    fields: isIdle ? [...fields, { name: 'empty call of', value: addressText(to, scene) }] : fields,
     facts: { contract: to, function: wrapper, value: coinAmount(value) },
-    grave: graveOf(...steps.map(({ grave }) => grave)),
+    grave,
     calls: callsOf(steps, whole),
   };
 }

@@ -88,7 +88,7 @@ export const mutants: readonly Mutant[] = [
       ['isOwn && context.contracts', 'context.contracts'],
       'at a listed contract only',
     ],
-    ['wrappers have any depth', 'nested', ['path.length >= MAX_DEPTH', 'false'], 'at most 4 wrappers'],
+    ['wrappers have any depth', 'nested', ['depth >= MAX_DEPTH', 'false'], 'at most 4 wrappers'],
     [
       'a message has any number of calls',
       'nested',
