@@ -210,6 +210,11 @@ test('an imported key is on the network of its file, and on one network only', a
     ['testnet', payments.p2wpkh({ pubkey, network: networks.testnet }).address],
   );
   await refused(/has the key \w+ already/, 'alice', 'import', xprv, '--name=old', ...NEW_KEY);
+  // Nobody is asked for the second import.
+  const asked = daemons
+    .records('bob')
+    .flatMap((each) => ('operation' in each && each.operation === 'import' ? each.id : []));
+  assert.equal(new Set(asked).size, 1);
 });
 
 test('a key that was imported twice changes its network neither by a resharing nor by a recovery', async () => {
