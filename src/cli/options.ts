@@ -2,7 +2,7 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { KindName } from '../content/content.js';
-import { NETWORK_NAMES, type NetworkName, networkNamed } from '../core/bitcoin-networks.js';
+import type { NetworkName } from '../core/bitcoin-networks.js';
 import { parseDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
@@ -185,17 +185,20 @@ export const kindsOption = (otherwise: string): Option =>
     `kinds of content that the key signs, separated by commas, of ${KIND_NAMES.join(', ')} (default: ${otherwise})`,
   ).argParser(kindsArgument);
 
-function networkArgument(text: string): NetworkName {
-  const network = networkNamed(text);
-  if (network !== undefined) return network;
-  throw new InvalidArgumentError(`choose from ${NETWORK_NAMES.join(', ')}`);
-}
+/** Help needs the names only, and loads no table for them. */
+const NETWORK_NAMES = Object.keys({
+  mainnet: true,
+  testnet: true,
+  testnet4: true,
+  signet: true,
+  regtest: true,
+} satisfies Record<NetworkName, true>);
 
 export const networkOption = (otherwise: string): Option =>
   new Option(
     '--network <network>',
     `Bitcoin network of the key, which never changes: ${NETWORK_NAMES.join(', ')} (default: ${otherwise})`,
-  ).argParser(networkArgument);
+  );
 
 /** The options of `run` and `demo` that give the values of {@link CeremonyOptions}. */
 export const ceremonyOptions = (): Option[] =>

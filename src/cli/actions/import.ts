@@ -4,6 +4,7 @@ import type { KindName } from '../../content/content.js';
 import { MAIN_NETWORK, type NetworkName } from '../../core/bitcoin-networks.js';
 import { MpcError } from '../../core/errors.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
+import { orderedNetwork } from '../../party/operations/fields.js';
 import { requireDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
@@ -18,7 +19,7 @@ interface ImportOptions extends SharedOptions {
   readonly curve?: CurveName;
   readonly policy?: string;
   readonly kinds?: readonly KindName[];
-  readonly network?: NetworkName;
+  readonly network?: string;
 }
 
 export async function importKey(
@@ -28,6 +29,8 @@ export async function importKey(
 ): Promise<void> {
   const self = requireSelf(options);
   const { name, policy, kinds } = options;
+  const named =
+    options.network === undefined ? undefined : (orderedNetwork(options.network).network ?? MAIN_NETWORK);
   await asParty(self, options, async (emit) => {
     // The daemon is looked for before the user is asked for a passphrase.
     await requireDaemon(options, self);
@@ -39,7 +42,7 @@ export async function importKey(
       curve: curveOf(file, read.curve, options.curve),
       policy: policy && parseJson(policy),
       kinds: kinds && [...kinds],
-      network: networkOf(file, read.network, options.network),
+      network: networkOf(file, read.network, named),
     };
     const result = await runOperation('import', order, { self, options, context, emit });
     if (result !== undefined)

@@ -1,8 +1,8 @@
 /** `ecdsa-mpc keygen`: a key of all parties, kept in their state folders. */
 
 import type { KindName } from '../../content/content.js';
-import type { NetworkName } from '../../core/bitcoin-networks.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
+import { orderedNetwork } from '../../party/operations/fields.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
@@ -13,12 +13,13 @@ interface KeygenOptions extends SharedOptions {
   readonly curve?: CurveName;
   readonly policy?: string;
   readonly kinds?: readonly KindName[];
-  readonly network?: NetworkName;
+  readonly network?: string;
 }
 
 export async function keygen(options: KeygenOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
-  const { name, curve, policy, kinds, network } = options;
+  const { name, curve, policy, kinds } = options;
+  const { network } = orderedNetwork(options.network);
   await asParty(self, options, async (emit) => {
     const order = { name, curve, policy: policy && parseJson(policy), kinds: kinds && [...kinds], network };
     const result = await runOperation('keygen', order, { self, options, context, emit, create: true });
