@@ -1,7 +1,6 @@
 /** Prints events, results and errors, as text or JSON. */
 
 import { inspect } from 'node:util';
-import { graveLines } from '../content/grave-words.js';
 import { formatDuration } from '../core/duration.js';
 import type { MpcError, PartyName } from '../core/errors.js';
 import { asciiJson, folded, quoted, terminalSafe, WIDTH } from '../core/untrusted.js';
@@ -341,11 +340,11 @@ const parties = (count: number): string => `${count} ${count === 1 ? 'party' : '
 const WITHOUT_SHARES = ['approvals', 'unfreeze'];
 
 const commandLines = (
-  { command, summary, contents = [], grave, parties: all, curve, epoch, policy }: CommandEvent,
+  { command, summary, contents = [], warnings = [], parties: all, curve, epoch, policy }: CommandEvent,
   fold: (line: string) => string[],
 ): string[] => [
   `${summary.charAt(0).toUpperCase()}${summary.slice(1)}`,
-  ...graveLines(grave),
+  ...warnings.flatMap((words) => fold(`  ! ${words}`)),
   ...contents.flatMap((content) => fold(`  Content: ${content}`)),
   `  Participants: ${all.join(' + ')}`,
   ...(WITHOUT_SHARES.includes(command)

@@ -67,6 +67,8 @@ export type PartyEvent =
       readonly contents?: readonly string[] | undefined;
       /** Without a daemon: all that is grave about the messages. */
       readonly grave?: readonly string[] | undefined;
+      /** The same in words. */
+      readonly warnings?: readonly string[] | undefined;
     }
   /** The party listens for connections. */
   | { readonly event: 'listening'; readonly party: PartyName; readonly address: string }

@@ -5,6 +5,7 @@
 
 import { clusterParty } from '../config/cluster.js';
 import { graveOf } from '../content/grave.js';
+import { graveWords } from '../content/grave-words.js';
 import { randomBytes } from '../core/bytes.js';
 import { systemClock } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
@@ -54,11 +55,13 @@ export async function runOneShot<N extends OperationName>(
   const facts = operation.facts(request);
   const messages = await operation.read?.(request, options);
   const contents = messages?.map((message) => message.summary);
-  const grave = graveOf(...(messages ?? []).map((message) => message.grave));
+  const all = graveOf(...(messages ?? []).map((message) => message.grave));
+  const grave = all.length > 0 ? all : undefined;
   emit({
     ...commandEvent(options, name, participants, facts),
     contents,
-    grave: grave.length > 0 ? grave : undefined,
+    grave,
+    warnings: grave && graveWords(grave),
   });
   if (sharing !== undefined && !parties.includes(self)) {
     emit({ event: 'not-in-quorum', party: self, epoch: sharing.epoch, quorum: parties });

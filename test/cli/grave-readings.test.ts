@@ -139,6 +139,20 @@ test('an operator reads first what is grave', async () => {
   await signed;
 });
 
+test('a lasting request says what is grave, and so does a command without daemons', async () => {
+  writeFileSync(join(daemons.cwd, 'batch.json'), BATCH.message);
+  const args = ['sign', '--kind=ethereum-typed-data', '--message-file=batch.json'];
+  const id = (await printed(...args, '--detach')).trim();
+  const { grave } = await daemons.order('bob', 'request-state', { id, wait: 60_000 });
+  assert.ok(grave?.includes('delegatecalls'));
+  await daemons.stopAll();
+  const alone = daemons.command('bob', ...args);
+  await alone.prints(/! Grave: a smart account runs/);
+  alone.child.kill();
+  await alone.ended;
+  await daemons.startAll();
+});
+
 test('the log names all rules that allow a batch, and verifies, also where facts had no room', async () => {
   const ofSafe = { operation: 'sign', chain: 1, account: SAFE, allow: ['calls', 'delegatecalls'] };
   const rules = [

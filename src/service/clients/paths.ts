@@ -39,6 +39,6 @@ export function publicKeyFor(
   const steps = whole.path === undefined ? [] : parsePath(whole.path);
   if (client.path === null || allowsAllBelow(client, steps)) return whole;
   if (!allowsPath(client, steps)) throw elsewhere(client, `see ${keyText(steps)}`);
-  const { event, party, keyId, curve, publicKey, path, pem, ethereum, bitcoin } = whole;
-  return { event, party, keyId, curve, publicKey, path, pem, ethereum, bitcoin };
+  const { event, party, keyId, curve, publicKey, path, pem, ethereum, bitcoin, network } = whole;
+  return { event, party, keyId, curve, publicKey, path, pem, ethereum, bitcoin, network };
 }
