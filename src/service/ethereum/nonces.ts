@@ -8,7 +8,7 @@ import { isOpen, type OrderedTransaction } from './transaction-store.js';
 /** For so long a signed transaction holds its nonce although the node does not know it: a node may be several machines. */
 const SPREADING_MILLIS = 10_000;
 /** Rules decide within this time. People take longer, and get the further transactions of the account meanwhile. */
-const HEAD_START_MILLIS = 2_000;
+export const HEAD_START_MILLIS = 2_000;
 
 /** `all` are the transactions of the account `from`. */
 export async function freeNonce(

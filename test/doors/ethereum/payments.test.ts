@@ -3,6 +3,8 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { Transaction } from 'ethers';
+import { FOUNDRY_MILLIS } from '#src/doors/http/ethereum.js';
+import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { nobody } from '../../support/daemons/daemons.js';
 import { JsonRpcDoor, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
 import { APPROVED } from '../../support/daemons/lasting.js';
@@ -13,7 +15,20 @@ const { node, pair } = door;
 let account: { readonly from: string; readonly at: string };
 let made: number;
 
+/** Alice's timers of these lengths get other ones. */
+const lengths = new Map<number, number>();
+const { clock } = pair.alice.context;
+const { after } = clock;
+/** The lengths that alice has asked for. */
+const asks = new Set<number>();
+clock.after = (millis, act) => {
+  asks.add(millis);
+  return after(lengths.get(millis) ?? millis, act);
+};
+
 beforeEach(async () => {
+  lengths.clear();
+  lengths.set(HEAD_START_MILLIS, 0);
   door.decision = undefined;
   node.instead = undefined;
   node.baseFee = 100;
@@ -87,6 +102,35 @@ test('equal calls are one request while it is open, and its fees are filled once
   door.decide(id);
   assert.equal((await again).result, node.of(account.from)[0]?.hash);
   assert.deepEqual([asked(), paid(), node.of(account.from)[0]?.maxFeePerGas], [1, ['0: 1'], 205n]);
+});
+
+test('Foundry is told to come back before it hangs up, after a pause that grows', async (t) => {
+  const id = await abandon(1);
+  lengths.set(FOUNDRY_MILLIS, 0);
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  pair.ahead = 3_600_000;
+  const { error } = await pay(1, {}, { headers: { 'user-agent': 'foundry/1.7.1' } });
+  assert.deepEqual([error?.code, error?.data?.rate], [-32005, { backoff_seconds: 300 }]);
+  pair.ahead = 0;
+  const other = pay(1);
+  door.decide(id);
+  assert.equal((await other).error, undefined);
+});
+
+test('a payment that is refused within its head start leaves its nonce to the one that came with it', async (t) => {
+  // With the clock set back, the whole head start is left.
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  lengths.set(HEAD_START_MILLIS, 60_000);
+  const first = pay(1);
+  const [id] = await door.open(1);
+  pair.ahead = -20_000;
+  door.decision = APPROVED;
+  asks.clear();
+  const second = pay(2);
+  await until(() => asks.has(HEAD_START_MILLIS), 'the second payment waits');
+  door.decide(id, REJECTED);
+  await Promise.all([first, second]);
+  assert.deepEqual(paid(), ['0: 2']);
 });
 
 test('equal calls that come together are one request, and those of two clients are two', async () => {

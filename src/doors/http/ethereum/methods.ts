@@ -49,6 +49,9 @@ export const READING_METHODS: readonly string[] = [
   'eth_getTransactionReceipt',
   'eth_maxPriorityFeePerGas',
   'eth_syncing',
+  // Hardhat Ignition asks these two of a node for development.
+  'hardhat_getAutomine',
+  'hardhat_metadata',
   'web3_clientVersion',
 ];
 
