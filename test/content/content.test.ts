@@ -65,7 +65,7 @@ test('libraries are loaded when a message needs them, not with the table of kind
   const source = `await import('${import.meta.resolve('#src/content/content.js')}')`;
   const options = ['--import', hooks, '--input-type=module', '--eval', source];
   const output = execFileSync(process.execPath, options, { encoding: 'utf8' });
-  assert.ok(modulesIn(output).includes('content/certificate'));
+  assert.ok(modulesIn(output).includes('content/x509/certificate'));
   assert.deepEqual(packagesIn(output), []);
 });
 
