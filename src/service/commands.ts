@@ -36,6 +36,15 @@ type Handler<N extends CommandName> = (
   user: User,
 ) => CommandResult<N> | Promise<CommandResult<N>>;
 
+/** These commands are about what a request says. The daemon lists the request of a peer before it has read it. */
+const AFTER_READING: ReadonlySet<CommandName> = new Set([
+  'requests',
+  'request',
+  'explain',
+  'approve',
+  'reject',
+] as const);
+
 const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   async backup({ context, daemon }, order, { emit, signal }) {
     const key = chooseKey(context.store, order.key);
@@ -162,5 +171,8 @@ export async function runCommand<N extends CommandName>(
   user: User,
 ): Promise<CommandResult<N>> {
   const { order: schema }: { readonly order: z.ZodType } = COMMANDS[name];
-  return await HANDLERS[name](parts, parse(schema as z.ZodType<CommandOrder<N>>, order), user);
+  const parsed = parse(schema as z.ZodType<CommandOrder<N>>, order);
+  const readings = AFTER_READING.has(name) ? parts.daemon.participant.readings : undefined;
+  if (readings?.isEmpty === false) await readings.ended();
+  return await HANDLERS[name](parts, parsed, user);
 }

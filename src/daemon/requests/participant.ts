@@ -22,6 +22,7 @@ import { expiryOf, tooLateTo } from './open-request.js';
 import { PeerAttempts } from './peer-attempts.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { PeerRequests, toldEnding } from './peer-requests.js';
+import { Readings } from './readings.js';
 import { recordFacts } from './request-records.js';
 import { UnloggedCancellations } from './unlogged-cancellations.js';
 import {
@@ -45,6 +46,7 @@ export interface ParticipantOptions {
 export class Participant implements Disposable {
   readonly attempts: PeerAttempts;
   readonly dormant: DormantRequests;
+  readonly readings: Readings;
   readonly #context: ParticipantContext;
   readonly #options: ParticipantOptions;
   readonly #requests: PeerRequests;
@@ -60,6 +62,7 @@ export class Participant implements Disposable {
     this.attempts = new PeerAttempts(context, this.#requests, (open) => this.#takeNext(open));
     this.#cancellations = new UnloggedCancellations(context);
     this.dormant = new DormantRequests(context);
+    this.readings = new Readings(context.clock);
   }
 
   list(): readonly PeerRequest[] {
@@ -333,6 +336,7 @@ export class Participant implements Disposable {
     using _place = await this.#requests.pacing.turnOf(request, over.signal);
     // The request may have ended since it got its place.
     over.signal.throwIfAborted();
+    using _reading = this.readings.begin();
     const isOpen = this.#context.audit.unfinished().has(request.id);
     this.#requests.record(open);
     if (open.attempts > MAX_ATTEMPTS) throw new MpcError('DISAGREEMENT', 'too many quorums were proposed');

@@ -1,0 +1,44 @@
+/** The requests of peers that this party is reading. The first message of a kind takes a moment, since its reader is loaded. */
+import type { Clock } from '../../core/clock.js';
+
+/** A peer can send what takes long to read, and must not keep the operator from seeing and rejecting it. */
+export const MAX_WAIT_MILLIS = 2000;
+
+export class Readings {
+  readonly #clock: Clock;
+  readonly #running = new Set<Promise<void>>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get isEmpty(): boolean {
+    return this.#running.size === 0;
+  }
+
+  /** A reading begins. It lasts until the result is disposed. */
+  begin(): Disposable {
+    let end = (): void => {};
+    const running = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    this.#running.add(running);
+    return {
+      [Symbol.dispose]: () => {
+        this.#running.delete(running);
+        end();
+      },
+    };
+  }
+
+  /** Resolves when the present readings have ended, or have taken too long. */
+  ended(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#clock.after(MAX_WAIT_MILLIS, resolve);
+      void Promise.all(this.#running).then(() => {
+        timer[Symbol.dispose]();
+        resolve();
+      });
+    });
+  }
+}

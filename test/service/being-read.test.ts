@@ -1,0 +1,47 @@
+// A script that finds a request and approves it at once must not fail because the daemon is still reading that request.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import type { Clock } from '#src/core/clock.js';
+import { MAX_WAIT_MILLIS, Readings } from '#src/daemon/requests/readings.js';
+import { DaemonsWithKey, nobody, signContent, type TestDaemon } from '../support/daemons/daemons.js';
+import { handleLine } from '../support/daemons/orders.js';
+import { itemOf } from '../support/storage/stores.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+
+test('a request that is being read is listed with its content, and can be approved', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.start('alice');
+  const bob: TestDaemon = await daemons.start('bob', {
+    approval: (request, signal) => bob.waiting.wait(request, signal),
+  });
+  const parts = { ...bob, approvals: bob.waiting, status: () => assert.fail('not asked for') };
+  // Others are served between two messages.
+  const items = Array.from({ length: 12 }, (_, at) => itemOf(Buffer.from(`message ${at}`)));
+  const signed = daemons.at('alice').daemon.ask(signContent(sharing, { items }), nobody());
+  while (bob.daemon.participant.readings.isEmpty) await setImmediate();
+  const { id } = bob.daemon.participant.list()[0]!.request;
+  const [listed] = await Promise.all([
+    handleLine(parts, { do: 'requests' }, nobody()),
+    handleLine(parts, { do: 'approve', id }, nobody()),
+  ]);
+  assert.match(JSON.stringify(listed), /message 0/);
+  assert.equal((await signed).signatures?.length, items.length);
+});
+
+test('nobody waits long for a reading', async () => {
+  const timers: [number, () => void][] = [];
+  const after: Clock['after'] = (millis, act) => {
+    timers.push([millis, act]);
+    return { [Symbol.dispose]: () => {} };
+  };
+  const readings = new Readings({ now: () => new Date(), millis: () => 0, after });
+  using _endless = readings.begin();
+  const ended = readings.ended();
+  assert.equal(timers[0]![0], MAX_WAIT_MILLIS);
+  timers[0]![1]();
+  await ended;
+});
