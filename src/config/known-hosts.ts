@@ -1,5 +1,5 @@
 /** The names of SSH servers by their keys, from a file `known_hosts` as OpenSSH writes it (sshd(8)). */
-import { createHash } from 'node:crypto';
+import { fingerprintOf } from '../content/ssh/wire.js';
 import { unwrapped } from '../core/saved-text.js';
 
 /** How many fields a public key of each type has, its type included. */
@@ -15,7 +15,10 @@ const FIELDS: ReadonlyMap<string, number> = new Map([
 /** Most lines of one wrapped entry: enough for RSA with 8192 bits in lines of 40 characters. */
 const MAX_LINES = 40;
 
-/** Names by fingerprint, as `ssh-keygen -l` prints it. Hashed names, certificates and revoked keys are passed over. */
+/**
+ * Names by fingerprint, as `ssh-keygen -l` prints it. Hashed names are passed over. The fingerprint of an authority or a revoked key
+ * stands after its marker, as in `@revoked SHA256:…`, and has the patterns of all its lines, with spaces between them.
+ */
 export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
   const hosts = new Map<string, string>();
   const lines = text
@@ -23,16 +26,19 @@ export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
     .map((line) => line.trim())
     .filter((line) => line !== '');
   for (const [at, line] of lines.entries()) {
-    const [names = '', type, written] = line.split(/\s+/);
-    if (/^[#@|]/.test(names) || FIELDS.has(names)) continue;
-    const entry = lines.slice(at, at + MAX_LINES).join('');
+    const [marked = '', marker] = /^(@cert-authority|@revoked)\s+/.exec(line) ?? [];
+    const [names = '', type, written] = line.slice(marked.length).split(/\s+/);
+    if ((marker === undefined && /^[#@|]/.test(names)) || FIELDS.has(names)) continue;
+    const entry = lines.slice(at, at + MAX_LINES).join('').slice(marked.length);
     const key =
       wholeKey(`${type}${written}`) ??
       wholeKey(unwrapped(entry.slice(names.length, names.length + 4096))) ??
       (written === undefined ? undefined : Buffer.from(written, 'base64'));
     if (key === undefined) continue;
-    const fingerprint = `SHA256:${createHash('sha256').update(key).digest('base64').replace(/=+$/, '')}`;
-    if (!hosts.has(fingerprint)) hosts.set(fingerprint, names);
+    const place = marker === undefined ? fingerprintOf(key) : `${marker} ${fingerprintOf(key)}`;
+    const before = hosts.get(place);
+    if (before === undefined) hosts.set(place, names);
+    else if (marker !== undefined) hosts.set(place, `${before} ${names}`);
   }
   return hosts;
 }

@@ -1,11 +1,13 @@
 /**
- * An ssh-agent (draft-ietf-sshm-ssh-agent) for the keys that sign `ssh`. `ssh`, `git` and `ssh-keygen` find it through
- * SSH_AUTH_SOCK. Each signature is a request like any other. Who can open the socket can ask for one, and do nothing else.
+ * An ssh-agent (draft-ietf-sshm-ssh-agent) for the keys that sign `ssh` or `ssh-certificate`. `ssh`, `git` and `ssh-keygen` find it
+ * through SSH_AUTH_SOCK. Each signature is a request like any other. Who can open the socket can ask for one, and do nothing else.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { SshAgentPlace } from '../config/settings.js';
-import { Fields, integer, keyBlob, string } from '../content/ssh.js';
+import { certificateTypeOf, issuedCertificate } from '../content/ssh/certificate-fields.js';
+import { SESSION_BIND } from '../content/ssh/login.js';
+import { Fields, keyBlob, signatureBlob, string, uint32 } from '../content/ssh/wire.js';
 import { bytesToBigint, concatBytes, equalBytes, fromHex } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { CollectedBytes } from '../core/collected-bytes.js';
@@ -22,6 +24,7 @@ import { nameOf } from '../storage/keystore/terms.js';
 import type { Notice } from './control/server.js';
 import { listenAlone } from './control/socket.js';
 import { Binding } from './ssh/binding.js';
+import { certificatesIn } from './ssh/certificates.js';
 import { Connections } from './ssh/connections.js';
 
 const FAILURE = 5;
@@ -34,7 +37,6 @@ const EXTENSION = 27;
 const EXTENSION_RESPONSE = 29;
 
 const QUERY = 'query';
-const SESSION_BIND = 'session-bind@openssh.com';
 /** The flags of a request that the protocol defines. Both choose a hash for RSA, and mean nothing for other keys. */
 const KNOWN_FLAGS = 0b110n;
 
@@ -42,7 +44,7 @@ const KNOWN_FLAGS = 0b110n;
 const MAX_BYTES = 256 * 1024;
 /** Most bytes of all that waits to be signed. A login has some hundreds. */
 const MAX_SIGNING_BYTES = 16 * 1024 * 1024;
-/** Clients read no longer answer than {@link MAX_BYTES}. An identity takes up to 152 bytes. */
+/** Clients read no longer answer than {@link MAX_BYTES}. A key takes up to 152 bytes. */
 const MAX_IDENTITIES = 1024;
 
 /** A program that is connected. */
@@ -57,9 +59,11 @@ export class SshAgent {
   readonly #connections: Connections;
   readonly #service: Service;
   readonly #notice: Notice;
+  readonly #certificateFiles: readonly string[];
   #signingBytes = 0;
 
-  private constructor(service: Service, notice: Notice) {
+  private constructor({ certificates = [] }: SshAgentPlace, service: Service, notice: Notice) {
+    this.#certificateFiles = certificates;
     this.#service = service;
     this.#notice = notice;
     this.#connections = new Connections(service.context.clock);
@@ -72,7 +76,7 @@ export class SshAgent {
 
   /** Listens on a socket. Throws `FILE` when somebody else listens there, or others than the named group could reach it. */
   static async listen(place: SshAgentPlace, service: Service, notice: Notice): Promise<SshAgent> {
-    const agent = new SshAgent(service, notice);
+    const agent = new SshAgent(place, service, notice);
     await listenAlone(agent.#server, place.socket, place.group);
     return agent;
   }
@@ -107,10 +111,8 @@ export class SshAgent {
   async #answer(message: Uint8Array, client: Client): Promise<Uint8Array> {
     const body = message.subarray(1);
     switch (message[0]) {
-      case REQUEST_IDENTITIES: {
-        const entries = this.#keys().map((key) => concatBytes(string(blobOf(key)), string(nameOf(key))));
-        return answerOf(IDENTITIES_ANSWER, uint32(entries.length), ...entries);
-      }
+      case REQUEST_IDENTITIES:
+        return this.#answerIdentities();
       case SIGN_REQUEST:
         return await this.#answerSignRequest(body, client);
       case EXTENSION:
@@ -118,6 +120,22 @@ export class SshAgent {
       default:
         return answerOf(FAILURE);
     }
+  }
+
+  /** The keys, and then their certificates, as far as the answer has room. */
+  #answerIdentities(): Uint8Array {
+    const entries = this.#keys().map((key) => identityOf(blobOf(key), key));
+    let room = MAX_BYTES - entries.reduce((sum, { length }) => sum + length, 5);
+    const complain = (what: string): void => this.#notice(`ssh-agent: ${what}`);
+    for (const blob of certificatesIn(this.#certificateFiles, complain)) {
+      const key = this.#keyOf(blob);
+      if (key === undefined) continue;
+      const entry = identityOf(blob, key);
+      room -= entry.length;
+      if (room >= 0) entries.push(entry);
+      else complain('the list of identities has no room for a certificate');
+    }
+    return answerOf(IDENTITIES_ANSWER, uint32(entries.length), ...entries);
   }
 
   #answerExtension(fields: Fields, { binding }: Client): Uint8Array {
@@ -144,7 +162,7 @@ export class SshAgent {
     this.#connections.note(socket, true);
     this.#connections.hold(socket, 0);
     try {
-      return answerOf(SIGN_RESPONSE, string(await this.#sign(key, data, gone)));
+      return answerOf(SIGN_RESPONSE, string(await this.#sign(key, binding.messageFor(data), gone)));
     } catch (error) {
       return this.#refuse(asMpcError(error).message);
     } finally {
@@ -171,8 +189,9 @@ export class SshAgent {
       .map(({ keyId }) => this.#store.key(keyId)!);
   }
 
-  /** The key with that public key, if it signs `ssh`. */
-  #keyOf(blob: Uint8Array): StoredKey | undefined {
+  /** The key with that public key or certificate, if it signs for SSH. */
+  #keyOf(identity: Uint8Array): StoredKey | undefined {
+    const blob = issuedCertificate(identity)?.holder.blob ?? identity;
     // At the end of the blob stand the coordinates of the point.
     const [x, y] = [blob.subarray(-64, -32), blob.subarray(-32)];
     const point = P256.point(concatBytes(Uint8Array.of(2 + ((y.at(-1) ?? 0) & 1)), x));
@@ -181,28 +200,26 @@ export class SshAgent {
   }
 
   async #sign(key: StoredKey, data: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    const items = [{ kind: 'ssh', message: Buffer.from(data).toString('base64') }];
-    // Whoever reaches the socket may have `ssh` signed, and the agent makes the order itself.
+    const kind = certificateTypeOf(data) === undefined ? 'ssh' : 'ssh-certificate';
+    const items = [{ kind, message: Buffer.from(data).toString('base64') }];
+    // Whoever reaches the socket may have these kinds signed, and the agent makes the order itself.
     const asker: Asker = { emit: () => {}, signal, client: SSH_AGENT, authorise: (order) => order };
     const { outcome } = await this.#service.ask('sign', { key: printId(key.keyId), items }, asker);
     const { signatures = [] } = await outcome;
-    const [r, s] = [signatures[0]!.r, signatures[0]!.s].map((hex) => integer(fromHex(hex)!));
-    return concatBytes(string('ecdsa-sha2-nistp256'), string(concatBytes(r!, s!)));
+    const { r, s } = signatures[0]!;
+    return signatureBlob(fromHex(r + s)!);
   }
 }
 
 const P256 = curveByName('P-256');
 
-/** Only keys on P-256 can have the kind. */
-const signsSsh = ({ terms }: ListedKey): boolean => terms.state === 'enabled' && terms.kinds.includes('ssh');
+/** Only keys on P-256 can have these kinds. */
+const signsSsh = ({ terms }: ListedKey): boolean => terms.state === 'enabled' && (terms.kinds.includes('ssh') || terms.kinds.includes('ssh-certificate'));
 
 const blobOf = (key: StoredKey): Uint8Array => keyBlob(inForce(key).sharing.publicKey.toBytes());
 
-function uint32(value: number): Uint8Array {
-  const bytes = new Uint8Array(4);
-  new DataView(bytes.buffer).setUint32(0, value);
-  return bytes;
-}
+const identityOf = (blob: Uint8Array, key: StoredKey): Uint8Array =>
+  concatBytes(string(blob), string(nameOf(key)));
 
 /** Judges the end of a request to sign. A request that ends before its flags has none. */
 const areKnownFlags = (end: Uint8Array): boolean =>

@@ -1,13 +1,12 @@
 /**
- * Verifies the signature of an SSH server: RSA (RFC 4253 §6.6, RFC 8332), ECDSA (RFC 5656 §3.1), Ed25519 (RFC 8709), and
+ * Verifies the signature of an SSH server or authority: RSA (RFC 4253 §6.6, RFC 8332), ECDSA (RFC 5656 §3.1), Ed25519 (RFC 8709), and
  * OpenSSH's certificates and security keys (PROTOCOL.certkeys, PROTOCOL.u2f).
  */
 import { createPublicKey, type JsonWebKey, verify } from 'node:crypto';
-import { sha256 } from '../../content/kind.js';
-import { Fields } from '../../content/ssh.js';
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
-
-const CERTIFICATE = '-cert-v01@openssh.com';
+import { sha256 } from '../kind.js';
+import { CERTIFIED } from './keys.js';
+import { Fields } from './wire.js';
 
 const CURVES: ReadonlyMap<string, { readonly crv: string; readonly size: number; readonly hash: string }> =
   new Map([
@@ -32,16 +31,16 @@ interface Check {
 }
 
 /**
- * Whether `signature` is one of `hostKey` on `data`. False also for what cannot be read. Of a certificate only the key counts:
- * the client judges who has issued it.
+ * Whether `signature` is one of `signer` on `data`. False also for what cannot be read. Of a certificate only the key counts:
+ * the caller judges who has issued it.
  */
-export function isHostSignature(hostKey: Uint8Array, data: Uint8Array, signature: Uint8Array): boolean {
+export function isSignatureOf(signer: Uint8Array, data: Uint8Array, signature: Uint8Array): boolean {
   try {
-    const [key, signed] = [new Fields(hostKey), new Fields(signature)];
+    const [key, signed] = [new Fields(signer), new Fields(signature)];
     const named = key.text();
-    const isCertificate = named.endsWith(CERTIFICATE);
+    const isCertificate = named.endsWith(CERTIFIED);
     if (isCertificate) key.string(); // The nonce.
-    const type = named.replace(CERTIFICATE, '').replace(/@openssh\.com$/, '');
+    const type = named.replace(CERTIFIED, '').replace(/@openssh\.com$/, '');
     const algorithm = signed.text().replace(/@openssh\.com$/, '');
     if (type === 'ssh-rsa' ? !RSA_HASHES.has(algorithm) : algorithm !== type) return false;
     const check = checkOf(algorithm.replace(/^sk-/, ''), key, signed.string());

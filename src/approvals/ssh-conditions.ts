@@ -1,0 +1,146 @@
+/** The conditions on SSH certificates, and on logins that name no server. */
+import { z } from 'zod';
+import { USUAL_CRITICAL_OPTIONS, USUAL_EXTENSIONS } from '../content/ssh/options.js';
+import { type Comparison, isSubset, itemsOf, mustAllBe, shown, shownAll } from './comparisons.js';
+import { condition, coversTexts, type Neighbours, ofEach, oneText } from './condition.js';
+import { oneOf, text } from './fields.js';
+import { isInNetworks } from './networks.js';
+
+const KIND = 'ssh-certificate';
+
+/** Whether a rule may have been written for X.509, tokens or typed data, by authors who have not thought of SSH. */
+const isForOthers = ({ kind, names, days, type }: Neighbours): boolean =>
+  kind === undefined && (names ?? days ?? type) !== undefined;
+
+const allowsSsh = (rule: Neighbours): boolean => rule.kind?.includes(KIND) ?? !isForOthers(rule);
+
+const anyType = oneText(
+  'type',
+  'type',
+  'type of typed data, or of an [SSH certificate](ssh.md#rules-for-certificates): `user`, which is the default, or `host`',
+);
+
+/** The holder of a host certificate can pass for a server, so a rule must ask for that type. */
+export const type = {
+  ...anyType,
+  ...condition({
+    schema: anyType.schema,
+    *refusals(wanted, judged) {
+      yield* anyType.refusals(wanted, judged);
+      yield* ofEach(judged, function* ({ kind, facts }) {
+        if (kind !== KIND) return;
+        if (isForOthers(judged.rule)) yield `the rule does not name the kind ${KIND}`;
+        else if (wanted === undefined && facts.type === 'host')
+          yield 'the certificate is for a host, and the rule does not name that type';
+      });
+    },
+    covers: (wide, narrow, rules) =>
+      isSubset(narrow, wide) &&
+      (!allowsSsh(rules.narrow) ||
+        (allowsSsh(rules.wide) && (wide !== undefined || !narrow?.some((each) => each !== 'user')))),
+  }),
+};
+
+/** `name` in a rule stands for the option with any value, and `name=value` for that value alone. */
+const asOption: Comparison = { allowed: (option) => [option], forms: (option) => [option, nameOf(option)] };
+const nameOf = (option: string): string => option.split('=', 1)[0]!;
+
+/** One text, or a list, which may be empty. */
+const options = z
+  .preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(text).max(1000))
+  .optional();
+
+/** An SSH certificate has its end exactly. The rest allows for the clock of its author. */
+const CLOCK_MILLIS = 60_000;
+
+export const SSH_CONDITIONS = {
+  minutes: condition({
+    schema: z.int().min(1).optional().describe('in how many minutes a certificate or token must end'),
+    refusals: (most, judged) =>
+      ofEach(judged, function* ({ facts: { expires } }) {
+        if (most === undefined) return;
+        const left = expires === undefined || !judged.now ? undefined : expires * 1000 - judged.now.getTime();
+        if (left === undefined) yield 'the end is not known';
+        else if (left - CLOCK_MILLIS > most * 60_000)
+          yield `the certificate or token ends in ${Math.ceil(left / 60_000)} minutes, and ${most} are allowed`;
+      }),
+    covers: (wide, narrow) => wide === undefined || (narrow !== undefined && narrow <= wide),
+    isLimit: true,
+    narrowsUse: true,
+  }),
+  criticalOptions: {
+    fact: 'criticalOptions' as const,
+    example: options,
+    ...condition({
+      schema: oneOf(text)
+        .optional()
+        .describe('critical options that an SSH certificate must all have, such as `force-command`'),
+      refusals: (wanted = [], judged) =>
+        ofEach(judged, function* ({ facts: { criticalOptions = [] } }) {
+          const had = new Set(criticalOptions.flatMap((option) => asOption.forms(option)));
+          const lacking = wanted.find((option) => !had.has(option));
+          if (lacking !== undefined) yield `the critical option ${shown(lacking)} is missing`;
+          // Nobody here knows what another option makes a server do.
+          const named = new Set([...USUAL_CRITICAL_OPTIONS, ...wanted.map(nameOf)]);
+          const other = criticalOptions.map(nameOf).find((name) => !named.has(name));
+          if (other !== undefined) yield `the rule does not name the critical option ${shown(other)}`;
+        }),
+      covers: (wide = [], narrow = []) =>
+        isSubset(wide, narrow) && isSubset(narrow.map(nameOf), [...USUAL_CRITICAL_OPTIONS, ...wide.map(nameOf)]),
+      words: (wanted) => `with ${wanted.join(' and ')}`,
+    }),
+  },
+  forceCommand: {
+    ...oneText('forceCommand', 'forced command', 'the `force-command` that an SSH certificate must have'),
+    narrowsUse: true as const,
+  },
+  sourceAddress: {
+    fact: 'sourceAddress' as const,
+    example: oneOf(text).optional(),
+    ...condition({
+      schema: oneOf(text)
+        .optional()
+        .describe('networks, such as `10.0.0.0/8`; an SSH certificate must have a `source-address` within them'),
+      refusals: (wanted, judged) =>
+        ofEach(judged, function* ({ facts: { sourceAddress = [] } }) {
+          if (wanted === undefined) return;
+          const isAllowed = isInNetworks(itemsOf(wanted, judged.lists));
+          const other = sourceAddress.find((source) => !isAllowed(source));
+          if (sourceAddress.length === 0) yield 'there is no source address';
+          else if (other !== undefined) yield `the source address ${shown(other)} is not in ${shownAll(wanted)}`;
+        }),
+      covers: coversTexts,
+      lists: 'texts',
+    }),
+  },
+  extensions: {
+    fact: 'extensions' as const,
+    example: options,
+    ...condition({
+      schema: options.describe(
+        'extensions that an SSH certificate may have; `[]`: none. By default the five `permit-…` of ssh-keygen',
+      ),
+      refusals: (wanted, judged) =>
+        ofEach(judged, function* ({ facts: { extensions } }) {
+          if (extensions === undefined && wanted !== undefined) yield 'the extensions are not known';
+          const allowed = wanted ?? USUAL_EXTENSIONS;
+          const other = extensions?.find(
+            (each) => !mustAllBe('extension', [each], allowed, judged.lists, asOption).next().done,
+          );
+          if (other !== undefined) yield `the rule does not allow the extension ${shown(other)}`;
+        }),
+      covers: (wide, narrow) =>
+        wide === undefined ? isSubset(narrow ?? [], USUAL_EXTENSIONS) : isSubset(narrow, wide),
+      words: (allowed) => (allowed.length === 0 ? 'no extensions' : `extensions ${allowed.join(' or ')}`),
+      lists: 'texts',
+    }),
+  },
+  claimedHost: {
+    ...oneText(
+      'claimedHost',
+      'claimed server',
+      'the [claimed server](ssh.md#logins-that-name-no-server) of an SSH login that names none: its name or fingerprint',
+    ),
+    narrowsUse: true as const,
+  },
+};

@@ -1,0 +1,131 @@
+/** The fields of an SSH certificate (OpenSSH's PROTOCOL.certkeys), whoever has issued it. */
+import { quoted } from '../../core/untrusted.js';
+import { refusal, timeText, utf8 } from '../kind.js';
+import { CERTIFIED, KEY_TYPES, type PublicKey, takeKey } from './keys.js';
+import { Fields } from './wire.js';
+
+export const MAX_CERTIFICATE_BYTES = 64 * 1024;
+/** The limit of OpenSSH. */
+const MAX_PRINCIPALS = 256;
+/** The end of the year 9999. A later end counts as none. */
+const LAST_SECOND = 253_402_300_799n;
+
+export interface Certificate {
+  /** Such as `ssh-ed25519-cert-v01@openssh.com`. */
+  readonly algorithm: string;
+  readonly nonce: Uint8Array;
+  readonly holder: PublicKey;
+  readonly serial: bigint;
+  readonly type: 'user' | 'host';
+  readonly id: string;
+  readonly principals: readonly string[];
+  /** In seconds since 1970. */
+  readonly begins: bigint;
+  /** `undefined`: never. */
+  readonly ends: bigint | undefined;
+  /** These three fields are not taken apart. */
+  readonly criticalOptions: Uint8Array;
+  readonly extensions: Uint8Array;
+  readonly reserved: Uint8Array;
+  /** The public key of the issuer. */
+  readonly authority: Uint8Array;
+  /** All bytes before the signature. */
+  readonly content: Uint8Array;
+  readonly signature: Uint8Array | undefined;
+}
+
+export const malformed = (): Error =>
+  refusal(
+    'the SSH certificate is cut off, has bytes after its end, or has a name with control characters',
+    'let ssh-keygen -s write the certificate',
+  );
+
+/**
+ * The type that a certificate begins with; `undefined` for other bytes. A login begins with a string, too. But there the byte 50
+ * follows, and here the first byte of a length, which is 0.
+ */
+export function certificateTypeOf(message: Uint8Array): string | undefined {
+  const end = 4 + (message[3] ?? 0);
+  if (message[0] !== 0 || message[1] !== 0 || message[2] !== 0 || message[end] !== 0) return undefined;
+  const type = utf8(message.subarray(4, end));
+  return type?.endsWith(CERTIFIED) ? type : undefined;
+}
+
+/** Takes a certificate apart, with or without its signature. Throws `CONTENT` for other bytes. */
+export function parseCertificate(bytes: Uint8Array): Certificate {
+  if (certificateTypeOf(bytes) === undefined)
+    throw refusal('the message is no SSH certificate', 'ask through the ssh-agent, with ssh-keygen -s -U');
+  if (bytes.length > MAX_CERTIFICATE_BYTES)
+    throw refusal(
+      `the SSH certificate has ${bytes.length} bytes, and ${MAX_CERTIFICATE_BYTES} are allowed`,
+      'give it fewer principals or options',
+    );
+  const fields = new Fields(bytes, malformed);
+  const algorithm = fields.text();
+  const keyType = KEY_TYPES.get(algorithm);
+  if (keyType === undefined)
+    throw refusal(
+      `the SSH certificate has the unknown type ${quoted(algorithm, 60)}`,
+      'certify a key of Ed25519, ECDSA or RSA',
+    );
+  const nonce = fields.string();
+  const holder = takeKey(keyType, fields);
+  const serial = fields.uint64();
+  const type = ([undefined, 'user', 'host'] as const)[fields.uint32()];
+  if (type === undefined)
+    throw refusal('the SSH certificate is neither for a user nor for a host', 'let ssh-keygen -s write it');
+  const id = fields.text();
+  const principals = principalsOf(new Fields(fields.string(), malformed));
+  const [begins, end] = [fields.uint64(), fields.uint64()];
+  const [criticalOptions, extensions, reserved] = [fields.string(), fields.string(), fields.string()];
+  const authority = fields.string();
+  const content = bytes.subarray(0, bytes.length - fields.left);
+  const signature = fields.left === 0 ? undefined : fields.string();
+  fields.end();
+  const ends = end > LAST_SECOND ? undefined : end;
+  return {
+    algorithm,
+    nonce,
+    holder,
+    serial,
+    type,
+    id,
+    principals,
+    begins,
+    ends,
+    criticalOptions,
+    extensions,
+    reserved,
+    authority,
+    content,
+    signature,
+  };
+}
+
+/** A whole certificate with its signature, which is not verified; `undefined` for other bytes. */
+export function issuedCertificate(bytes: Uint8Array): Certificate | undefined {
+  try {
+    const certificate = parseCertificate(bytes);
+    return certificate.signature === undefined ? undefined : certificate;
+  } catch {
+    return undefined;
+  }
+}
+
+function principalsOf(fields: Fields): readonly string[] {
+  const principals: string[] = [];
+  while (fields.left > 0)
+    if (principals.push(fields.text()) > MAX_PRINCIPALS)
+      throw refusal(`the SSH certificate has more than ${MAX_PRINCIPALS} principals`, 'name fewer with -n');
+  return principals;
+}
+
+/** Whether the certificate is valid at any time. */
+export const hasLifetime = ({ begins, ends = LAST_SECOND }: Certificate): boolean => begins < ends;
+
+export function validityText(certificate: Certificate): string {
+  const { begins, ends } = certificate;
+  if (!hasLifetime(certificate)) return 'never';
+  const from = begins === 0n ? '' : `from ${timeText(Number(begins))} `;
+  return `${from}${ends === undefined ? 'for ever' : `until ${timeText(Number(ends))}`}`;
+}

@@ -1,0 +1,181 @@
+/** `ssh-certificate`: an SSH certificate for a user or a host without its signature, as `ssh-keygen -s -U` gives it to an agent. */
+import { concatBytes, equalBytes } from '../../core/bytes.js';
+import { savedBase64 } from '../../core/saved-text.js';
+import { quoted, visible } from '../../core/untrusted.js';
+import { BASE64, HEX } from '../forms.js';
+import {
+  type Context,
+  countOf,
+  type Facts,
+  type Field,
+  type Kind,
+  one,
+  publicKeyOf,
+  type Reading,
+  refusal,
+  type Signer,
+  sha256,
+  type TextForm,
+} from '../kind.js';
+import {
+  type Certificate,
+  certificateTypeOf,
+  hasLifetime,
+  parseCertificate,
+  validityText,
+} from './certificate-fields.js';
+import {
+  FORCE_COMMAND,
+  type Options,
+  optionTexts,
+  parseOptions,
+  SOURCE_ADDRESS,
+  USUAL_CRITICAL_OPTIONS,
+  USUAL_EXTENSIONS,
+} from './options.js';
+import { fingerprintOf, keyBlob, signatureBlob, string } from './wire.js';
+
+/** The line of a `-cert.pub` file: a type, base64, and perhaps a comment. */
+export const CERTIFICATE_LINE: TextForm = {
+  name: 'a line of OpenSSH',
+  decode: (text) => {
+    const [, digits] = /^\s*[a-z0-9-]{1,40}-cert-v01@openssh\.com[ \t]+(\S+)/.exec(text) ?? [];
+    return digits === undefined ? undefined : savedBase64(digits);
+  },
+};
+
+export const sshCertificate: Kind = {
+  about: 'an SSH certificate for a user or a host, without its signature',
+  hash: 'SHA-256',
+  curves: ['P-256'],
+  forms: {
+    fits: (message) => certificateTypeOf(message) !== undefined,
+    texts: [HEX, BASE64, CERTIFICATE_LINE],
+  },
+  signed: { write: signedLine },
+  read,
+};
+
+function signedLine(message: Uint8Array, { next }: Signer): string {
+  const whole = concatBytes(message, string(signatureBlob(next().compact)));
+  return `${certificateTypeOf(message)} ${Buffer.from(whole).toString('base64')}\n`;
+}
+
+function read(message: Uint8Array, context: Context): Reading {
+  const certificate = parseCertificate(message);
+  checkWhole(certificate, context);
+  checkPrincipals(certificate);
+  const { type, id, serial, principals, holder, authority } = certificate;
+  const critical = parseOptions(certificate.criticalOptions, 'critical option');
+  const extensions = parseOptions(certificate.extensions, 'extension');
+  const weak = holder.weakness === undefined ? '' : `; weak: ${holder.weakness}`;
+  const patternNote = (name: string): string => (isPattern(name) ? ' (a pattern: every host that fits)' : '');
+  return {
+    summary: summaryOf(certificate, critical, extensions),
+    fields: [
+      { name: 'type', value: `${type} certificate` },
+      ...principals.map((name) => ({ name: 'principal', value: visible(name) + patternNote(name) })),
+      { name: 'valid', value: validityText(certificate) },
+      ...optionFields('critical option', critical),
+      ...optionFields('extension', extensions),
+      { name: "holder's key", value: holder.words + weak },
+      { name: 'key id', value: visible(id) },
+      { name: 'serial', value: String(serial) },
+      { name: 'authority', value: `this key, ${fingerprintOf(authority)}` },
+    ],
+    facts: {
+      type,
+      names: principals,
+      ...lifetimeOf(certificate),
+      criticalOptions: optionTexts(critical),
+      forceCommand: critical.get(FORCE_COMMAND),
+      sourceAddress: critical.get(SOURCE_ADDRESS)?.split(','),
+      extensions: optionTexts(extensions),
+    },
+    digests: one(sha256(message), context),
+  };
+}
+
+/** OpenSSH writes 32 bytes. */
+const NONCE_BYTES = { least: 16, most: 64 };
+
+function checkWhole(certificate: Certificate, context: Context): void {
+  const { signature, authority, nonce, reserved } = certificate;
+  if (signature !== undefined)
+    throw refusal('the SSH certificate is signed already', 'give its bytes without the last field, the signature');
+  if (!equalBytes(authority, keyBlob(publicKeyOf(context))))
+    throw refusal(
+      'the SSH certificate names another authority than the key that signs it',
+      'give ssh-keygen -s the public key of this key',
+    );
+  if (nonce.length < NONCE_BYTES.least || nonce.length > NONCE_BYTES.most || reserved.length > 0)
+    throw refusal(
+      `the SSH certificate needs a nonce of ${NONCE_BYTES.least} to ${NONCE_BYTES.most} bytes, and an empty reserved field`,
+      'let ssh-keygen -s write the certificate',
+    );
+  if (!hasLifetime(certificate))
+    throw refusal('the SSH certificate is never valid', 'give it an end after its beginning, with -V');
+}
+
+const isPattern = (principal: string): boolean => /[*?]/.test(principal);
+
+function checkPrincipals({ principals, type }: Certificate): void {
+  if (principals.length === 0)
+    throw refusal(
+      `the SSH certificate has no principal, so it would be valid for every ${type}`,
+      `name the ${type}s with -n`,
+    );
+  for (const name of principals) {
+    const refuse = (what: string, hint: string) => refusal(`the principal ${quoted(name, 60)} ${what}`, hint);
+    if (name === '') throw refuse('is empty', 'remove the comma that is too many from -n');
+    if (name.includes(','))
+      throw refuse('has a comma, so servers could take it for several', 'make each name a principal of its own');
+    if (isPattern(name) && type === 'user')
+      throw refuse('is a pattern, which servers read in different ways', 'name each user, or add -h for hosts');
+    if (isPattern(name) && /^[*?.]+$/.test(name))
+      throw refuse('fits hosts of every domain', 'name the hosts, or their domain: *.example.com');
+  }
+}
+
+const [MINUTE, HOUR, DAY] = [60, 3600, 86_400];
+
+/** `ssh-keygen -V +1d` begins up to two minutes in the past, and `-V -5m:+1d` is as usual. Both mean one day. */
+const BACKDATED_SECONDS = 5 * MINUTE;
+
+/** A certificate without an end has neither fact, so it meets no limit. */
+function lifetimeOf({ begins, ends }: Certificate): Pick<Facts, 'days' | 'expires'> {
+  if (ends === undefined) return {};
+  const days = Math.max(1, Math.ceil((Number(ends - begins) - BACKDATED_SECONDS) / DAY));
+  return { days, expires: Number(ends) };
+}
+
+function lifetimeText({ begins, ends }: Certificate): string {
+  if (ends === undefined) return 'FOR EVER';
+  const seconds = Number(ends - begins);
+  const counted = seconds - BACKDATED_SECONDS;
+  if (seconds < HOUR) return `for ${countOf(Math.ceil(seconds / MINUTE), 'minute')}`;
+  const hours = Math.ceil(counted / HOUR);
+  return `for ${hours > 48 || hours % 24 === 0 ? countOf(Math.ceil(counted / DAY), 'day') : countOf(hours, 'hour')}`;
+}
+
+function summaryOf(certificate: Certificate, critical: Options, extensions: Options): string {
+  const { type, principals, holder } = certificate;
+  // Patterns and root come first, so that no long list hides them.
+  const rank = (name: string): number => Number(isPattern(name) || name === 'root');
+  const first = principals.toSorted((a, b) => rank(b) - rank(a)).slice(0, 3);
+  const more = principals.length > first.length ? ` and ${principals.length - first.length} more` : '';
+  const isUnusual =
+    [...critical.keys()].some((name) => !USUAL_CRITICAL_OPTIONS.includes(name)) ||
+    [...extensions.keys()].some((name) => !USUAL_EXTENSIONS.includes(name));
+  return [
+    `an SSH ${type} certificate${holder.weakness === undefined ? '' : ` of a weak key (${holder.weakness})`}`,
+    ` for ${first.map((name) => quoted(name, 40)).join(', ')}${more}`,
+    `, valid ${lifetimeText(certificate)}`,
+    isUnusual ? ', with unusual options' : '',
+  ].join('');
+}
+
+const optionFields = (name: string, options: Options): readonly Field[] =>
+  options.size === 0
+    ? [{ name: `${name}s`, value: 'none' }]
+    : optionTexts(options).map((text) => ({ name, value: visible(text) }));

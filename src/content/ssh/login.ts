@@ -1,0 +1,154 @@
+/**
+ * An SSH login with a key or its certificate (RFC 4252 §7). OpenSSH's host-bound method names the server, and no other server takes
+ * the signature. The plain method names only a session, and is grave.
+ *
+ * A plain login may come with a claim: a server's signature on the session, from `session-bind@openssh.com`. Every signer verifies
+ * the claim. It is no proof, because whoever has that server's key can sign the session of another server.
+ */
+import { concatBytes, equalBytes, toHex } from '../../core/bytes.js';
+import { quoted, visible } from '../../core/untrusted.js';
+import {
+  type Context,
+  excerpt,
+  type Field,
+  one,
+  publicKeyOf,
+  type Reading,
+  refusal,
+  sha256,
+} from '../kind.js';
+import { parseCertificate, validityText } from './certificate-fields.js';
+import { CERTIFIED } from './keys.js';
+import { serverOf } from './server.js';
+import { isSignatureOf } from './verify.js';
+import { ALGORITHM, Fields, fingerprintOf, keyBlob, string, unreadable } from './wire.js';
+
+const USERAUTH_REQUEST = 50;
+const PLAIN = 'publickey';
+const HOSTBOUND = 'publickey-hostbound-v00@openssh.com';
+/** The id of a session is a hash, at least one of SHA-1. */
+const LEAST_SESSION_BYTES = 20;
+
+export const SESSION_BIND = 'session-bind@openssh.com';
+/** The first bytes of a login with a claim. The last one begins a length, where a login has its type. */
+const CLAIMED = concatBytes(string(SESSION_BIND), Uint8Array.of(0));
+
+export interface Login {
+  readonly session: Uint8Array;
+  readonly user: string;
+  readonly algorithm: string;
+  /** The user's key or certificate. */
+  readonly key: Uint8Array;
+  /** The server's key or certificate; `undefined` in the plain method. */
+  readonly hostKey: Uint8Array | undefined;
+}
+
+/** A server's key, and its signature on the id of a session. */
+export interface Claim {
+  readonly hostKey: Uint8Array;
+  readonly signature: Uint8Array;
+}
+
+/** Throws `CONTENT` for other bytes than those that a client signs to log in. */
+export function parseLogin(message: Uint8Array): Login {
+  const fields = new Fields(message);
+  const session = fields.string();
+  const type = fields.byte();
+  const [user, service, method] = [fields.text(), fields.text(), fields.text()];
+  const signs = fields.byte();
+  const algorithm = fields.text();
+  const key = fields.string();
+  const hostKey = method === PLAIN ? undefined : fields.string();
+  fields.end();
+  if (type !== USERAUTH_REQUEST || service !== 'ssh-connection' || signs !== 1) throw unreadable();
+  if (session.length < LEAST_SESSION_BYTES || (method !== PLAIN && method !== HOSTBOUND)) throw unreadable();
+  return { session, user, algorithm, key, hostKey };
+}
+
+/** The message of a plain login with a claim. Only `login` is signed. */
+export const withClaim = (login: Uint8Array, { hostKey, signature }: Claim): Uint8Array =>
+  concatBytes(...[SESSION_BIND, hostKey, signature, login].map(string));
+
+export const hasClaim = (message: Uint8Array): boolean =>
+  equalBytes(message.subarray(0, CLAIMED.length), CLAIMED);
+
+function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; readonly claim?: Claim } {
+  if (!hasClaim(message)) return { signed: message };
+  const fields = new Fields(message.subarray(CLAIMED.length - 1));
+  const [hostKey, signature, signed] = [fields.string(), fields.string(), fields.string()];
+  fields.end();
+  return { signed, claim: { hostKey, signature } };
+}
+
+export function readLogin(message: Uint8Array, context: Context): Reading {
+  const { signed, claim } = withoutClaim(message);
+  const login = parseLogin(signed);
+  const { session, user } = login;
+  const certificate = readUserKey(login, context);
+  const { words, fields, facts, grave } =
+    claim === undefined ? readServer(login, context) : readClaim(login, claim, context);
+  return {
+    summary: `a login as ${excerpt(user)} ${words}`,
+    fields: [
+      { name: 'user', value: visible(user) },
+      ...fields,
+      ...certificate,
+      { name: 'session', value: toHex(session) },
+    ],
+    facts: { user, ...facts },
+    grave,
+    digests: one(sha256(signed), context),
+  };
+}
+
+/** Checks that the login is with the key that signs. Returns the fields of its certificate, which the server judges. */
+function readUserKey({ algorithm, key }: Login, context: Context): readonly Field[] {
+  const certificate = algorithm === ALGORITHM + CERTIFIED ? parseCertificate(key) : undefined;
+  if (certificate === undefined && algorithm !== ALGORITHM) throw unreadable();
+  if (!equalBytes(certificate?.holder.blob ?? key, keyBlob(publicKeyOf(context))))
+    throw refusal(
+      'the login is with another key than the one that signs it',
+      'sign with the key that the login names',
+    );
+  if (certificate === undefined) return [];
+  const { type, signature, id, serial, principals, authority } = certificate;
+  if (type !== 'user' || signature === undefined)
+    throw refusal('the login is with no issued certificate of a user', 'have the key certified without -h');
+  return [
+    { name: 'certificate', value: `${quoted(id)}, serial ${serial}, valid ${validityText(certificate)}` },
+    ...principals.map((name) => ({ name: 'principal', value: visible(name) })),
+    { name: 'issued by', value: `${fingerprintOf(authority)} (only the server checks this)` },
+  ];
+}
+
+/** What a login tells of its server. `words` end the summary. */
+type Place = Pick<Reading, 'fields' | 'facts' | 'grave'> & { readonly words: string };
+
+const UNBOUND: Place = {
+  words: 'on ANY server: the login names none',
+  fields: [{ name: 'server', value: 'not named: it can be any server that trusts this key' }],
+  facts: {},
+  grave: ['unbound-logins'],
+};
+
+function readServer({ hostKey }: Login, { hosts }: Context): Place {
+  if (hostKey === undefined) return UNBOUND;
+  const { host, words, fields } = serverOf(hostKey, 'server', hosts);
+  return { words: `on ${words}`, fields, facts: { host } };
+}
+
+function readClaim(login: Login, { hostKey, signature }: Claim, { hosts }: Context): Place {
+  if (login.hostKey !== undefined) throw unreadable();
+  if (!isSignatureOf(hostKey, login.session, signature))
+    throw refusal(
+      'the claimed server has not signed the session of the login',
+      'let ssh ask through the ssh-agent',
+    );
+  const { host, words, fields } = serverOf(hostKey, 'claimed server', hosts);
+  return {
+    words: `that names no server, claimed to be on ${words}`,
+    fields: [...UNBOUND.fields, ...fields],
+    facts: { claimedHost: host },
+    grave: UNBOUND.grave,
+  };
+}

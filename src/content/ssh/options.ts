@@ -1,0 +1,57 @@
+/** The critical options and the extensions of an SSH certificate. Both are lists of names, some with a value. */
+import { quoted } from '../../core/untrusted.js';
+import { refusal, utf8 } from '../kind.js';
+import { malformed } from './certificate-fields.js';
+import { Fields } from './wire.js';
+
+/** Values by their names, in the order of the certificate. A flag has no value. */
+export type Options = ReadonlyMap<string, string | undefined>;
+
+export const FORCE_COMMAND = 'force-command';
+export const SOURCE_ADDRESS = 'source-address';
+
+/** The critical options of OpenSSH. Each takes rights away. */
+export const USUAL_CRITICAL_OPTIONS: readonly string[] = [FORCE_COMMAND, SOURCE_ADDRESS, 'verify-required'];
+
+/** The extensions that ssh-keygen gives a user unless it is told otherwise. */
+export const USUAL_EXTENSIONS: readonly string[] = [
+  'permit-X11-forwarding',
+  'permit-agent-forwarding',
+  'permit-port-forwarding',
+  'permit-pty',
+  'permit-user-rc',
+];
+
+const MAX_OPTIONS = 64;
+
+/** `title` is what one of them is called. Throws `CONTENT` for a list that servers could read in different ways. */
+export function parseOptions(bytes: Uint8Array, title: string): Options {
+  const fields = new Fields(bytes, malformed);
+  const options = new Map<string, string | undefined>();
+  while (fields.left > 0) {
+    const [name, data] = [fields.text(), fields.string()];
+    const refuse = (what: string, hint: string) => refusal(`the ${title} ${quoted(name, 60)} ${what}`, hint);
+    // Facts have `=` between name and value.
+    if (!/^[!-<>-~]+$/.test(name)) throw refuse('has no usual name', 'write names in ASCII, without spaces and =');
+    if (options.has(name)) throw refuse('occurs twice', 'give each option once');
+    const value = data.length === 0 ? undefined : textIn(data);
+    if (data.length > 0 && value === undefined)
+      throw refuse('has a value that is no text', 'give one text in UTF-8, without the character NUL');
+    if (!value && (name === FORCE_COMMAND || name === SOURCE_ADDRESS))
+      throw refuse('has no value', `write -O ${name}=VALUE`);
+    if (options.set(name, value).size > MAX_OPTIONS)
+      throw refusal(`the SSH certificate has more than ${MAX_OPTIONS} ${title}s`, 'give fewer with -O');
+  }
+  return options;
+}
+
+/** A value stands in a string of its own. */
+function textIn(data: Uint8Array): string | undefined {
+  if (data.length < 4 || new Fields(data).uint32() !== data.length - 4) return undefined;
+  const text = utf8(data.subarray(4));
+  return text?.includes('\0') ? undefined : text;
+}
+
+/** Each option as `ssh-keygen -O` takes it: `name`, or `name=value`. */
+export const optionTexts = (options: Options): string[] =>
+  Array.from(options, ([name, value]) => (value === undefined ? name : `${name}=${value}`));

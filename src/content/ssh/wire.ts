@@ -1,0 +1,96 @@
+/** The fields of SSH's messages (RFC 4251 §5), and keys and signatures on P-256 in that form (RFC 5656 §3.1). */
+import { createHash, ECDH } from 'node:crypto';
+import { bytesToBigint, concatBytes } from '../../core/bytes.js';
+import { refusal, utf8 } from '../kind.js';
+
+export const ALGORITHM = 'ecdsa-sha2-nistp256';
+
+/** A text or bytes with the length before them. */
+export function string(value: string | Uint8Array): Uint8Array {
+  const bytes = typeof value === 'string' ? new TextEncoder().encode(value) : value;
+  return concatBytes(uint32(bytes.length), bytes);
+}
+
+export function uint32(value: number): Uint8Array {
+  const bytes = new Uint8Array(4);
+  new DataView(bytes.buffer).setUint32(0, value);
+  return bytes;
+}
+
+/** A positive integer of big-endian bytes: as few as possible, and a zero before a high bit (mpint). */
+function integer(bytes: Uint8Array): Uint8Array {
+  const first = bytes.findIndex((byte) => byte !== 0);
+  const digits = bytes.subarray(first);
+  return string(digits[0]! >= 0x80 ? concatBytes(Uint8Array.of(0), digits) : digits);
+}
+
+/** A public key, given in SEC 1. */
+export function keyBlob(publicKey: Uint8Array): Uint8Array {
+  const point = ECDH.convertKey(publicKey, 'prime256v1', undefined, undefined, 'uncompressed') as Buffer;
+  return concatBytes(...[ALGORITHM, 'nistp256', new Uint8Array(point)].map(string));
+}
+
+/** A signature, given as r and s in 64 bytes. */
+export const signatureBlob = (compact: Uint8Array): Uint8Array =>
+  concatBytes(
+    string(ALGORITHM),
+    string(concatBytes(integer(compact.subarray(0, 32)), integer(compact.subarray(32)))),
+  );
+
+/** The fingerprint of a public key, as `ssh-keygen -l` prints it. */
+export const fingerprintOf = (blob: Uint8Array): string =>
+  `SHA256:${createHash('sha256').update(blob).digest('base64').replace(/=+$/, '')}`;
+
+export const unreadable = (): Error =>
+  refusal(
+    'the message is neither a login nor an SSH signature',
+    'ask for a login, or a signature of git or ssh-keygen -Y; sign certificates as kind ssh-certificate',
+  );
+
+/** Takes fields off the beginning of a message. Throws `fault()` for a field that is not there. */
+export class Fields {
+  constructor(
+    private rest: Uint8Array,
+    private readonly fault: () => Error = unreadable,
+  ) {}
+
+  /** How many bytes have not been taken. */
+  get left(): number {
+    return this.rest.length;
+  }
+
+  byte(): number {
+    return this.#take(1)[0]!;
+  }
+
+  uint32(): number {
+    const bytes = this.#take(4);
+    return new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
+  }
+
+  uint64(): bigint {
+    return bytesToBigint(this.#take(8));
+  }
+
+  string(): Uint8Array {
+    return this.#take(this.uint32());
+  }
+
+  /** UTF-8 without control characters, which programs cut off or skip. */
+  text(): string {
+    const text = utf8(this.string());
+    if (text === undefined || /\p{Cc}/u.test(text)) throw this.fault();
+    return text;
+  }
+
+  end(): void {
+    if (this.rest.length > 0) throw this.fault();
+  }
+
+  #take(count: number): Uint8Array {
+    if (this.rest.length < count) throw this.fault();
+    const taken = this.rest.subarray(0, count);
+    this.rest = this.rest.subarray(count);
+    return taken;
+  }
+}
