@@ -22,6 +22,9 @@ export interface ReadRequest {
 /** The fields of a rule that change the meaning of another field. */
 export interface Neighbours extends Viewer {
   readonly name: string;
+  readonly kind?: readonly string[] | undefined;
+  readonly type?: readonly string[] | undefined;
+  readonly days?: number | undefined;
   readonly names?: readonly string[] | undefined;
 }
 

@@ -24,6 +24,7 @@ import { allTexts, type Condition, condition, coversTexts, ofEach, oneText } fro
 import { hoursSchema, keyName, kindName, oneOf, partyName, personName, purpose, text } from './fields.js';
 import { movesOnlyCoin } from './parts.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
+import { messageType, SSH_CONDITIONS } from './ssh-conditions.js';
 import { attachedCoin, dailySum, limitedSum } from './sum-conditions.js';
 
 /** Who asks, for which key, and when. */
@@ -148,12 +149,12 @@ export const CONTENT_CONDITIONS = {
     ...oneText('domain', 'site', 'site of a login (EIP-4361); `*.example.com` stands for one label', asSite),
     narrowsUse: true,
   },
-  type: oneText('type', 'type', 'type of typed data'),
+  type: messageType,
   names: {
     ...allTexts(
       'names',
       'name',
-      'names in a certificate; all must be among them. `*.example.com` stands for one label',
+      'names in a certificate, or its SSH principals; all must be among them. `*.example.com` stands for one label',
       asName,
     ),
     narrowsUse: true,
@@ -235,6 +236,7 @@ export const CONTENT_CONDITIONS = {
     ...oneText('host', 'server', 'server of an SSH login: its name or fingerprint'),
     narrowsUse: true,
   },
+  ...SSH_CONDITIONS,
   namespace: {
     ...oneText('namespace', 'namespace', 'namespace of an SSH signature, such as `git`'),
     narrowsUse: true,

@@ -21,7 +21,7 @@ const anyType = oneText(
 );
 
 /** The holder of a host certificate can pass for a server, so a rule must ask for that type. */
-export const type = {
+export const messageType = {
   ...anyType,
   ...condition({
     schema: anyType.schema,
@@ -86,7 +86,8 @@ export const SSH_CONDITIONS = {
           if (other !== undefined) yield `the rule does not name the critical option ${shown(other)}`;
         }),
       covers: (wide = [], narrow = []) =>
-        isSubset(wide, narrow) && isSubset(narrow.map(nameOf), [...USUAL_CRITICAL_OPTIONS, ...wide.map(nameOf)]),
+        isSubset(wide, narrow) &&
+        isSubset(narrow.map(nameOf), [...USUAL_CRITICAL_OPTIONS, ...wide.map(nameOf)]),
       words: (wanted) => `with ${wanted.join(' and ')}`,
     }),
   },
@@ -100,14 +101,17 @@ export const SSH_CONDITIONS = {
     ...condition({
       schema: oneOf(text)
         .optional()
-        .describe('networks, such as `10.0.0.0/8`; an SSH certificate must have a `source-address` within them'),
+        .describe(
+          'networks, such as `10.0.0.0/8`; an SSH certificate must have a `source-address` within them',
+        ),
       refusals: (wanted, judged) =>
         ofEach(judged, function* ({ facts: { sourceAddress = [] } }) {
           if (wanted === undefined) return;
           const isAllowed = isInNetworks(itemsOf(wanted, judged.lists));
           const other = sourceAddress.find((source) => !isAllowed(source));
           if (sourceAddress.length === 0) yield 'there is no source address';
-          else if (other !== undefined) yield `the source address ${shown(other)} is not in ${shownAll(wanted)}`;
+          else if (other !== undefined)
+            yield `the source address ${shown(other)} is not in ${shownAll(wanted)}`;
         }),
       covers: coversTexts,
       lists: 'texts',

@@ -26,6 +26,7 @@ export const KIND_NAMES = Object.keys({
   certificate: true,
   'certificate-request': true,
   ssh: true,
+  'ssh-certificate': true,
   ethereum: true,
   'ethereum-message': true,
   'ethereum-typed-data': true,

@@ -29,7 +29,10 @@ export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
     const [marked = '', marker] = /^(@cert-authority|@revoked)\s+/.exec(line) ?? [];
     const [names = '', type, written] = line.slice(marked.length).split(/\s+/);
     if ((marker === undefined && /^[#@|]/.test(names)) || FIELDS.has(names)) continue;
-    const entry = lines.slice(at, at + MAX_LINES).join('').slice(marked.length);
+    const entry = lines
+      .slice(at, at + MAX_LINES)
+      .join('')
+      .slice(marked.length);
     const key =
       wholeKey(`${type}${written}`) ??
       wholeKey(unwrapped(entry.slice(names.length, names.length + 4096))) ??

@@ -239,6 +239,13 @@ const sshAgentSchema = (folder: string) =>
         "a system group whose members may use the agent, too. The daemon's user must be a member, and the members " +
           "must be able to enter the socket's folder",
       ),
+    certificates: z
+      .preprocess(
+        (value) => (typeof value === 'string' ? [value] : value),
+        z.array(pathField(folder)).max(32),
+      )
+      .optional()
+      .describe('`-cert.pub` files with certificates of the keys, which the agent offers for logins, too'),
   });
 
 /** The schema of a settings file in `folder`. A file whose `approval` is an object has {@link commandSchema} for that field. */
@@ -318,7 +325,7 @@ export const settingsSchema = (folder: string) =>
       .describe('where the console is served, the web page on which people see and approve requests'),
     sshAgent: sshAgentSchema(folder)
       .optional()
-      .describe('an ssh-agent for the keys that sign `ssh`; see docs/api.md'),
+      .describe('an ssh-agent for the keys that sign `ssh` or `ssh-certificate`; see docs/ssh.md'),
     control: pathField(folder)
       .optional()
       .describe(

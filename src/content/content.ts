@@ -25,6 +25,7 @@ import { ethereumTypedData } from './ethereum/typed-data.js';
 import { decoded, faultOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
 import { type Context, type Forms, type Kind, type Reading, refusal } from './kind.js';
+import { sshCertificate } from './ssh/certificate.js';
 import { ssh } from './ssh.js';
 import { text } from './text.js';
 import { certificate } from './x509/certificate.js';
@@ -40,6 +41,7 @@ export const KINDS = {
   certificate,
   'certificate-request': certificateRequest,
   ssh,
+  'ssh-certificate': sshCertificate,
   ethereum,
   'ethereum-message': ethereumMessage,
   'ethereum-typed-data': ethereumTypedData,

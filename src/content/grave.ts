@@ -11,6 +11,7 @@ export const GRAVE_READINGS = {
   'unread-bytes': 'bytes after the arguments of a call, and `bytes` arguments that are no call',
   'other-scripts':
     'a Bitcoin transaction with more than single SegWit keys as inputs and addresses as outputs',
+  'unbound-logins': 'an SSH login that does not name its server',
 } as const;
 
 export type GraveReading = keyof typeof GRAVE_READINGS;

@@ -29,7 +29,7 @@ export interface Context extends Partial<Catalog> {
   readonly path?: Path | undefined;
   /** What the lists of the approval policy call addresses, by `plainAddress`. `undefined`: no such policy decides. */
   readonly names?: ReadonlyMap<string, string> | undefined;
-  /** Names of SSH servers by the fingerprints of their keys (`SHA256:…`, as `ssh-keygen -l` prints them). */
+  /** Names of SSH servers and their authorities by the fingerprints of their keys: see `parseKnownHosts`. */
   readonly hosts?: ReadonlyMap<string, string> | undefined;
 }
 
@@ -68,7 +68,7 @@ export interface Facts {
   readonly codeHash?: string | undefined;
   /** The site at which somebody logs in (EIP-4361). */
   readonly domain?: string | undefined;
-  /** The type of typed data. */
+  /** The type of typed data; of an SSH certificate `user` or `host`. */
   readonly type?: string | undefined;
   /** Every name that a certificate gives its holder, wherever it stands. */
   readonly names?: readonly string[] | undefined;
@@ -82,6 +82,14 @@ export interface Facts {
   readonly user?: string | undefined;
   /** Of an SSH login: the server's name in the list of known hosts, else its fingerprint. */
   readonly host?: string | undefined;
+  /** The same of a login that names no server, where a server has signed its session. */
+  readonly claimedHost?: string | undefined;
+  /** Of an SSH certificate, each as `name` or `name=value`. */
+  readonly criticalOptions?: readonly string[] | undefined;
+  readonly extensions?: readonly string[] | undefined;
+  /** The values of two of these critical options. */
+  readonly forceCommand?: string | undefined;
+  readonly sourceAddress?: readonly string[] | undefined;
   /** Of an SSH signature: `git`, `file`, … */
   readonly namespace?: string | undefined;
   /** Of a JWT: `iss`, `sub` and `aud`. */

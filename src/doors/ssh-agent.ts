@@ -214,7 +214,8 @@ export class SshAgent {
 const P256 = curveByName('P-256');
 
 /** Only keys on P-256 can have these kinds. */
-const signsSsh = ({ terms }: ListedKey): boolean => terms.state === 'enabled' && (terms.kinds.includes('ssh') || terms.kinds.includes('ssh-certificate'));
+const signsSsh = ({ terms }: ListedKey): boolean =>
+  terms.state === 'enabled' && (terms.kinds.includes('ssh') || terms.kinds.includes('ssh-certificate'));
 
 const blobOf = (key: StoredKey): Uint8Array => keyBlob(inForce(key).sharing.publicKey.toBytes());
 

@@ -102,7 +102,10 @@ const NONCE_BYTES = { least: 16, most: 64 };
 function checkWhole(certificate: Certificate, context: Context): void {
   const { signature, authority, nonce, reserved } = certificate;
   if (signature !== undefined)
-    throw refusal('the SSH certificate is signed already', 'give its bytes without the last field, the signature');
+    throw refusal(
+      'the SSH certificate is signed already',
+      'give its bytes without the last field, the signature',
+    );
   if (!equalBytes(authority, keyBlob(publicKeyOf(context))))
     throw refusal(
       'the SSH certificate names another authority than the key that signs it',
@@ -129,9 +132,15 @@ function checkPrincipals({ principals, type }: Certificate): void {
     const refuse = (what: string, hint: string) => refusal(`the principal ${quoted(name, 60)} ${what}`, hint);
     if (name === '') throw refuse('is empty', 'remove the comma that is too many from -n');
     if (name.includes(','))
-      throw refuse('has a comma, so servers could take it for several', 'make each name a principal of its own');
+      throw refuse(
+        'has a comma, so servers could take it for several',
+        'make each name a principal of its own',
+      );
     if (isPattern(name) && type === 'user')
-      throw refuse('is a pattern, which servers read in different ways', 'name each user, or add -h for hosts');
+      throw refuse(
+        'is a pattern, which servers read in different ways',
+        'name each user, or add -h for hosts',
+      );
     if (isPattern(name) && /^[*?.]+$/.test(name))
       throw refuse('fits hosts of every domain', 'name the hosts, or their domain: *.example.com');
   }

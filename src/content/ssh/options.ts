@@ -32,7 +32,8 @@ export function parseOptions(bytes: Uint8Array, title: string): Options {
     const [name, data] = [fields.text(), fields.string()];
     const refuse = (what: string, hint: string) => refusal(`the ${title} ${quoted(name, 60)} ${what}`, hint);
     // Facts have `=` between name and value.
-    if (!/^[!-<>-~]+$/.test(name)) throw refuse('has no usual name', 'write names in ASCII, without spaces and =');
+    if (!/^[!-<>-~]+$/.test(name))
+      throw refuse('has no usual name', 'write names in ASCII, without spaces and =');
     if (options.has(name)) throw refuse('occurs twice', 'give each option once');
     const value = data.length === 0 ? undefined : textIn(data);
     if (data.length > 0 && value === undefined)

@@ -34,12 +34,14 @@ export class Binding {
     const { hostKey, id, signature, isForwarding } = request;
     if (this.#login !== undefined) return 'the connection is bound to a login already';
     if (this.#count === MAX_SESSIONS) return `the connection is bound to ${MAX_SESSIONS} sessions already`;
-    if (id.length > MAX_ID_BYTES || hostKey.length + signature.length > MAX_KEY_BYTES) return 'a session-bind is too long';
+    if (id.length > MAX_ID_BYTES || hostKey.length + signature.length > MAX_KEY_BYTES)
+      return 'a session-bind is too long';
     if (!isSignatureOf(hostKey, id, signature))
       return "the server's signature in a session-bind does not verify";
     this.#count += 1;
     // The copies let go of the message.
-    if (!isForwarding) this.#login = { hostKey: hostKey.slice(), id: id.slice(), signature: signature.slice() };
+    if (!isForwarding)
+      this.#login = { hostKey: hostKey.slice(), id: id.slice(), signature: signature.slice() };
     return undefined;
   }
 

@@ -40,3 +40,82 @@ export function signatureFile(
     .match(/.{1,70}/g)!;
   return ['-----BEGIN SSH SIGNATURE-----', ...lines, '-----END SSH SIGNATURE-----', ''].join('\n');
 }
+
+export const strings = (...values: readonly (string | Uint8Array)[]): Buffer => Buffer.concat(values.map(string));
+
+export const uint64 = (value: bigint | number): Buffer => Buffer.from(value.toString(16).padStart(16, '0'), 'hex');
+
+/** The fields of a certificate or login, each with its bytes. */
+export type Parts = Readonly<Record<string, Uint8Array>>;
+
+/** Critical options or extensions, each written as `name` or `name=value`. */
+export const options = (...texts: readonly string[]): Buffer =>
+  string(
+    Buffer.concat(
+      texts.map((text) => {
+        const [name = '', value] = text.split(/=(.*)/s);
+        return strings(name, value === undefined ? '' : string(value));
+      }),
+    ),
+  );
+
+export const principals = (...names: readonly string[]): Buffer => string(strings(...names));
+
+/** When a certificate of {@link certificateContent} begins. It ends an hour later. */
+export const BEGINS = Date.parse('2026-03-02T09:30:00Z') / 1000;
+
+/** What an authority signs for the user `deploy` (OpenSSH's PROTOCOL.certkeys), with some parts replaced. */
+export const certificateContent = (authority: Uint8Array, changes: Parts = {}): Buffer =>
+  Buffer.concat(
+    Object.values({
+      algorithm: string('ssh-ed25519-cert-v01@openssh.com'),
+      nonce: string(Buffer.alloc(32, 1)),
+      key: string(Buffer.alloc(32, 2)),
+      serial: uint64(7),
+      type: Buffer.of(0, 0, 0, 1),
+      id: string('ann'),
+      principals: principals('deploy'),
+      begins: uint64(BEGINS),
+      ends: uint64(BEGINS + 3600),
+      criticalOptions: options(),
+      extensions: options('permit-pty'),
+      reserved: string(''),
+      authority: string(authority),
+      end: Buffer.alloc(0),
+      ...changes,
+    }),
+  );
+
+export const FOR_HOST: Parts = { type: Buffer.of(0, 0, 0, 2), extensions: options() };
+
+/** What a client signs to log in as `deploy`, with some parts replaced. Without `host`, the login names no server. */
+export const loginContent = (key: Uint8Array, host: Uint8Array | undefined, changes: Parts = {}): Buffer =>
+  Buffer.concat(
+    Object.values({
+      session: string(Buffer.alloc(32, 9)),
+      type: Buffer.of(50),
+      user: string('deploy'),
+      service: string('ssh-connection'),
+      method: string(host === undefined ? 'publickey' : 'publickey-hostbound-v00@openssh.com'),
+      signs: Buffer.of(1),
+      algorithm: string('ecdsa-sha2-nistp256'),
+      key: string(key),
+      host: host === undefined ? Buffer.alloc(0) : string(host),
+      end: Buffer.alloc(0),
+      ...changes,
+    }),
+  );
+
+/** A new key of a server or an authority, on Ed25519. */
+export function edwardsKey() {
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+  const point = publicKey.export({ type: 'spki', format: 'der' }).subarray(-32);
+  const blob = strings('ssh-ed25519', point);
+  return {
+    point,
+    blob,
+    line: `ssh-ed25519 ${blob.toString('base64')}`,
+    fingerprint: `SHA256:${createHash('sha256').update(blob).digest('base64').slice(0, 43)}`,
+    sign: (data: Uint8Array): Buffer => strings('ssh-ed25519', sign(null, data, privateKey)),
+  };
+}
