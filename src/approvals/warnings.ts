@@ -72,6 +72,14 @@ function* warningsOfRule(rule: Rule, policy: ApprovalPolicy, signers: Policy | u
   if (rule.asset !== undefined && !isForBitcoin(rule) && rule.function === undefined)
     yield `also lets somebody take ${rule.asset} later, by approve and permit: add function`;
   yield* warningsOfCalls(rule, policy);
+  yield* warningsOfSsh(rule);
+}
+
+function* warningsOfSsh({ allow, host, kind, names, approvals }: Rule): Generator<string> {
+  if (allow?.includes('unbound-logins') && host !== undefined)
+    yield 'allows no login that names no server: write claimedHost in the place of host';
+  if (kind?.includes('ssh-certificate') && names === undefined && approvals === 0)
+    yield 'certifies every principal without a person, also root: add names';
 }
 
 function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<string> {

@@ -27,14 +27,22 @@ import {
 
 const kind = 'ssh-certificate';
 const blob = keyBlob(p256.Point.BASE.multiply(7n).toBytes(false));
-const ruleWith = (conditions: object, name = 'it') => ({ name, operation: 'sign', approvals: 0, ...conditions });
+const ruleWith = (conditions: object, name = 'it') => ({
+  name,
+  operation: 'sign',
+  approvals: 0,
+  ...conditions,
+});
 
 /** `approved`, or why a rule with these conditions refuses. */
 async function said(conditions: object, name: KindName, message: Uint8Array): Promise<string> {
   const reading = await readContent(name, message, { key: keyOn('P-256', 7n) });
   const policy = parseApprovalPolicy(policyWith(ruleWith(conditions)), 'it');
   const request = { from: 'alice', operation: 'sign', messages: [{ kind: name, ...reading }] };
-  const { decision, verdicts } = judge(policy, request, [], { now: new Date(BEGINS * 1000), spent: () => '0' });
+  const { decision, verdicts } = judge(policy, request, [], {
+    now: new Date(BEGINS * 1000),
+    spent: () => '0',
+  });
   return verdicts[0]!.reasons.join('; ') || decision;
 }
 
@@ -74,7 +82,10 @@ test('a host certificate needs a rule that names its type', () => {
 });
 
 test('days and minutes limit a certificate, and one without an end meets neither', () => {
-  const valid = (from: number, to: number): Parts => ({ begins: uint64(BEGINS + from), ends: uint64(BEGINS + to) });
+  const valid = (from: number, to: number): Parts => ({
+    begins: uint64(BEGINS + from),
+    ends: uint64(BEGINS + to),
+  });
   const forever = { ends: uint64(2n ** 64n - 1n) };
   return check(
     [{ days: 1 }, valid(-300, 86_400), YES],
@@ -94,13 +105,21 @@ test('a rule can require critical options, and allows no unknown one', () => {
   return check(
     [{}, has('force-command=x', 'source-address=::1', 'verify-required'), YES],
     [{}, has('sudo@example.com=yes'), /does not name the critical option sudo@example.com/],
-    [{ criticalOptions: 'sudo@example.com=no' }, has('sudo@example.com=yes'), /sudo@example.com=no is missing/],
+    [
+      { criticalOptions: 'sudo@example.com=no' },
+      has('sudo@example.com=yes'),
+      /sudo@example.com=no is missing/,
+    ],
     [{ criticalOptions: 'sudo@example.com' }, has('sudo@example.com=yes'), YES],
     [both, has('force-command=x', 'verify-required'), YES],
     [both, has('force-command=x'), /verify-required is missing/],
     [{ forceCommand: 'backup' }, has('force-command=backup'), YES],
     [{ forceCommand: 'backup' }, has('force-command=backup;sh'), /is not backup/],
-    [{ forceCommand: 'backup' }, { extensions: options('force-command=backup') }, /forced command is not known/],
+    [
+      { forceCommand: 'backup' },
+      { extensions: options('force-command=backup') },
+      /forced command is not known/,
+    ],
     [office, has('source-address=10.1.0.0/16,2001:DB8::1'), YES],
     [office, has('source-address=10.1.0.0/16,0.0.0.0/0'), /0.0.0.0\/0 is not in/],
     [office, has(), /no source address/],
@@ -110,8 +129,26 @@ test('a rule can require critical options, and allows no unknown one', () => {
 test('a network lies within another only in its usual spelling', () => {
   const isAllowed = isInNetworks(['10.0.0.0/8', '192.0.2.7', '2001:db8::/32', 'office', '172.16.0.1/12']);
   const inside = ['10.0.0.0/8', '10.255.255.255', '192.0.2.7/32', '2001:db8:0:1::/64', '2001:db8::1.2.3.4'];
-  const outside = ['10.0.0.0/7', '11.0.0.0', '192.0.2.6/31', '2001:db9::', '2001::/16', 'a00::/8', '32.1.13.184'];
-  const odd = ['010.0.0.1', '10.1', '10.0.0.256', '10.0.0.1/8', '10.0.0.0/33', '10.*', '', 'office', '172.16.0.1'];
+  const outside = [
+    '10.0.0.0/7',
+    '11.0.0.0',
+    '192.0.2.6/31',
+    '2001:db9::',
+    '2001::/16',
+    'a00::/8',
+    '32.1.13.184',
+  ];
+  const odd = [
+    '010.0.0.1',
+    '10.1',
+    '10.0.0.256',
+    '10.0.0.1/8',
+    '10.0.0.0/33',
+    '10.*',
+    '',
+    'office',
+    '172.16.0.1',
+  ];
   assert.deepEqual([...inside, ...outside, ...odd].filter(isAllowed), inside);
   assert.deepEqual(['1.2.3.4', '::1'].filter(isInNetworks(['0.0.0.0/0'])), ['1.2.3.4']);
 });

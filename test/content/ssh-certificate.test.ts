@@ -147,7 +147,10 @@ test('no message is both a login and a certificate', async () => {
 
 test('the content may be saved in hex or base64, and a whole certificate is known as such', async () => {
   for (const form of ['hex', 'base64'] as const)
-    assert.deepEqual(Buffer.from(plainMessage(KIND, utf8(`\ufeff${content().toString(form)}\r\n`))), content());
+    assert.deepEqual(
+      Buffer.from(plainMessage(KIND, utf8(`\ufeff${content().toString(form)}\r\n`))),
+      content(),
+    );
   const line = `ssh-ed25519-cert-v01@openssh.com ${content({ end: string('s') }).toString('base64')} ann\n`;
   await refused(KIND, plainMessage(KIND, utf8(line)), context, /signed already/);
 });
@@ -165,10 +168,25 @@ test('certificates of ssh-keygen are read for every type of key, and it accepts 
     'sk-ecdsa-sha2-nistp256@openssh.com': ['nistp256', point],
   };
   for (const [type, parts] of Object.entries(securityKeys))
-    writeFileSync(join(folder, `${type}.pub`), `${type} ${strings(type, ...parts, 'ssh:').toString('base64')}`);
+    writeFileSync(
+      join(folder, `${type}.pub`),
+      `${type} ${strings(type, ...parts, 'ssh:').toString('base64')}`,
+    );
   const draftAuthority = string(blobIn('ed25519256.pub'));
   for (const name of [...made, ...Object.keys(securityKeys)]) {
-    keygen('-s', 'ed25519256', '-I', 'id', '-n', 'a,b', '-V', '+1d', '-O', 'force-command=x y', `${name}.pub`);
+    keygen(
+      '-s',
+      'ed25519256',
+      '-I',
+      'id',
+      '-n',
+      'a,b',
+      '-V',
+      '+1d',
+      '-O',
+      'force-command=x y',
+      `${name}.pub`,
+    );
     const draft = blobIn(`${name}-cert.pub`);
     const message = Buffer.concat([draft.subarray(0, draft.lastIndexOf(draftAuthority)), string(authority)]);
     const { facts, fields, digests } = await readContent(KIND, message, context);

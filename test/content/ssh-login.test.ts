@@ -57,7 +57,8 @@ test('a claimed server is verified and shown, and the login stays grave', async 
   for (const signature of [stranger.sign(SESSION), server.sign(Buffer.alloc(32))])
     await refused('ssh', claimed(signature), context, /has not signed the session/);
   const others = [loginContent(blob, stranger.blob), certificateContent(blob), claimed(server.sign(SESSION))];
-  for (const inner of others) await refused('ssh', claimed(server.sign(SESSION), inner), context, /neither a login/);
+  for (const inner of others)
+    await refused('ssh', claimed(server.sign(SESSION), inner), context, /neither a login/);
 });
 
 test('a login may be with a certificate of the key, and of no other key', async () => {
@@ -86,14 +87,20 @@ test('a server with a certificate is named by its key, or by a known authority',
   const trusts = (patterns: string) => `@cert-authority ${patterns} ${authority.line}`;
   const all = trusts('*');
   assert.equal(await hostOf(issued(web), `build.example ${server.line}`, all), 'build.example');
-  assert.equal(await hostOf(issued(web), trusts('*.example.org'), trusts('a,*.example.com')), 'web.example.com');
+  assert.equal(
+    await hostOf(issued(web), trusts('*.example.org'), trusts('a,*.example.com')),
+    'web.example.com',
+  );
 
   const rsa = generateKeyPairSync('rsa', { modulusLength: 1024 });
   const modulus = Buffer.from(rsa.publicKey.export({ format: 'jwk' }).n!, 'base64url');
   const rsaBlob = strings('ssh-rsa', Buffer.of(1, 0, 1), Buffer.concat([Buffer.of(0), modulus]));
   const trustsRsa = `@cert-authority * ssh-rsa ${rsaBlob.toString('base64')}`;
   const byRsa = (name: string, hash: string) =>
-    issued({ ...web, authority: string(rsaBlob) }, { sign: (data) => strings(name, sign(hash, data, rsa.privateKey)) });
+    issued(
+      { ...web, authority: string(rsaBlob) },
+      { sign: (data) => strings(name, sign(hash, data, rsa.privateKey)) },
+    );
   assert.equal(await hostOf(byRsa('rsa-sha2-256', 'sha256'), trustsRsa), 'web');
 
   const unknown: readonly (readonly [Uint8Array, ...string[]])[] = [
@@ -109,5 +116,6 @@ test('a server with a certificate is named by its key, or by a known authority',
     [issued({ ...web, principals: principals('*.example.com', stranger.fingerprint) }), all],
     [byRsa('ssh-rsa', 'sha1'), trustsRsa],
   ];
-  for (const [at, each] of unknown.entries()) assert.equal(await hostOf(...each), server.fingerprint, `case ${at}`);
+  for (const [at, each] of unknown.entries())
+    assert.equal(await hostOf(...each), server.fingerprint, `case ${at}`);
 });

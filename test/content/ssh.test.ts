@@ -9,7 +9,14 @@ import { after, test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { describe, readContent } from '#src/content/content.js';
 import { keyOn, lacks, refused, utf8 } from '../support/input/content.js';
-import { keyBlob, signatureFile, string, toBeSigned } from '../support/programs/ssh.js';
+import {
+  keyBlob,
+  loginContent,
+  type Parts,
+  signatureFile,
+  string,
+  toBeSigned,
+} from '../support/programs/ssh.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ssh-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -25,23 +32,7 @@ ecdh.setPrivateKey(secret);
 const blob = keyBlob(ecdh.getPublicKey());
 const host = Buffer.concat(['ssh-ed25519', Buffer.alloc(32, 5)].map(string));
 
-/** The parts of what a client signs to log in, some of them replaced. */
-const login = (changes: Readonly<Record<string, Uint8Array>> = {}): Uint8Array =>
-  Buffer.concat(
-    Object.values({
-      session: string(Buffer.alloc(32, 9)),
-      type: Buffer.of(50),
-      user: string('deploy'),
-      service: string('ssh-connection'),
-      method: string('publickey-hostbound-v00@openssh.com'),
-      signs: Buffer.of(1),
-      algorithm: string('ecdsa-sha2-nistp256'),
-      key: string(blob),
-      host: string(host),
-      end: Buffer.alloc(0),
-      ...changes,
-    }),
-  );
+const login = (changes?: Parts): Uint8Array => loginContent(blob, host, changes);
 
 const fingerprint = `SHA256:${createHash('sha256').update(host).digest('base64').slice(0, 43)}`;
 
@@ -61,17 +52,17 @@ test('a login tells user and server', async () => {
   assert.deepEqual(known.facts, { user: 'deploy', host: 'build.example' });
 });
 
-test('only logins with this key to a server that is named are read', async () => {
+test('only logins with this key are read', async () => {
   const neither = /neither a login nor/;
   const cases: readonly (readonly [message: Uint8Array, why: RegExp])[] = [
-    [login({ method: string('publickey'), host: Buffer.alloc(0) }), /does not say to which server/],
+    [login({ method: string('publickey') }), neither],
     [login({ key: string(Buffer.concat([blob.subarray(0, -1), Buffer.of(0)])) }), /another key/],
     [login({ user: string('deploy\0root') }), neither],
     [login({ user: string(Buffer.of(0xff)) }), neither],
     [login({ service: string('ssh-userauth') }), neither],
     [login({ method: string('hostbased') }), neither],
     [login({ signs: Buffer.of(0) }), neither],
-    [login({ algorithm: string('ecdsa-sha2-nistp256-cert-v01@openssh.com') }), neither],
+    [login({ algorithm: string('ecdsa-sha2-nistp256-cert-v01@openssh.com') }), /is no SSH certificate/],
     [login({ type: Buffer.of(51) }), neither],
     [login({ session: string('') }), neither],
     [login({ end: Buffer.of(0) }), neither],

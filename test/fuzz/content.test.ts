@@ -26,10 +26,12 @@ import { issueAuthority, issueParty, issueRequest } from '#src/certificates/issu
 import type { ClusterParty } from '#src/config/cluster.js';
 import { describe, KINDS, type KindName, readContent } from '#src/content/content.js';
 import type { Context, Reading } from '#src/content/kind.js';
+import { keyBlob } from '#src/content/ssh/wire.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';
 import { sequenceOf } from '#src/core/der.js';
 import { keyOn, utf8 } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';
+import { certificateContent } from '../support/programs/ssh.js';
 
 const isRefusal = refusalWith('CONTENT');
 const fuzzed = new Set<KindName>();
@@ -149,6 +151,8 @@ test('SSH logins and signatures', async () => {
   const string = (text: string) => concatBytes(Uint8Array.of(0, 0, 0, text.length), utf8(text));
   const signature = concatBytes(utf8('SSHSIG'), ...['git', '', 'sha256', 'x'.repeat(32)].map(string));
   await fuzz('ssh', p256, [signature], (_, { facts }) => assert.ok(facts.namespace));
+  const certificate = certificateContent(keyBlob(p256.key.publicKey([])!));
+  await fuzz('ssh-certificate', p256, [certificate], (_, { facts }) => assert.ok(facts.names?.length));
 });
 
 const bob = '0x3535353535353535353535353535353535353535';

@@ -59,7 +59,10 @@ test('a spoiled message is refused or shown, and never of both kinds', async () 
     [await shown('ssh', message), await shown('ssh-certificate', message)].filter(Boolean).length;
   for (const message of honest) assert.equal(await readers(message), 1);
   await fc.assert(
-    fc.asyncProperty(anythingFor(fc.constantFrom(...honest)), async (message) => (await readers(message)) < 2),
+    fc.asyncProperty(
+      anythingFor(fc.constantFrom(...honest)),
+      async (message) => (await readers(message)) < 2,
+    ),
     cases(),
   );
 });
@@ -78,7 +81,12 @@ test('every bit of a certificate but its nonce is shown', async () => {
 test('a million principals or options are refused by their size', async () => {
   const many = string(Buffer.alloc(8_000_000));
   for (const field of ['principals', 'criticalOptions', 'extensions'])
-    await refused('ssh-certificate', certificateContent(blob, { [field]: many }), context, /65536 are allowed/);
+    await refused(
+      'ssh-certificate',
+      certificateContent(blob, { [field]: many }),
+      context,
+      /65536 are allowed/,
+    );
 });
 
 test('a spoiled network lies within 10.0.0.0/8 only if it begins so', () => {

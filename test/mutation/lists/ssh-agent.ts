@@ -5,7 +5,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a session-bind is not verified',
     file: 'doors/ssh/binding',
-    edits: [['!isHostSignature(hostKey, id, signature)', 'false']],
+    edits: [['!isSignatureOf(hostKey, id, signature)', 'false']],
     test: 'doors/ssh-agent-limits',
     named: 'counts only with the signature',
   },
@@ -19,14 +19,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a login is for any session',
     file: 'doors/ssh/binding',
-    edits: [['equalBytes(login.id, this.#login.id)', 'true']],
+    edits: [['equalBytes(session, this.#login.id)', 'true']],
     test: 'doors/ssh-agent-limits',
     named: 'its own session only',
   },
   {
     name: 'a login is for any server',
     file: 'doors/ssh/binding',
-    edits: [['equalBytes(login.hostKey, this.#login.hostKey)', 'true']],
+    edits: [['equalBytes(hostKey, this.#login.hostKey)', 'true']],
     test: 'doors/ssh-agent-limits',
     named: 'its own session only',
   },

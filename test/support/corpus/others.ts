@@ -3,6 +3,7 @@ import { p256 } from '@noble/curves/nist.js';
 import { Attributes, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
+import { certificateContent, FOR_HOST, keyBlob, loginContent, principals } from '../programs/ssh.js';
 import { keyFor, type Message } from './message.js';
 
 /** When requests are judged. */
@@ -70,6 +71,16 @@ const jwt = (claims: object): Message => ({
 const strings = (...parts: readonly (string | Uint8Array)[]): Buffer =>
   Buffer.concat(parts.flatMap((part) => [Uint8Array.of(0, 0, 0, part.length), Buffer.from(part)]));
 
+const SSH_KEY = keyBlob(POINT);
+const SSH_SERVER = strings('ssh-ed25519', new Uint8Array(32));
+const SHOP = { principals: principals('shop.example.com') };
+const CERTIFIED = { algorithm: strings('ecdsa-sha2-nistp256-cert-v01@openssh.com') };
+const OWN_CERTIFICATE = certificateContent(SSH_SERVER, {
+  ...CERTIFIED,
+  key: strings('nistp256', POINT),
+  end: strings('signature'),
+});
+
 export const OTHERS: Readonly<Record<string, Message>> = {
   bytes: { kind: 'bytes', message: Uint8Array.of(0, 1, 2) },
   'a text': { kind: 'text', message: Buffer.from('hello') },
@@ -79,6 +90,17 @@ export const OTHERS: Readonly<Record<string, Message>> = {
   'an SSH signature': {
     kind: 'ssh',
     message: Buffer.concat([Buffer.from('SSHSIG'), strings('git', '', 'sha256', new Uint8Array(32))]),
+  },
+  'a login': { kind: 'ssh', message: loginContent(SSH_KEY, SSH_SERVER) },
+  'a login with a certificate': {
+    kind: 'ssh',
+    message: loginContent(OWN_CERTIFICATE, SSH_SERVER, CERTIFIED),
+  },
+  'a login that names no server': { kind: 'ssh', message: loginContent(SSH_KEY, undefined) },
+  'an SSH certificate of a user': { kind: 'ssh-certificate', message: certificateContent(SSH_KEY, SHOP) },
+  'an SSH certificate of a host': {
+    kind: 'ssh-certificate',
+    message: certificateContent(SSH_KEY, { ...FOR_HOST, ...SHOP }),
   },
   'a certificate': certificate({}),
   'a certificate for another name': certificate({ name: 'shop.example.org' }),

@@ -1,4 +1,5 @@
 /** What programs of OpenSSH write and sign, made here for keys that they do not hold. */
+import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 
 /** A text or bytes with the length before them (RFC 4251 §5). */
 export const string = (value: string | Uint8Array): Buffer => {
@@ -41,9 +42,11 @@ export function signatureFile(
   return ['-----BEGIN SSH SIGNATURE-----', ...lines, '-----END SSH SIGNATURE-----', ''].join('\n');
 }
 
-export const strings = (...values: readonly (string | Uint8Array)[]): Buffer => Buffer.concat(values.map(string));
+export const strings = (...values: readonly (string | Uint8Array)[]): Buffer =>
+  Buffer.concat(values.map(string));
 
-export const uint64 = (value: bigint | number): Buffer => Buffer.from(value.toString(16).padStart(16, '0'), 'hex');
+export const uint64 = (value: bigint | number): Buffer =>
+  Buffer.from(value.toString(16).padStart(16, '0'), 'hex');
 
 /** The fields of a certificate or login, each with its bytes. */
 export type Parts = Readonly<Record<string, Uint8Array>>;
