@@ -94,7 +94,7 @@ test('a digest is taken in hex, and any 32 bytes are the digest itself', () => {
 
 test('kinds whose bytes are the message are never converted', () => {
   const exact = Object.entries(KINDS).flatMap(([name, { forms }]) => (forms ? [] : [name as KindName]));
-  assert.deepEqual(exact, ['bytes', 'text', 'ssh', 'ethereum-message']);
+  assert.deepEqual(exact, ['bytes', 'text', 'ssh', 'ethereum-message', 'bitcoin-message']);
   const texts = ['0x1234', base64(toBeSigned('git', 'sha256', Buffer.alloc(32))), typed];
   for (const kind of exact)
     for (const [, saved] of texts.flatMap(savedForms)) assert.equal(plainMessage(kind, saved), saved);
