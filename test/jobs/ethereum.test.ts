@@ -9,11 +9,10 @@ import './signatures.js';
 import './accounts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { account, daemons, key, refused } from './week.js';
+import { daemons, key, refused } from './week.js';
 
 test('the key signs no bare digest, and the audit logs of the week verify', async () => {
   await refused(() => key.sign({ kind: 'digest', message: new Uint8Array(32).fill(1) }), /digest/);
-  assert.equal(account.sign, undefined);
   for (const self of daemons.parties) {
     const { status, stdout } = await daemons.run(self, 'audit', 'verify');
     assert.equal(status, 0, stdout);

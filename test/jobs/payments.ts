@@ -1,10 +1,13 @@
 /** Jobs: payments in coin and tokens, with each client, and on another chain. */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { test } from 'node:test';
+import { promisify } from 'node:util';
 import * as ethers from 'ethers';
 import * as viem from 'viem';
 import { standIn } from '../support/chain/artifacts.js';
 import { Chain, call } from '../support/chain/chain.js';
+import { foundryProgram } from '../support/programs/installed.js';
 import {
   ACME,
   account,
@@ -14,6 +17,7 @@ import {
   chain,
   DORA,
   dollars,
+  door,
   EMIL,
   ether,
   own,
@@ -50,13 +54,33 @@ test('job 2: pay a supplier in USDC, with ethers', async () => {
 });
 
 test('job 3: pay with the number of the invoice as reference', async () => {
-  await permit({ rules: [{ allow: ['calls'], asset: 'ETH', function: 'transfer', to: DORA, amount: '1' }] });
+  await permit({
+    rules: [{ allow: ['calls', 'unread-bytes'], asset: 'ETH', function: 'transfer', to: DORA, amount: '1' }],
+  });
   const data = viem.toHex('Invoice 2026-0417');
   const pay = (to: viem.Address) => () => send({ to, value: ether('0.4'), data });
   await refused(pay(THIEF));
   const { transactionHash: hash } = await approved(pay(DORA), DORA, '0.4 ETH', 'Invoice 2026-0417');
   const { input, value } = await chain.client.getTransaction({ hash });
   assert.deepEqual([input, value], [data, ether('0.4')]);
+});
+
+test('job 4: pay with `cast send --unlocked`', async () => {
+  await permit({
+    rules: [{ from: 'alice', client: 'tools', asset: 'USDC', function: 'transfer', to: EMIL, amount: '50' }],
+  });
+  const env = { ...process.env, ETH_RPC_URL: door.url, SSL_CERT_FILE: door.ca };
+  const pay = (amount: string) => () => {
+    const transfer = [usdc.address, 'transfer(address,uint256)', EMIL, `${dollars(amount)}`];
+    return promisify(execFile)(foundryProgram('cast'), ['send', '--unlocked', `--from=${own}`, ...transfer], {
+      env,
+    });
+  };
+  await refused(pay('51'));
+  assert.equal(
+    await chain.gain(EMIL, usdc, () => approved(pay('42'), EMIL, 'Emil', '42 USDC')),
+    dollars('42'),
+  );
 });
 
 test('job 5: give an allowance, and take it back', async () => {
@@ -75,7 +99,7 @@ test('job 6: pay all salaries with one call', async () => {
       {
         address: disperse.address,
         name: 'Disperse',
-        functions: [{ abi, asset: 'USDC', amount: 'values', to: 'recipients' }],
+        functions: [{ abi, asset: 'token', amount: 'values', to: 'recipients' }],
       },
     ],
     rules: [

@@ -1,7 +1,11 @@
 /** Jobs: the key is one of two owners of a Safe 1.4.1. Safe's own protocol-kit makes the transactions. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { request } from 'node:https';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
 import { test } from 'node:test';
 import * as viem from 'viem';
 import { published } from '../support/chain/artifacts.js';
@@ -38,6 +42,16 @@ interface Kit {
   signTransaction(transaction: SafeTransaction): Promise<SafeTransaction>;
   executeTransaction(transaction: SafeTransaction): Promise<{ hash: viem.Hex }>;
   getNonce(): Promise<number>;
+}
+
+/** A provider of EIP-1193 for the door. With a URL, protocol-kit would need NODE_EXTRA_CA_CERTS at the start of this process. */
+async function askDoor(asked: { method: string; params?: unknown }): Promise<unknown> {
+  const sent = request(door.url, { method: 'POST', ca: readFileSync(door.ca), agent: false });
+  sent.setHeader('content-type', 'application/json').end(JSON.stringify({ jsonrpc: '2.0', id: 1, ...asked }));
+  const [response] = await once(sent, 'response');
+  const { result, error } = (await json(response)) as { result?: unknown; error?: { message: string } };
+  if (error !== undefined) throw Object.assign(new Error(error.message), error);
+  return result;
 }
 
 const contracts = shared(async () => {
@@ -90,9 +104,9 @@ const funded = shared(async () => {
   const { default: Safe } = createRequire(join(installed('contracts'), 'package.json'))(
     '@safe-global/protocol-kit',
   );
-  const kit = (provider: string, signer: string): Promise<Kit> =>
+  const kit = (provider: string | object, signer: string): Promise<Kit> =>
     Safe.init({ provider, signer, safeAddress: safe.address, contractNetworks });
-  const [ours, theirs] = [await kit(door, own), await kit(chain.node.url, chain.strangerKey)];
+  const [ours, theirs] = [await kit({ request: askDoor }, own), await kit(chain.node.url, chain.strangerKey)];
   const propose = (calls: Call[], options = {}): Promise<SafeTransaction> =>
     theirs.createTransaction({
       transactions: calls.map((each) => ({ ...each, value: `${each.value}` })),

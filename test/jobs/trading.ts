@@ -40,13 +40,15 @@ const version2 = shared(async () => {
   const functions = [
     {
       abi: 'function swapExactTokensForETH(uint amountIn, uint amountOutMin, address[] calldata path, address to, uint deadline) external returns (uint[] memory amounts)',
-      asset: 'USDC',
+      units: { amountOutMin: 'path[-1]', deadline: 'time' },
+      asset: 'path[0]',
       amount: 'amountIn',
       to: 'to',
     },
     {
       abi: 'function addLiquidityETH(address token, uint amountTokenDesired, uint amountTokenMin, uint amountETHMin, address to, uint deadline) payable',
-      asset: 'USDC',
+      units: { amountTokenMin: 'token', amountETHMin: 'ETH', deadline: 'time' },
+      asset: 'token',
       amount: 'amountTokenDesired',
       to: 'to',
     },

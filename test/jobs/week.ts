@@ -3,6 +3,7 @@
  * contracts and rules to that policy. alice asks, and bea reads and approves at the console of bob.
  */
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { after, before } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as ethers from 'ethers';
@@ -38,8 +39,8 @@ export let signer: KeySigner;
 export let own: viem.Address;
 export let usdc: Contract;
 export let weth: Contract;
-/** The URL of the JSON-RPC door, with the secret of a client. */
-export let door: string;
+/** The URL of the JSON-RPC door with the secret of a client, and the file of the authority that its clients must trust. */
+export let door: { readonly url: string; readonly ca: string };
 
 interface Additions {
   readonly rules?: readonly object[];
@@ -166,7 +167,7 @@ before(async () => {
   weth = await chain.deploy(published('WETH9'));
 
   const { cwd } = await makeFolder('week', PARTIES, { multiplication: 'ot' });
-  const api = { address: `${HOST}:${await freePort()}` };
+  const api = { address: `${HOST}:${await freePort()}`, nodes: [{ chain: CHAIN, url: chain.node.url }] };
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     approval: 'policy',
     presignatures: 0,
@@ -188,7 +189,13 @@ before(async () => {
     pollingInterval: 20,
   });
   signer = new KeySigner(key, provider);
-  door = '';
+  const client = await daemons.order('alice', 'add-client', {
+    name: 'tools',
+    keys: ['treasury'],
+    may: ['sign'],
+  });
+  const url = `https://${client.accessKeyId}:${client.secretAccessKey}@${api.address}/v1/ethereum/${CHAIN}`;
+  door = { url, ca: join(cwd, 'certs/rootCA.pem') };
 
   await chain.node.fund(own, ether('1000'));
   await chain.send(call(usdc, 'mint', [own, dollars('1000000')]));
