@@ -12,6 +12,9 @@ npm install --prefix . --ignore-scripts --legacy-peer-deps --no-audit --no-fund 
   @uniswap/v2-core@1.0.0 @uniswap/v2-periphery@1.1.0-beta.0 @safe-global/safe-contracts@1.4.1 >&2
 safe=@safe-global/safe-contracts/build/artifacts/contracts
 
+# A node that has just been started may not listen yet.
+for _ in $(seq 30); do cast chain-id >/dev/null 2>&1 && break; sleep 1; done
+
 send() { cast send --unlocked --from $first --async "$@"; }
 # deploy FILE [CONSTRUCTOR ARGUMENT...] prints the new address.
 deploy() { cast receipt "$(send --create "$(node -p "require('$1').bytecode")" "${@:2}")" contractAddress; }

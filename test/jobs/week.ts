@@ -49,7 +49,7 @@ interface Additions {
   readonly contracts?: readonly object[];
 }
 
-const policy = {
+let policy = {
   ...policyFile(),
   lists: {
     suppliers: [{ address: ACME, name: 'Acme Ltd' }],
@@ -66,12 +66,13 @@ const policy = {
 
 /** Adds to the approval policy of both parties. Each rule is for the treasury's key and chain, and needs one person. */
 export async function permit({ rules = [], ...catalog }: Additions): Promise<void> {
+  const next = structuredClone(policy);
   for (const list of ['tokens', 'chains', 'contracts'] as const)
-    policy[list].push(...(catalog[list] ?? []).map((entry) => ({ chain: CHAIN, ...entry })));
+    next[list].push(...(catalog[list] ?? []).map((entry) => ({ chain: CHAIN, ...entry })));
   const usual = { operation: 'sign', key: 'treasury', chain: CHAIN, approvals: 1, of: '@treasury' };
-  for (const rule of rules) policy.rules.push({ name: `rule ${policy.rules.length}`, ...usual, ...rule });
-  for (const self of PARTIES)
-    await daemons.order(self, 'install-approvals', { text: JSON.stringify(policy) });
+  for (const rule of rules) next.rules.push({ name: `rule ${next.rules.length}`, ...usual, ...rule });
+  for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text: JSON.stringify(next) });
+  policy = next;
 }
 
 /** What `ecdsa-mpc contracts entry` makes of the file that the maker of a contract publishes. */
@@ -175,6 +176,7 @@ before(async () => {
   }));
   await daemons.startAll();
   await permit({
+    chains: [{ name: 'Anvil', coin: 'ETH' }],
     tokens: [
       { address: usdc.address, symbol: 'USDC', decimals: 6 },
       { address: weth.address, symbol: 'WETH', decimals: 18 },
