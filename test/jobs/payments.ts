@@ -145,6 +145,6 @@ test('job 48, out of scope: a transaction with blobs is refused', async () => {
   const fees = { maxFeePerGas: 1n, maxFeePerBlobGas: 1n };
   await refused(
     () => account.signTransaction({ chainId: CHAIN, to: ACME, blobVersionedHashes, ...fees }),
-    /blob|4844/,
+    /blob/,
   );
 });

@@ -106,9 +106,10 @@ async function attend<Result>(
     const waiting = (await daemons.requests('bob')).find(
       ({ id, state }) => state === 'waiting' && !texts.has(id),
     );
-    if (waiting === undefined) await sleep(20);
+    // A request is listed a moment before its party has read the messages.
+    const messages = waiting ? (await daemons.order('bob', 'request', { id: waiting.id })).messages : [];
+    if (waiting === undefined || messages.length === 0) await sleep(20);
     else {
-      const { messages } = await daemons.order('bob', 'request', { id: waiting.id });
       const lines = messages.flatMap(({ summary, fields }) => [
         summary,
         ...fields.map(({ name, value }) => `  ${name}: ${value.replaceAll('\n', '\n    ')}`),
@@ -138,7 +139,7 @@ export async function approved<Result>(
 }
 
 /** Runs `action`, which must be refused before any person is asked: by default, because no rule allows it. */
-export async function refused(action: () => Promise<unknown>, reason = /no rule/): Promise<void> {
+export async function refused(action: () => Promise<unknown>, reason = /does not take part/): Promise<void> {
   const [end, texts] = await attend(action);
   assert.deepEqual(texts, []);
   assert.ok(end.status === 'rejected');
