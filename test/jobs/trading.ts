@@ -199,7 +199,7 @@ test('job 11: buy USDC with ether in a multicall that returns the rest', async (
   assert.equal(await chain.gain(own, usdc, () => approved(swap(refund, '0.8'), ...words)), dollars('1500'));
 });
 
-test('job 12: swap at the Universal Router', async () => {
+test('job 12, which does not count: a swap at the Universal Router is signed only as unread bytes', async () => {
   const { factory } = await version2();
   const unused = Array(14).fill(viem.zeroAddress);
   const pairHash = viem.keccak256(published('UniswapV2Pair').bytecode);
@@ -215,7 +215,7 @@ test('job 12: swap at the Universal Router', async () => {
   const router = await chain.deploy(published('UniversalRouter'), parameters);
   await permit({
     contracts: [await entryOf('UniversalRouter', router, 'Universal Router')],
-    rules: [{ allow: ['calls', 'unread-bytes'], contract: router.address, value: '1' }],
+    rules: [{ allow: ['calls'], contract: router.address, value: '1' }],
   });
   const encode = (types: string, values: unknown[]) =>
     viem.encodeAbiParameters(viem.parseAbiParameters(types), values);
@@ -232,8 +232,10 @@ test('job 12: swap at the Universal Router', async () => {
   // The commands are WRAP_ETH and V2_SWAP_EXACT_IN.
   const swap = (value: string) => () =>
     send(call(router, 'execute', ['0x0b08', inputs, FAR_AHEAD], ether(value)));
+  await refused(swap('0.5'));
+  await permit({ rules: [{ allow: ['calls', 'unread-bytes'], contract: router.address, value: '1' }] });
   await refused(swap('1.5'));
-  const words = ['Universal Router', '0.5 ETH', '950 USDC'];
+  const words = ['Universal Router', '0.5 ETH', 'unread bytes', ...inputs];
   assert.ok((await chain.gain(own, usdc, () => approved(swap('0.5'), ...words))) > dollars('950'));
 });
 
