@@ -197,7 +197,7 @@ before(async () => {
     keys: ['treasury'],
     may: ['sign'],
   });
-  const url = `https://${client.accessKeyId}:${client.secretAccessKey}@${api.address}/v1/ethereum/${CHAIN}`;
+  const url = `https://tools:${client.secretAccessKey}@${api.address}/v1/ethereum/${CHAIN}`;
   door = { url, ca: join(cwd, 'certs/rootCA.pem') };
 
   await chain.node.fund(own, ether('1000'));
