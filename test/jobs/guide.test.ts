@@ -42,7 +42,11 @@ class Shell {
   async type(lines: string): Promise<string> {
     this.#printed = '';
     this.#child.stdin.write(`{ ${lines}\n} </dev/null; echo '(end)'\n`);
-    await until(() => this.#printed.endsWith('(end)\n'), `the end of ${lines}`, 300);
+    await until(
+      () => this.#printed.endsWith('(end)\n') || this.#child.signalCode,
+      `the end of ${lines}`,
+      300,
+    );
     return this.#printed.slice(0, -'(end)\n'.length).trimEnd();
   }
 
@@ -113,14 +117,12 @@ test('docs/treasury.md leads from nothing to a swap and a payment of a Safe', {
   for (const words of ['swapExactETHForTokens', 'execTransaction']) {
     const sent = shell.run(next(words));
     const shown = next();
-    for (const person of [ann, bea]) {
-      const request = person.page
-        .getByRole('listitem')
-        .filter({ has: person.page.getByRole('button', { name: 'Approve' }) });
-      await Promise.race([request.getByText('nonce').first().waitFor(), sent.then(assert.fail)]);
-      console.log(await request.innerText());//DEBUG
-      await person.decide('Approve', /sign/);
+    for (const { page } of [ann, bea]) {
+      const request = page.getByRole('listitem').filter({ hasText: words });
+      await Promise.race([request.waitFor(), sent.then(assert.fail)]);
+      assertShows(await request.innerText(), shown);
     }
+    for (const person of [ann, bea]) await person.decide('Approve', /on Anvil/);
     assert.match(await sent, /^status +(1|true)/m);
     assert.equal(await shell.run(next('balanceOf')), next());
   }

@@ -154,7 +154,14 @@ test('job 22: sign a payment of a Safe as an owner', async () => {
   await refused(sign([payment(THIEF, '12000')]));
   // The same bytes as a delegatecall, and with a refund that would empty the Safe.
   await refused(sign([{ ...payment(ACME, '12000'), operation: 1 } as Call]));
-  await refused(sign([payment(ACME, '12000')], { gasPrice: '1000000000000', refundReceiver: THIEF }));
+  await refused(
+    sign([payment(ACME, '12000')], {
+      gasPrice: '1000000000000',
+      safeTxGas: '100000',
+      baseGas: '0',
+      refundReceiver: THIEF,
+    }),
+  );
   const signed = await approved(
     sign([payment(ACME, '12000')]),
     'Reserve Safe',
@@ -178,7 +185,12 @@ test('job 23: execute a payment of a Safe that the other owner has signed', asyn
 
 test('job 24: sign a batch of a Safe, whose payments meet different rules', async () => {
   const { safe, ours, propose, execute } = await funded();
-  const usual = { allow: ['delegatecalls'], account: safe.address, function: 'transfer', to: '@staff' };
+  const usual = {
+    allow: ['calls', 'delegatecalls'],
+    account: safe.address,
+    function: 'transfer',
+    to: '@staff',
+  };
   await permit({
     rules: [
       { ...usual, asset: 'USDC', amount: '5000' },
@@ -204,7 +216,7 @@ test('job 25: add an owner to a Safe', async () => {
   const add = (ownerAddress: string, threshold: number) => async () =>
     ours.signTransaction(await ours.createAddOwnerTx({ ownerAddress, threshold }));
   await refused(add(DORA, 2));
-  const limits = { owner: '@staff', _threshold: { min: '2' } };
+  const limits = { owner: '@staff', threshold: { min: '2' } };
   await permit({
     rules: [
       {
@@ -224,17 +236,10 @@ test('job 25: add an owner to a Safe', async () => {
 test('job 26: reject a transaction of a Safe', async () => {
   const { safe, ours, execute } = await funded();
   await permit({
-    rules: [{ allow: [], account: safe.address, asset: 'ETH', to: safe.address, amount: '0' }],
+    rules: [{ allow: ['self-calls'], account: safe.address, asset: 'ETH', to: safe.address, amount: '0' }],
   });
   const nonce = await ours.getNonce();
   const reject = async () => ours.signTransaction(await ours.createRejectionTransaction(nonce));
-  await execute(
-    await approved(
-      reject,
-      /^.*(reject|cancel|nothing)/i,
-      'Reserve Safe',
-      new RegExp(`nonce: ${nonce}\\b`, 'i'),
-    ),
-  );
+  await execute(await approved(reject, /^.*uses up/, 'Reserve Safe', new RegExp(`nonce: ${nonce}\\b`, 'i')));
   assert.equal(await ours.getNonce(), nonce + 1);
 });
