@@ -53,7 +53,7 @@ class Shell {
   /** The same for commands of which none may fail. */
   async run(lines: string): Promise<string> {
     const text = await this.type(lines);
-    assert.doesNotMatch(text, /^failed: /m);
+    assert.ok(!/^failed: /m.test(text), text);
     return text;
   }
 
