@@ -44,12 +44,13 @@ test('job 38: pay 30 people at once, most of them at Taproot addresses', { skip 
     change(2_090_000n),
   ]);
   assert.match(summary, new RegExp(`0\\.05 BTC to ${PAYEE}`));
-  for (const person of people) assert.match(text, new RegExp(`0\\.001 BTC to ${person.address}`));
+  for (const person of people) assert.match(text, new RegExp(`to: ${person.address}: 0\\.001 BTC`));
 });
 
 test('job 39: gather 20 coins into one', { skip }, async () => {
   const { summary, text } = await spend(20, [change(20n * COIN - 14_000n)]);
-  assert.match(summary, /1\.99986 BTC.*(own|itself|this key)/);
+  assert.match(summary, /from the key to itself/);
+  assert.match(text, /^back: \w+: 1\.99986 BTC/m);
   assert.match(text, /^fee: 0\.00014 BTC/m);
 });
 
