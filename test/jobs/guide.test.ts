@@ -130,6 +130,7 @@ test('docs/treasury.md leads from nothing to a swap and a payment of a Safe', {
   const refusal = await shell.type(next('pay 0x'));
   assert.match(refusal, /^failed: /m);
   assertShows(refusal, next());
+  assert.deepEqual(faults, []);
   await shell.type(next('kill'));
-  assert.deepEqual([blocks, faults], [[], []]);
+  assert.deepEqual(blocks, []);
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as viem from 'viem';
 import { permit2, published } from '../support/chain/artifacts.js';
-import { type Contract, call } from '../support/chain/chain.js';
+import { type Call, type Contract, call } from '../support/chain/chain.js';
 import {
   allowDollars,
   approved,
@@ -21,6 +21,9 @@ import {
   usdc,
   weth,
 } from './week.js';
+
+/** A pool needs more gas in a later second than in that of its last change. So an estimate may be too low once people have approved. */
+const trade = (swap: Call): Promise<unknown> => send({ ...swap, gas: 500_000n });
 
 /** Gives the stranger 2,000,000 USDC and 1000 WETH, which `spender` may take. */
 export async function supply(spender: Contract): Promise<void> {
@@ -135,7 +138,7 @@ test('job 9: sell USDC for ether at Uniswap v2', async () => {
   const swap =
     (least: bigint, to = own) =>
     () =>
-      send(
+      trade(
         call(router, 'swapExactTokensForETH', [
           dollars('3000'),
           least,
@@ -167,7 +170,7 @@ test('job 10: buy WETH at Uniswap v3', async () => {
   const swap =
     (amount: string, to = own) =>
     () =>
-      send(
+      trade(
         call(router, 'exactInputSingle', [
           [usdc.address, weth.address, 500, to, dollars(amount), ether('1.9'), 0n],
         ]),
@@ -191,7 +194,7 @@ test('job 11: buy USDC with ether in a multicall that returns the rest', async (
     [weth.address, usdc.address, 500, own, dollars('1500'), ether('0.8'), 0n],
   ]);
   const swap = (last: viem.Hex, value: string) => () =>
-    send(call(router, 'multicall', [FAR_AHEAD, [buy.data, last]], ether(value)));
+    trade(call(router, 'multicall', [FAR_AHEAD, [buy.data, last]], ether(value)));
   const refund = call(router, 'refundETH').data;
   await refused(swap(call(router, 'unwrapWETH9', [0n, THIEF]).data, '0.8'));
   await refused(swap(refund, '1.1'));
@@ -231,7 +234,7 @@ test('job 12, which does not count: a swap at the Universal Router is signed onl
   ];
   // The commands are WRAP_ETH and V2_SWAP_EXACT_IN.
   const swap = (value: string) => () =>
-    send(call(router, 'execute', ['0x0b08', inputs, FAR_AHEAD], ether(value)));
+    trade(call(router, 'execute', ['0x0b08', inputs, FAR_AHEAD], ether(value)));
   await refused(swap('0.5'));
   await permit({ rules: [{ allow: ['calls', 'unread-bytes'], contract: router.address, value: '1' }] });
   await refused(swap('1.5'));
@@ -252,7 +255,7 @@ test('job 13: add liquidity, with a token and ether', async () => {
   const add =
     (value: string, to = own) =>
     () =>
-      send(
+      trade(
         call(
           router,
           'addLiquidityETH',
