@@ -118,7 +118,10 @@ test('docs/treasury.md leads from nothing to a swap and a payment of a Safe', {
     const sent = shell.run(next(words));
     const shown = next();
     for (const { page } of [ann, bea]) {
-      const request = page.getByRole('listitem').filter({ hasText: words });
+      // A console shows a request a moment before its party has judged it.
+      const request = page
+        .getByRole('listitem')
+        .filter({ hasText: new RegExp(`${words}.*Possible by`, 's') });
       await Promise.race([request.waitFor(), sent.then(assert.fail)]);
       assertShows(await request.innerText(), shown);
     }
