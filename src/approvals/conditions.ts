@@ -21,7 +21,8 @@ import {
   shownAll,
 } from './comparisons.js';
 import { allTexts, type Condition, condition, coversTexts, ofEach, oneText } from './condition.js';
-import { hoursSchema, keyName, kindName, oneOf, partyName, personName, purpose, text } from './fields.js';
+import { hoursSchema, keyName, oneOf, partyName, personName, purpose, text } from './fields.js';
+import { messageKind } from './kind-condition.js';
 import { movesOnlyCoin } from './parts.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
 import { messageType, SSH_CONDITIONS } from './ssh-conditions.js';
@@ -71,18 +72,7 @@ export type ContentConditions = {
 
 /** What is signed. These conditions are of use in rules for `sign` only. */
 export const CONTENT_CONDITIONS = {
-  kind: condition({
-    schema: oneOf(kindName)
-      .optional()
-      .describe('[kind](content.md#kinds) of the messages; `digest` must be named'),
-    refusals: (wanted, judged) =>
-      ofEach(judged, ({ kind }) =>
-        kind === 'digest' && wanted === undefined
-          ? ['nobody can read a bare digest, and the rule does not name its kind']
-          : mustBeOne('kind', kind, wanted),
-      ),
-    covers: (wide, narrow) => (wide === undefined ? !narrow?.includes('digest') : isSubset(narrow, wide)),
-  }),
+  kind: messageKind,
   path: condition({
     schema: oneOf(pathPattern)
       .optional()
@@ -154,7 +144,7 @@ export const CONTENT_CONDITIONS = {
     ...allTexts(
       'names',
       'name',
-      'names in a certificate, or its SSH principals; all must be among them. `*.example.com` stands for one label',
+      'names in a certificate, its SSH principals, or the artifacts of an attestation; all must be among them. `*.example.com` stands for one label',
       asName,
     ),
     narrowsUse: true,

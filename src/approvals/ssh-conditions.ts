@@ -17,7 +17,7 @@ const allowsSsh = (rule: Neighbours): boolean => rule.kind?.includes(KIND) ?? !i
 const anyType = oneText(
   'type',
   'type',
-  'type of typed data, or of an [SSH certificate](ssh.md#rules-for-certificates): `user`, which is the default, or `host`',
+  'type of typed data, of the predicate of an [attestation](releases.md#rules), or of an [SSH certificate](ssh.md#rules-for-certificates): `user`, which is the default, or `host`',
 );
 
 /** The holder of a host certificate can pass for a server, so a rule must ask for that type. */

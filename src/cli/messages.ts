@@ -1,6 +1,7 @@
 /** The messages that a command line gives to `sign`: as an argument, in files, or on standard input. */
 import { addAbortSignal } from 'node:stream';
 import { MpcError } from '../core/errors.js';
+import { TOO_LARGE_HINT } from '../core/large-files.js';
 import { savedHex } from '../core/saved-text.js';
 import { fileError, MAX_MESSAGE_BYTES, readMessage } from '../storage/files/files.js';
 
@@ -53,7 +54,7 @@ async function standardInput(signal: AbortSignal): Promise<Uint8Array> {
     }
   } catch (error) {
     signal.throwIfAborted();
-    throw fileError('standard input', error, 'FILE', 'a message has at most 256 MiB');
+    throw fileError('standard input', error, 'FILE', `a message has at most 256 MiB: ${TOO_LARGE_HINT}`);
   }
   return new Uint8Array(Buffer.concat(parts));
 }

@@ -23,6 +23,7 @@ export const KIND_NAMES = Object.keys({
   bytes: true,
   text: true,
   jwt: true,
+  dsse: true,
   certificate: true,
   'certificate-request': true,
   ssh: true,

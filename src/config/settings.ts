@@ -12,6 +12,7 @@ import { MAX_DURATION_MILLIS, MAX_PERIOD_DAYS, parseDuration, parsePeriod } from
 import { MpcError, type PartyName } from '../core/errors.js';
 import { checkProgram, displayPath, exists, isPlainFile, readText } from '../storage/files/files.js';
 import { checkUnalterable } from '../storage/files/private.js';
+import { isKeyName } from '../storage/keystore/terms.js';
 import { parseListenAddress } from './cluster.js';
 import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
 import { nodeList } from './node-list.js';
@@ -181,6 +182,14 @@ const apiSchema = z
       .describe(
         'the Ethereum nodes that JSON-RPC reads from and sends to, one for each chain; see docs/json-rpc.md',
       ),
+    publicJwks: z
+      .array(
+        z
+          .string()
+          .refine(isKeyName, rule('is not the name of a key', 'use a name that `ecdsa-mpc keys` lists')),
+      )
+      .optional()
+      .describe('names of the keys whose JWKS anybody may fetch, without a secret; see docs/tokens.md'),
   })
   .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))
   .transform(withAddress);

@@ -18,6 +18,7 @@ import { bitcoinMessage } from './bitcoin/message.js';
 import { bitcoin } from './bitcoin/psbt.js';
 import { bytes } from './bytes.js';
 import { digest } from './digest.js';
+import { dsse } from './dsse.js';
 import { ethereumAuthorization } from './ethereum/authorization.js';
 import { ethereumMessage } from './ethereum/message.js';
 import { ethereum } from './ethereum/transaction.js';
@@ -38,6 +39,7 @@ export const KINDS = {
   bytes,
   text,
   jwt,
+  dsse,
   certificate,
   'certificate-request': certificateRequest,
   ssh,
@@ -144,6 +146,12 @@ export function checkKinds(names: readonly KindName[], curve: CurveName): void {
         'make a key for each kind',
       );
   }
+  // A text can hold all that an attestation says, and would be judged by other rules.
+  if (names.includes('dsse') && names.includes('text'))
+    throw refuse(
+      'a key that signs dsse must not sign text: an attestation is a text, too',
+      'make a key for each kind',
+    );
 }
 
 /** Longest name beside which the values of the others are aligned. */

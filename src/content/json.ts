@@ -22,12 +22,22 @@ type NumberCheck = (token: string) => boolean;
 
 const isShortest: NumberCheck = (token) => token === String(Number(token));
 
-/** The object that `text` is. Throws `CONTENT`, which calls it `what`, unless it can be read in one way only. */
-export function readObject(text: string, what: string, isClear = isShortest): JsonObject {
+/** A number in any spelling that loses no digit as a double: `7.0`, but not `9007199254740993`. */
+export const hasExactValue: NumberCheck = (token) =>
+  isShortest(token) || (/^-?[\d.]{1,16}(?:e[-+]?\d\d?)?$/i.test(token) && !/\d{16}/.test(token));
+
+/** The value that `text` is. Throws `CONTENT`, which calls it `what`, unless it can be read in one way only. */
+export function readJson(text: string, what: string, isClear = isShortest): Json {
   const value = parse(text, what);
-  if (!isObject(value)) throw refusal(`${what} is not a JSON object`, 'write an object: {"name": value}');
   checkTokens(text, what, isClear);
   checkNames(text, what);
+  return value;
+}
+
+/** Like {@link readJson}, for an object. */
+export function readObject(text: string, what: string, isClear = isShortest): JsonObject {
+  const value = readJson(text, what, isClear);
+  if (!isObject(value)) throw refusal(`${what} is not a JSON object`, 'write an object: {"name": value}');
   return value;
 }
 

@@ -5,17 +5,8 @@
 import { visible } from '../core/untrusted.js';
 import { matches, TOKEN } from './forms.js';
 import { type Json, type JsonObject, readObject } from './json.js';
-import {
-  type Context,
-  excerpt,
-  type Field,
-  type Kind,
-  one,
-  refusal,
-  sha256,
-  timeText,
-  utf8,
-} from './kind.js';
+import { readHeader } from './jwt-header.js';
+import { excerpt, type Field, type Kind, one, refusal, sha256, timeText, utf8 } from './kind.js';
 
 export const jwt: Kind = {
   about: 'a JSON Web Token without its signature: base64url(header).base64url(claims)',
@@ -30,15 +21,16 @@ export const jwt: Kind = {
   },
   read: (message, context) => {
     const [header, claims] = partsOf(message);
-    checkHeader(header, context);
+    const { fields, grave } = readHeader(header, context);
     const { iss, sub, aud, exp, nbf, iat, jti, ...others } = claims;
     const issuer = textClaim('iss', iss);
     const subject = textClaim('sub', sub);
     const audience = audienceOf(aud);
     const expires = timeClaim('exp', exp);
     const until = expires === undefined ? 'for ever' : `until ${timeText(expires)}`;
+    const destination = typeof header.url === 'string' ? ` to ${excerpt(header.url)},` : '';
     return {
-      summary: `a token (JWT) of ${named(issuer)} for ${named(subject)}, valid ${until}`,
+      summary: `a token (JWT)${destination} of ${named(issuer)} for ${named(subject)}, valid ${until}`,
       fields: [
         ...field('issuer', issuer),
         ...field('subject', subject),
@@ -48,12 +40,10 @@ export const jwt: Kind = {
         ...timeField('issued at', timeClaim('iat', iat)),
         ...field('token id', textClaim('jti', jti)),
         ...Object.entries(others).map(otherClaim),
-        ...Object.entries(header).map(([name, value]) => ({
-          name: `header ${name}`,
-          value: visible(String(value)),
-        })),
+        ...fields,
       ],
       facts: { issuer, subject, audience, expires },
+      grave,
       digests: one(sha256(message), context),
     };
   },
@@ -86,7 +76,9 @@ function partsOf(message: Uint8Array): readonly [JsonObject, JsonObject] {
       'give header and claims in base64url with one point between them, and nothing else',
     );
   const [header = '', claims = ''] = parts;
-  return [readPart(header, "the token's header"), readPart(claims, 'the set of claims')];
+  const fields = readPart(header, "the token's header");
+  // ACME reads a resource with an empty payload (RFC 8555 §6.3).
+  return [fields, claims === '' && 'url' in fields ? {} : readPart(claims, 'the set of claims')];
 }
 
 function readPart(part: string, what: string): JsonObject {
@@ -96,22 +88,6 @@ function readPart(part: string, what: string): JsonObject {
   const text = utf8(bytes);
   if (text === undefined) throw refusal(`${what} is not valid UTF-8`, 'encode the JSON as UTF-8');
   return readObject(text, what);
-}
-
-/** A receiver may act on any field of the header, so only those pass that change nothing in what the token says. */
-function checkHeader(header: JsonObject, { key }: Context): void {
-  const alg = key.curve === 'P-256' ? 'ES256' : 'ES256K';
-  if (header.alg !== alg)
-    throw refusal(
-      `the token's header does not have "alg": "${alg}"`,
-      `a key on ${key.curve} signs with that algorithm`,
-    );
-  for (const [name, value] of Object.entries(header)) {
-    if (!['alg', 'typ', 'kid'].includes(name))
-      throw refusal(`the token's header has the field ${excerpt(name)}`, 'use alg, typ and kid only');
-    if (typeof value !== 'string')
-      throw refusal(`${name} in the token's header is not a text`, 'write the value as a string');
-  }
 }
 
 function textClaim(name: string, value: Json | undefined): string | undefined {

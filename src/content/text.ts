@@ -1,7 +1,7 @@
 /** `text`: UTF-8 that people can read, with no control characters but tabs and line breaks. */
 import { encodingOf, isSavedText } from '../core/saved-text.js';
 import { visible } from '../core/untrusted.js';
-import { excerpt, type Kind, one, refusal, sha256, utf8 } from './kind.js';
+import { countOf, excerpt, type Kind, one, refusal, sha256, utf8 } from './kind.js';
 
 export const text: Kind = {
   about: 'a text in UTF-8',
@@ -11,13 +11,29 @@ export const text: Kind = {
   read: (message, context) => {
     const content = readText(message);
     return {
-      summary: `the text ${excerpt(content)}`,
+      summary: checksumSummary(content) ?? `the text ${excerpt(content)}`,
       fields: [{ name: 'text', value: visible(content) }],
       facts: {},
       digests: one(sha256(message), context),
     };
   },
 };
+
+/** A line as `sha256sum` or `sha512sum` writes it, also with `--binary` or `--tag`. */
+const CHECKSUM = /^(?:(?:[\da-f]{64}){1,2} [ *](.+)|SHA(?:256|512) \((.+)\) = (?:[\da-f]{64}){1,2})$/;
+
+/** The summary of a list of checksums, whose beginning would tell nothing. `undefined` for any other text. */
+function checksumSummary(content: string): string | undefined {
+  const names: string[] = [];
+  let count = 0;
+  for (const [line] of content.matchAll(/[^\n]+/g)) {
+    const [, name, tagged] = CHECKSUM.exec(line) ?? [];
+    if ((name ?? tagged) === undefined) return undefined;
+    if (++count <= 2) names.push(excerpt(name ?? tagged!));
+  }
+  if (count === 0) return undefined;
+  return `the text with the checksums of ${countOf(count, 'file')}: ${names.join(', ')}${count > 2 ? ', ...' : ''}`;
+}
 
 /** The text that `message` is. Throws `CONTENT` unless it is UTF-8 without control characters but tab and newline. */
 export function readText(message: Uint8Array): string {

@@ -24,6 +24,9 @@ const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]
   'a PSBT whose change has the path of an account': ['a PSBT', 'that output is change, and no payment'],
   'a PSBT with witnessUtxo alone': ['a PSBT', 'the signature of one SegWit input covers its amount'],
   'a PSBT with the sequence 0': ['a PSBT', 'that sequence delays nothing'],
+  'a token with a thumbprint': ['a token without an end', 'the claims and the key are the same'],
+  'an attestation': ['a text', 'a new kind; no rule for names allows it'],
+  'an envelope of the type Mail': ['a text', 'a new kind; no rule for types allows it'],
   'a login with a certificate': ['a login', 'key, user and server are the same'],
   'an SSH certificate of a user': ['a text', 'a new kind; no rule for names or days allows it'],
   'an SSH certificate of a host': ['a text', 'a new kind; no rule allows it without its type'],
@@ -58,6 +61,8 @@ const STRICTER_IF_LISTED: Losses = {
 /** Facts that programs get anew. A type has its own name. Whoever lists a chain names its coin, as whoever lists a token names that. */
 const NEW_FACTS = {
   'a type with a colon': 'type',
+  'an attestation': 'type',
+  'an envelope of the type Mail': 'type',
   'an SSH certificate of a user': 'type',
   'an SSH certificate of a host': 'type',
 };

@@ -110,7 +110,6 @@ test('a header says how the token is signed and by which key, and nothing that r
     [{}, /does not have "alg": "ES256"/],
     ['{"alg":"ES256","alg":"none"}', /"alg" twice/],
     [{ alg: 'ES256', b64: false, crit: ['b64'] }, /has the field "b64"/],
-    [{ alg: 'ES256', jku: 'https://evil.example' }, /has the field "jku"/],
     [{ alg: 'ES256', cty: 'JWT' }, /has the field "cty"/],
     [{ alg: 'ES256', kid: 7 }, /kid .* not a text/],
   ];

@@ -29,6 +29,7 @@ import type { Context, Reading } from '#src/content/kind.js';
 import { keyBlob } from '#src/content/ssh/wire.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';
 import { sequenceOf } from '#src/core/der.js';
+import { pae, statement } from '../support/input/attestations.js';
 import { keyOn, utf8 } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';
 import { certificateContent } from '../support/programs/ssh.js';
@@ -241,6 +242,10 @@ test('authorizations', async () => {
     const hash = hashAuthorization({ chainId: facts.chain!, address: getAddress(facts.contract!), nonce });
     assert.equal(`0x${toHex(digests[0]!.digest)}`, hash);
   });
+});
+
+test('dsse', async () => {
+  await fuzz('dsse', { key: keyOn('P-256') }, [pae(statement()), pae('hello', 'text/plain')]);
 });
 
 test('every kind is fuzzed', () => {

@@ -9,10 +9,12 @@ import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import type { PartyKeys } from '../party-keys.js';
+import { type PublicFormat, publicKeyText } from '../public-formats.js';
 import { printJson, printLine } from '../ui.js';
 import { withSelf } from '../with-self.js';
 
-interface ExportOptions extends SharedOptions {
+interface ExportOptions extends ListOptions {
+  readonly format: PublicFormat;
   readonly out?: string;
 }
 
@@ -158,11 +160,12 @@ export async function exportPublic(
   options: ExportOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { out, json } = options;
-  const key = await publicKeyOf({ key: name }, options, context);
-  if (out !== undefined) writeNewFile(out, key.pem, PUBLIC);
-  if (json) printJson({ ...key, out });
-  else if (out === undefined) process.stdout.write(key.pem);
+  const { out, json, format, derive: path } = options;
+  const key = await publicKeyOf({ key: name ?? options.key, path }, options, context);
+  const text = publicKeyText(key, format);
+  if (out !== undefined) writeNewFile(out, text.file, PUBLIC);
+  if (json) printJson({ ...key, ...text.fields, out });
+  else if (out === undefined) process.stdout.write(text.file);
   else printLine(`made ${out}: the public key of ${key.keyId}`);
 }
 

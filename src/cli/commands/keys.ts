@@ -1,6 +1,6 @@
 /** Flags and help of `ecdsa-mpc keys`. */
 
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, daysOption, keyOption, kindsOption } from '../options.js';
@@ -20,7 +20,8 @@ const EXAMPLES = `  $ ecdsa-mpc keys --self alice
 
 const EXPORT_EXAMPLES = `  $ ecdsa-mpc keys export-public 1f6c --self alice --out public.pem
   $ openssl dgst -sha256 -verify public.pem -signature sig.der message.txt
-  Verified OK`;
+  Verified OK
+  $ ecdsa-mpc keys export-public tokens --self alice --format jwks --out jwks.json`;
 
 export function keysCommand(context: CommandContext): Command {
   const command = new Command('keys')
@@ -46,14 +47,19 @@ export function keysCommand(context: CommandContext): Command {
 
 function exportCommand(context: CommandContext): Command {
   const command = new Command('export-public')
-    .summary('print the public key as PEM')
+    .summary('print the public key as PEM, as a JWK or for SSH')
     .description(
       'Print the public key of a stored key as PEM (SubjectPublicKeyInfo), the format that OpenSSL ' +
-        'reads. Works with and without a running daemon.',
+        'reads, or in another format. Works with and without a running daemon.',
     )
     .argument(
       '[key]',
       'name of the key, or the first digits of its id; may be left out where there is one key',
+    )
+    .addOption(
+      new Option('--format <format>', 'PEM, a JSON Web Key, a set with that key, or a line of OpenSSH')
+        .choices(['pem', 'jwk', 'jwks', 'ssh'])
+        .default('pem'),
     )
     .option(
       '--out <file>',

@@ -1,5 +1,7 @@
 /** What the user is told when a request of this party fails because of its peers. */
+
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { printable } from '../../core/untrusted.js';
 import type { Ending } from './states.js';
 
@@ -54,7 +56,7 @@ export function expired(
 
 export const tooLong = (): MpcError =>
   new MpcError('USAGE', 'a daemon signs messages of at most 1 MiB, since every approver gets all of them', {
-    hint: 'stop the daemons and run `sign` at all parties of the quorum: that signs longer messages',
+    hint: `${TOO_LARGE_HINT}; or stop the daemons and run \`sign\` at all parties of the quorum: that signs longer messages`,
   });
 
 export const rejected = (peer: PartyName, reason = 'no reason is given', person?: string): MpcError =>

@@ -3,6 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { z } from 'zod';
 import { whenAborted } from '../../core/abort-signal.js';
 import { ERROR_CODES, type ErrorCode, invariant, MpcError, throwIfAborted } from '../../core/errors.js';
+import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import { COMMANDS, type CommandName, type CommandOrder, type CommandResult } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
@@ -51,7 +52,7 @@ export async function ask<T>(
   const line = Buffer.from(`${JSON.stringify(request)}\n`);
   if (line.length > MAX_REQUEST_BYTES)
     throw new MpcError('USAGE', `the command has more than ${MAX_REQUEST_BYTES} bytes`, {
-      hint: 'a daemon signs messages of at most 1 MiB: stop the daemons and run `sign` at all parties of the quorum',
+      hint: `a daemon signs messages of at most 1 MiB: ${TOO_LARGE_HINT}; or stop the daemons and run \`sign\` at all parties of the quorum`,
     });
   if (socketOf(path) === undefined) throw noDaemon(path);
   const socket = connect({ path });

@@ -38,6 +38,20 @@ const ORDERS: Readonly<Record<string, z.ZodType>> = {
 /** What `POST /v1/messages` takes. */
 export const announcement = itemOrder.extend({ key: z.string().max(80).optional() });
 
+const jwks = z.strictObject({
+  keys: z.array(
+    z.strictObject({
+      kty: z.literal('EC'),
+      crv: z.string(),
+      x: z.string(),
+      y: z.string(),
+      kid: z.string().describe('the thumbprint of RFC 7638, with SHA-256'),
+      alg: z.string(),
+      use: z.literal('sig'),
+    }),
+  ),
+});
+
 const schemaOf = (schema: z.ZodType, io: 'input' | 'output' = 'output'): object => {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, { io, unrepresentable: 'any' });
   return rest;
@@ -198,6 +212,17 @@ export function openApi(version: string): object {
             parameter('path', 'query', 'path of a derived key, such as 0/5'),
           ],
           responses: { 200: answer(schemaOf(COMMANDS['public-key'].result)), default: failed },
+        },
+      },
+      '/v1/keys/{key}/jwks': {
+        get: {
+          summary: 'A public key as a JSON Web Key Set; anybody may fetch those that `api.publicJwks` names',
+          security: [{}, { bearer: [] }],
+          parameters: [
+            parameter('key', 'path', 'name or id of the key'),
+            parameter('path', 'query', 'path of a derived key, such as 0/5'),
+          ],
+          responses: { 200: answer(schemaOf(jwks)), default: failed },
         },
       },
       '/v1/messages': {

@@ -14,6 +14,7 @@ import type { ApiAddress } from '../../config/settings.js';
 import { CollectedBytes } from '../../core/collected-bytes.js';
 import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
+import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { optionMeantBy } from '../../core/misspelling.js';
 import { asciiJson, quoted } from '../../core/untrusted.js';
 import { type EndState, isEnd } from '../../daemon/requests/states.js';
@@ -37,6 +38,7 @@ import {
 } from './authenticate.js';
 import { EthereumDoor } from './ethereum.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
+import { jwksOf, publishedJwks } from './jwks.js';
 import { answerKms, attemptOf, describeKmsError, TARGET_HEADER } from './kms.js';
 import { openApi } from './openapi.js';
 import { ReplayGuard } from './replay.js';
@@ -56,6 +58,7 @@ const KEEP_ALIVE_MILLIS = 620_000;
 /** Clients are told {@link KEEP_ALIVE_MILLIS}; a request that they send at the last moment still has time to arrive. */
 const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
 
+const JWKS = '/v1/keys/:key/jwks';
 const ETHEREUM = '/v1/ethereum/';
 
 /** Commands that change nothing. A repeated request does no harm. */
@@ -149,13 +152,13 @@ interface Ended {
 type Call = Context<Env>;
 
 function appOf(
-  { context, identity, version, log, failed }: ApiOptions,
+  { address, context, identity, version, log, failed }: ApiOptions,
   limits: ApiLimits,
   strangers: Strangers,
   ethereum: EthereumDoor,
 ): Hono<Env> {
   const { clients } = context.service;
-  const { clock } = context.service.context;
+  const { clock, store } = context.service.context;
   const replays = new ReplayGuard(context.service.context);
   const answered = new Room(limits);
   const idle = new Strangers({ most: limits.strangers, millis: IDLE_MILLIS });
@@ -184,6 +187,12 @@ function appOf(
   });
   app.get('/v1/openapi.json', (call) => call.json(openApi(version)));
   app.all('/v1/openapi.json', only(READS));
+  app.get(JWKS, (call, next) => {
+    // Derived keys are for clients only.
+    const published = call.req.query('path') === undefined ? (address.publicJwks ?? []) : [];
+    const jwks = publishedJwks(store, published, call.req.param('key'));
+    return jwks === undefined ? next() : call.json(jwks);
+  });
   app.use(async (call, next) => {
     const { incoming } = call.env;
     const { url = '', headers } = incoming;
@@ -214,10 +223,10 @@ function appOf(
   app.get('/v1/keys', async (call) =>
     call.json(await call.get('session').run('keys', { after: call.req.query('after') })),
   );
-  app.get('/v1/keys/:key', async (call) => {
-    const order = { key: call.req.param('key'), path: call.req.query('path') };
-    return call.json(await call.get('session').run('public-key', order));
-  });
+  const publicKeyFor = (call: Call) =>
+    call.get('session').run('public-key', { key: call.req.param('key'), path: call.req.query('path') });
+  app.get('/v1/keys/:key', async (call) => call.json(await publicKeyFor(call)));
+  app.get(JWKS, async (call) => call.json(jwksOf(await publicKeyFor(call))));
   app.get('/v1/requests', async (call) => {
     const [state, key, after] = queryOf(call, ['state', 'key', 'after']);
     return call.json(await call.get('session').run('lasting-requests', { state, key, after }));
@@ -257,7 +266,7 @@ function appOf(
   });
 
   for (const path of ['/', '/v1/messages', ...ethereumPaths]) app.all(path, only('POST'));
-  app.all('/v1/keys/:key', only(READS));
+  for (const path of ['/v1/keys/:key', JWKS]) app.all(path, only(READS));
   app.all('/v1/requests/:id', only(`${READS}, DELETE`));
   for (const path of ['/v1/keys', '/v1/requests']) app.all(path, only(`${READS}, POST`));
   app.all('/v1/:command', (call) =>
@@ -268,7 +277,8 @@ function appOf(
   app.onError((error, call) => {
     const isRefusal = error instanceof HTTPException;
     if (!isRefusal && asMpcError(error).code === 'BUG' && !('type' in error)) failed(error);
-    if (isRefusal && !isKms(call)) return call.json({ code: 'USAGE', message: error.message }, error.status);
+    if (isRefusal && !isKms(call))
+      return call.json({ code: 'USAGE', message: error.message, hint: hintOf(error) }, error.status);
     const { status, body } = isKms(call)
       ? describeKmsError(error)
       : describeHttpError(error, call.get('ended'));
@@ -287,6 +297,9 @@ const KMS_TYPE = { 'Content-Type': 'application/x-amz-json-1.1' };
 const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
   throw new HTTPException(status, { message });
 };
+
+const hintOf = ({ status }: HTTPException): string | undefined =>
+  status === 413 ? TOO_LARGE_HINT : undefined;
 
 const READS = 'GET, HEAD';
 

@@ -9,6 +9,7 @@ import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:pat
 import { concatBytes } from '../../core/bytes.js';
 import { type ErrorCode, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
+import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { savedPem } from '../../core/saved-pem.js';
 import { savedText } from '../../core/saved-text.js';
 
@@ -88,7 +89,9 @@ export const readBytes = (
 
 /** The bytes of a message to sign, at most {@link MAX_MESSAGE_BYTES}. Throws `FILE` when it cannot be read. */
 export const readMessage = (path: string): Uint8Array =>
-  withFile(path, `${READ_HINT}; a message has at most 256 MiB`, () => readWithin(path, MAX_MESSAGE_BYTES));
+  withFile(path, `${READ_HINT}; a message has at most 256 MiB: ${TOO_LARGE_HINT}`, () =>
+    readWithin(path, MAX_MESSAGE_BYTES),
+  );
 
 function readWithin(path: string, maxBytes: number): Uint8Array {
   const handle = fs.openSync(path, 'r');

@@ -3,6 +3,7 @@ import { p256 } from '@noble/curves/nist.js';
 import { Attributes, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
+import { pae, SHA256, signingInput, statement } from '../input/attestations.js';
 import { certificateContent, FOR_HOST, keyBlob, loginContent, principals } from '../programs/ssh.js';
 import { keyFor, type Message } from './message.js';
 
@@ -87,6 +88,13 @@ export const OTHERS: Readonly<Record<string, Message>> = {
   'a digest': { kind: 'digest', message: new Uint8Array(32).fill(1) },
   'a token': jwt({ iss: 'shop', sub: 'ann', aud: 'api', exp: inDays(1).getTime() / 1000 }),
   'a token without an end': jwt({ iss: 'shop' }),
+  'a token with a thumbprint': { kind: 'jwt', message: signingInput({ x5t: 'AAAA' }) },
+  'a token with the URL of a key': { kind: 'jwt', message: signingInput({ jku: 'https://keys.example' }) },
+  'an attestation': {
+    kind: 'dsse',
+    message: pae(statement({ subject: [{ name: 'shop.example.com', digest: { sha256: SHA256 } }] })),
+  },
+  'an envelope of the type Mail': { kind: 'dsse', message: pae('hello', 'Mail') },
   'an SSH signature': {
     kind: 'ssh',
     message: Buffer.concat([Buffer.from('SSHSIG'), strings('git', '', 'sha256', new Uint8Array(32))]),

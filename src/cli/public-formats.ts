@@ -1,0 +1,30 @@
+/** The formats in which `keys export-public` writes a public key. */
+import { jwkOf } from '../content/jwk.js';
+import { keyBlob } from '../content/ssh/wire.js';
+import { fromHex } from '../core/bytes.js';
+import { MpcError } from '../core/errors.js';
+import type { CurveName } from '../crypto/curve/curve.js';
+import type { CommandResult } from '../service/schemas.js';
+
+export type PublicFormat = 'pem' | 'jwk' | 'jwks' | 'ssh';
+
+export interface PublicKeyText {
+  readonly file: string;
+  /** What `--json` adds. */
+  readonly fields: object;
+}
+
+/** Throws `USAGE` for a key that has no such format. */
+export function publicKeyText(key: CommandResult<'public-key'>, format: PublicFormat): PublicKeyText {
+  if (format === 'pem') return { file: key.pem, fields: {} };
+  const point = fromHex(key.publicKey)!;
+  if (format !== 'ssh') {
+    const jwk = jwkOf(key.curve as CurveName, point);
+    const value = format === 'jwk' ? jwk : { keys: [jwk] };
+    return { file: `${JSON.stringify(value)}\n`, fields: { [format]: value } };
+  }
+  if (key.curve !== 'P-256')
+    throw new MpcError('USAGE', `SSH knows no keys on ${key.curve}`, { hint: 'use a key on P-256' });
+  const ssh = `ecdsa-sha2-nistp256 ${Buffer.from(keyBlob(point)).toString('base64')} ${key.keyId}`;
+  return { file: `${ssh}\n`, fields: { ssh } };
+}

@@ -1,0 +1,125 @@
+/**
+ * `dsse`: what is signed of a DSSE envelope, its pre-authentication encoding (PAE): `DSSEv1 LENGTH TYPE LENGTH PAYLOAD`. The payload is an
+ * in-toto statement (in-toto.ts), other JSON, or a text.
+ */
+import { concatBytes } from '../core/bytes.js';
+import { MpcError } from '../core/errors.js';
+import { TOO_LARGE_HINT } from '../core/large-files.js';
+import { savedBase64 } from '../core/saved-text.js';
+import { visible } from '../core/untrusted.js';
+import { BASE64, HEX, textIn } from './forms.js';
+import { isStatement, readStatement, type Said } from './in-toto.js';
+import { hasExactValue, type JsonObject, readJson, readObject } from './json.js';
+import { jsonLines } from './json-lines.js';
+import { countOf, excerpt, type Kind, one, refusal, sha256, type TextForm, utf8 } from './kind.js';
+import { readText } from './text.js';
+
+const MAX_BYTES = 1024 * 1024;
+const MAX_TYPE = 255;
+const START = 'DSSEv1 ';
+
+/** Whether `message` begins like a PAE. A verifier builds the PAE itself, so no other beginning can pass for one. */
+export const startsLikeDsse = (message: Uint8Array): boolean => latin1(message, START.length) === START;
+
+const latin1 = (bytes: Uint8Array, most: number): string =>
+  Buffer.from(bytes.subarray(0, most)).toString('latin1');
+
+/** An envelope without signatures, as JSON. */
+const ENVELOPE: TextForm = {
+  name: 'an envelope of JSON',
+  decode: (text) => {
+    const { payloadType, payload, signatures = null, ...others } = objectIn(text) ?? {};
+    const isUnsigned = signatures === null || (Array.isArray(signatures) && signatures.length === 0);
+    if (typeof payloadType !== 'string' || typeof payload !== 'string') return undefined;
+    const bytes = payload === '' ? new Uint8Array() : savedBase64(payload);
+    if (bytes === undefined || !isUnsigned || Object.keys(others).length > 0) return undefined;
+    const start = `${START}${Buffer.byteLength(payloadType)} ${payloadType} ${bytes.length} `;
+    return concatBytes(new TextEncoder().encode(start), bytes);
+  },
+};
+
+export const dsse: Kind = {
+  about: 'an attestation (DSSE, in-toto) without its signature: `DSSEv1 …`',
+  hash: 'SHA-256',
+  resembles: startsLikeDsse,
+  forms: { fits: startsLikeDsse, texts: [ENVELOPE, BASE64, HEX] },
+  signed: {
+    write: (message, { next }) => {
+      const { type, payload } = partsOf(message);
+      const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+      const signatures = [{ keyid: '', sig: base64(next().der) }];
+      return JSON.stringify({ payloadType: type, payload: base64(payload), signatures });
+    },
+  },
+  read: (message, context) => {
+    const { type, payload } = partsOf(message);
+    const { summary, fields, facts } = readPayload(type, payload);
+    return {
+      summary,
+      fields: [...fields, { name: 'payload type', value: visible(type) }],
+      facts,
+      digests: one(sha256(message), context),
+    };
+  },
+};
+
+/** The object that `text` is, unless it is none, or has no single meaning. */
+function objectIn(text: string): JsonObject | undefined {
+  if (text.length > 2 * MAX_BYTES || !/^\s*\{/.test(text)) return undefined;
+  try {
+    return readObject(text, 'the envelope');
+  } catch (error) {
+    if (error instanceof MpcError) return undefined;
+    throw error;
+  }
+}
+
+function partsOf(message: Uint8Array): { readonly type: string; readonly payload: Uint8Array } {
+  if (message.length > MAX_BYTES) throw refusal('the attestation has more than 1 MiB', TOO_LARGE_HINT);
+  if (!startsLikeDsse(message)) throw notEncoded(message);
+  const head = latin1(message, MAX_TYPE + 30);
+  const [before = '', typeLength] = /^DSSEv1 ([1-9]\d{0,2}) /.exec(head) ?? [];
+  const type = head.slice(before.length, before.length + Number(typeLength));
+  const [after = '', length] = /^ (0|[1-9]\d{0,8}) /.exec(head.slice(before.length + type.length)) ?? [];
+  if (length === undefined || type.length > MAX_TYPE || !/^[ -~]+$/.test(type))
+    throw refusal(
+      'the message does not begin with `DSSEv1 LENGTH TYPE LENGTH `',
+      `write the lengths in bytes without leading zeros, and a type of at most ${MAX_TYPE} printable ASCII characters`,
+    );
+  const payload = message.subarray(before.length + type.length + after.length);
+  if (payload.length !== Number(length))
+    throw refusal(
+      `the payload has ${countOf(payload.length, 'byte')}, and the message says ${length}`,
+      'count bytes, not characters, and add no line break at the end; or give the envelope as JSON',
+    );
+  return { type, payload };
+}
+
+function notEncoded(message: Uint8Array): MpcError {
+  const { signatures, _type } = objectIn(textIn(message) ?? '') ?? {};
+  const hint = 'give {"payloadType": "application/vnd.in-toto+json", "payload": BASE64}, or `DSSEv1 …`';
+  if (Array.isArray(signatures) && signatures.length > 0)
+    return refusal('the envelope is signed already', 'give the envelope without its signatures');
+  return _type === undefined
+    ? refusal('the message is neither an envelope without signatures nor its encoding `DSSEv1 …`', hint)
+    : refusal('the message is a statement without its envelope', hint);
+}
+
+function readPayload(type: string, payload: Uint8Array): Said {
+  const text = utf8(payload);
+  if (text === undefined)
+    throw refusal(
+      'the payload is neither JSON nor a text: it is not valid UTF-8',
+      'sign a statement that has the digest of these bytes',
+    );
+  // Receivers may pass over the type. So whatever begins like JSON must have one meaning as JSON.
+  const isJson = /json|in-toto/i.test(type) || /^\s*(?:\{\s*"|\[\s*[{["])/.test(text);
+  const json = isJson ? readJson(text, 'the payload', hasExactValue) : undefined;
+  if (isStatement(type, json)) return readStatement(type, json);
+  return {
+    summary: `an envelope (DSSE) of type ${excerpt(type)} with ${excerpt(text)}`,
+    fields: [{ name: 'payload', value: json === undefined ? visible(readText(payload)) : jsonLines(json) }],
+    // The types of predicates are URIs, and no payload must pass for one of those.
+    facts: { type: type.includes(':') ? undefined : type },
+  };
+}

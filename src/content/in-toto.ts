@@ -1,0 +1,113 @@
+/** Statements of in-toto (versions 0.1 and 1): which artifacts, with which digests, and what is said of them. */
+import { quoted, visible } from '../core/untrusted.js';
+import { isObject, type Json, type JsonObject } from './json.js';
+import { jsonLines } from './json-lines.js';
+import { countOf, excerpt, type Field, type Reading, refusal } from './kind.js';
+
+/** What a payload says. */
+export type Said = Pick<Reading, 'summary' | 'fields' | 'facts'>;
+
+const PAYLOAD_TYPE = /^application\/vnd\.in-toto(?:\.[\w.-]+)?\+json$/;
+const VERSIONS: readonly Json[] = ['https://in-toto.io/Statement/v1', 'https://in-toto.io/Statement/v0.1'];
+const MAX_SUBJECTS = 1024;
+const MAX_NAME = 1024;
+
+const SPECIFICATION = 'write the statement as https://in-toto.io/Statement/v1 has it';
+
+/** A name as receivers find it that ignore case, or take the spelling of Protocol Buffers, too. */
+const folded = (name: string): string => name.toUpperCase().toLowerCase().replaceAll('_', '');
+
+/** Whether a receiver could take a payload for a statement. The links and layouts of in-toto are none. */
+export function isStatement(payloadType: string, json: Json | undefined): json is JsonObject {
+  if (!isObject(json)) return false;
+  const names = Object.keys(json).map(folded);
+  if (names.includes('predicatetype')) return true;
+  const isOlder = (json._type === 'link' || json._type === 'layout') && !names.includes('subject');
+  return /in-toto/i.test(payloadType) && !isOlder;
+}
+
+export function readStatement(payloadType: string, statement: JsonObject): Said {
+  const { _type: version = null, subject, predicateType: type, predicate, ...others } = statement;
+  if (!PAYLOAD_TYPE.test(payloadType))
+    throw refusal(
+      `the payload looks like an in-toto statement, and its type is ${excerpt(payloadType)}`,
+      'give the payload type application/vnd.in-toto+json',
+    );
+  const rest = otherFields('statement', others, ['type', 'subject', 'predicatetype', 'predicate']);
+  if (!VERSIONS.includes(version))
+    throw refusal('the _type of the statement is not that of version 1 or 0.1', SPECIFICATION);
+  if (typeof type !== 'string' || type.length > MAX_NAME || !/^[a-z][a-z\d+.-]*:[!-~]+$/i.test(type))
+    throw refusal('the predicateType of the statement is no URI', SPECIFICATION);
+  if (!Array.isArray(subject) || subject.length === 0)
+    throw refusal('the statement has no subject', 'list the artifacts in `subject`, each with its digest');
+  if (subject.length > MAX_SUBJECTS)
+    throw refusal(`the statement has more than ${MAX_SUBJECTS} subjects`, 'make several statements');
+  const artifacts = subject.map(readArtifact);
+  const names = artifacts.flatMap(({ name }) => name ?? []);
+  const more = artifacts.length > 1 ? ` and ${countOf(artifacts.length - 1, 'other artifact')}` : '';
+  return {
+    summary: `an attestation of ${artifacts[0]!.title}${more}, of type ${excerpt(type)}`,
+    fields: [
+      ...artifacts.flatMap(({ fields }) => fields),
+      { name: 'predicate type', value: visible(type) },
+      { name: 'predicate', value: predicate === undefined ? 'none' : jsonLines(predicate) },
+      ...rest,
+      { name: 'statement', value: String(version) },
+    ],
+    // An artifact without a name must not get past a rule beside one that has a name.
+    facts: { type, names: names.length === artifacts.length ? names : undefined },
+  };
+}
+
+interface Artifact {
+  readonly name: string | undefined;
+  /** For the summary. */
+  readonly title: string;
+  readonly fields: readonly Field[];
+}
+
+/** The digits of the digests that have a usual length. */
+const HEX_DIGITS = new Map(Object.entries({ sha1: 40, sha224: 56, sha256: 64, sha384: 96, sha512: 128 }));
+
+function readArtifact(subject: Json, index: number): Artifact {
+  const label = `artifact ${index + 1}`;
+  if (!isObject(subject)) throw refusal(`${label} of the statement is not an object`, SPECIFICATION);
+  const { name = '', digest, ...others } = subject;
+  const rest = otherFields(label, others, ['name', 'digest']);
+  if (typeof name !== 'string' || name.length > MAX_NAME)
+    throw refusal(`the name of ${label} is no text of at most ${MAX_NAME} characters`, SPECIFICATION);
+  const digests = Object.entries(isObject(digest) ? digest : {}).map((entry) => digestText(label, ...entry));
+  if (digests.length === 0)
+    throw refusal(`${label} of the statement has no digest`, 'add "digest": {"sha256": HEX}');
+  const short = quoted(digests[0]!, 26).slice(1, -1);
+  return {
+    name: name === '' ? undefined : name,
+    title: name === '' ? short : `${excerpt(name)} (${short})`,
+    fields: [
+      { name: label, value: name === '' ? 'without a name' : visible(JSON.stringify(name)) },
+      ...digests.map((text) => ({ name: 'digest', value: visible(text) })),
+      ...rest,
+    ],
+  };
+}
+
+function digestText(label: string, algorithm: string, value: Json): string {
+  const digits = HEX_DIGITS.get(algorithm.toLowerCase());
+  if (!/^[\w.-]{1,64}$/.test(algorithm) || typeof value !== 'string' || !/^[!-~]{1,1024}$/.test(value))
+    throw refusal(`the digest ${excerpt(algorithm)} of ${label} is no word in ASCII`, SPECIFICATION);
+  if (digits !== undefined && !(value.length === digits && /^[\da-f]+$/i.test(value)))
+    throw refusal(
+      `the digest ${algorithm} of ${label} does not have ${digits} hex digits`,
+      'give the whole digest in hex, without a prefix',
+    );
+  return `${algorithm}:${value}`;
+}
+
+/** The members that have no meaning here, as one field. Refuses those that a receiver could take for one of `known`. */
+function otherFields(label: string, others: JsonObject, known: readonly string[]): Field[] {
+  const names = Object.keys(others);
+  const twin = names.find((name) => known.includes(folded(name)));
+  if (twin !== undefined)
+    throw refusal(`the name ${excerpt(twin)} in the ${label} can be mistaken for another`, SPECIFICATION);
+  return names.length === 0 ? [] : [{ name: `more of ${label}`, value: jsonLines(others) }];
+}

@@ -1,0 +1,142 @@
+/** The header of a token. A receiver may act on any field, so only those pass that change nothing in what the claims say. */
+import { createHash, ECDH, X509Certificate } from 'node:crypto';
+import { toHex } from '../core/bytes.js';
+import { visible } from '../core/untrusted.js';
+import type { GraveReading } from './grave.js';
+import { isObject, type Json, type JsonObject } from './json.js';
+import { ALGORITHMS, type Jwk, jwkOf } from './jwk.js';
+import { type Context, excerpt, type Field, publicKeyOf, refusal, sha256 } from './kind.js';
+
+/** The fields that tell a receiver where to fetch a key. Nobody here sees which key that is. */
+const KEY_URLS = ['jku', 'x5u'];
+/** `nonce` and `url` are ACME's (RFC 8555), `nonce` is also Coinbase's, and `id` is Apple's. */
+const TEXTS = ['alg', 'typ', 'cty', 'kid', 'x5t', 'x5t#S256', 'nonce', 'url', 'id', ...KEY_URLS];
+const THUMBPRINTS = { x5t: 'sha1', 'x5t#S256': 'sha256' };
+/** What a key has beside its point. None of these is a secret, or another key. */
+const JWK_LABELS = ['kid', 'alg', 'use', 'key_ops', 'ext'];
+const MAX_CERTIFICATES = 10;
+const MAX_CERTIFICATE_BYTES = 16 * 1024;
+
+export interface Header {
+  readonly fields: readonly Field[];
+  readonly grave: readonly GraveReading[] | undefined;
+}
+
+export function readHeader(header: JsonObject, context: Context): Header {
+  const { curve } = context.key;
+  if (header.alg !== ALGORITHMS[curve])
+    throw refusal(
+      `the token's header does not have "alg": "${ALGORITHMS[curve]}"`,
+      `a key on ${curve} signs with that algorithm`,
+    );
+  const named = curve === 'P-256' ? 'prime256v1' : curve;
+  const own = (): Jwk =>
+    jwkOf(
+      curve,
+      ECDH.convertKey(publicKeyOf(context), named, undefined, undefined, 'uncompressed') as Buffer,
+    );
+  const fields = Object.entries(header).flatMap(([name, value]) => {
+    if (name === 'jwk') return keyField(value, own());
+    return name === 'x5c' ? chainFields(value, header, own()) : textField(name, value);
+  });
+  return { fields, grave: KEY_URLS.some((name) => name in header) ? ['key-headers'] : undefined };
+}
+
+function textField(name: string, value: Json): Field {
+  if (!TEXTS.includes(name))
+    throw refusal(
+      `the token's header has the field ${excerpt(name)}`,
+      `use only ${TEXTS.join(', ')}, jwk and x5c`,
+    );
+  if (typeof value !== 'string')
+    throw refusal(`${name} in the token's header is not a text`, 'write the value as a string');
+  // A receiver would look for another token inside the claims (RFC 7519 §5.2).
+  if (name === 'cty' && /(?:^|[\s/+])(?:jwt|jose)\b/i.test(value))
+    throw refusal(
+      `the token's header has the field "cty" with ${excerpt(value)}, which announces a token inside the token`,
+      'leave out cty: the payload is a set of claims',
+    );
+  return { name: `header ${name}`, value: visible(value) };
+}
+
+const isSameKey = (key: Readonly<Record<string, unknown>>, own: Jwk): boolean =>
+  (['kty', 'crv', 'x', 'y'] as const).every((name) => key[name] === own[name]);
+
+function keyField(jwk: Json, own: Jwk): Field {
+  const hint = 'give the key as `ecdsa-mpc keys export-public --format jwk` prints it';
+  if (!isObject(jwk)) throw refusal("jwk in the token's header is not an object", hint);
+  const { kty, crv, x, y, ...labels } = jwk;
+  if ('d' in labels) throw refusal("jwk in the token's header has a private key", hint);
+  const other = Object.keys(labels).find((name) => !JWK_LABELS.includes(name));
+  if (other !== undefined) throw refusal(`jwk in the token's header has the member ${excerpt(other)}`, hint);
+  if (!isSameKey({ kty, crv, x, y }, own))
+    throw refusal("jwk in the token's header is not the key that signs", hint);
+  return { name: 'header jwk', value: `the key that signs: ${visible(JSON.stringify(jwk))}` };
+}
+
+function chainFields(chain: Json, header: JsonObject, own: Jwk): Field[] {
+  if (!Array.isArray(chain) || chain.length === 0 || chain.length > MAX_CERTIFICATES)
+    throw refusal(
+      `x5c in the token's header is not a list of 1 to ${MAX_CERTIFICATES} certificates`,
+      'list the certificate of the key, then those of its issuers',
+    );
+  const certificates = chain.map(readCertificate);
+  const first = certificates[0]!;
+  if (!isSameKey(keyIn(first), own))
+    throw refusal(
+      "the first certificate of x5c in the token's header is not for the key that signs",
+      'put the certificate of this key first',
+    );
+  for (const [name, hash] of Object.entries(THUMBPRINTS)) {
+    const given = header[name];
+    const thumbprint = createHash(hash).update(first.raw).digest();
+    if (typeof given === 'string' && !thumbprint.equals(Buffer.from(given, 'base64')))
+      throw refusal(
+        `${name} in the token's header is not the thumbprint of the first certificate of x5c`,
+        `give the ${hash} of the certificate's DER in base64url`,
+      );
+  }
+  return certificates.map((certificate, index) => ({
+    name: `header x5c ${index + 1}`,
+    value: [
+      `${index === 0 ? 'the key that signs, as' : 'certificate of'} ${nameText(certificate.subject)}`,
+      `issued by ${nameText(certificate.issuer)}`,
+      `valid from ${dateText(certificate.validFrom)} until ${dateText(certificate.validTo)}`,
+      ...(certificate.subjectAltName ? [`also named ${visible(certificate.subjectAltName)}`] : []),
+      `SHA-256 ${toHex(sha256(certificate.raw))}`,
+    ].join('\n'),
+  }));
+}
+
+/** Node.js gives no text for an empty name. */
+const nameText = (name: string | undefined): string => visible(name?.replaceAll('\n', ', ') ?? 'no name');
+const dateText = (date: string): string => visible(date.replace('  ', ' '));
+
+function readCertificate(text: Json, index: number): X509Certificate {
+  const refuse = (cause?: unknown) =>
+    refusal(
+      `entry ${index + 1} of x5c in the token's header is not a certificate of at most 16 KiB`,
+      'give the DER in base64 with padding: no base64url, no PEM, no line breaks',
+      cause,
+    );
+  if (typeof text !== 'string' || 3 * text.length > 4 * MAX_CERTIFICATE_BYTES) throw refuse();
+  let certificate: X509Certificate;
+  try {
+    certificate = new X509Certificate(Buffer.from(text, 'base64'));
+  } catch (error) {
+    throw refuse(error);
+  }
+  if (certificate.raw.toString('base64') !== text) throw refuse();
+  return certificate;
+}
+
+/** Empty for a key that has no form as a JWK. */
+function keyIn(certificate: X509Certificate): Readonly<Record<string, unknown>> {
+  try {
+    // This throws for the point at infinity, at which other exports end the process of Node.js 20.
+    certificate.publicKey.export({ type: 'spki', format: 'der' });
+    return certificate.publicKey.export({ format: 'jwk' });
+  } catch {
+    return {};
+  }
+}

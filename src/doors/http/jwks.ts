@@ -1,0 +1,25 @@
+/** `GET /v1/keys/NAME/jwks`: a key as a JSON Web Key Set (RFC 7517 §5), from which receivers of tokens take it. */
+import { type Jwk, jwkOf } from '../../content/jwk.js';
+import { fromHex } from '../../core/bytes.js';
+import type { CurveName } from '../../crypto/curve/curve.js';
+import { inForce, isPending } from '../../party/key-ring.js';
+import { COMMANDS } from '../../service/schemas.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+
+export interface Jwks {
+  readonly keys: readonly Jwk[];
+}
+
+/** The set for what the command `public-key` has answered. */
+export function jwksOf(answer: object): Jwks {
+  const { curve, publicKey } = COMMANDS['public-key'].result.parse(answer);
+  return { keys: [jwkOf(curve as CurveName, fromHex(publicKey)!)] };
+}
+
+/** The set that anybody may fetch, if `name` is among the `published` names and a complete key has it. */
+export function publishedJwks(store: Keystore, published: readonly string[], name: string): Jwks | undefined {
+  const listed = published.includes(name) && store.find(name).find(({ terms }) => terms.name === name);
+  const used = listed ? inForce(store.key(listed.keyId)!) : undefined;
+  if (used === undefined || isPending(used)) return undefined;
+  return { keys: [jwkOf(used.sharing.curve.name, used.sharing.publicKey.toUncompressed())] };
+}

@@ -1,0 +1,48 @@
+/** Rules for attestations and for the headers of tokens, through the readers and the judge. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { messageKind } from '#src/approvals/kind-condition.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { judge } from '#src/approvals/rules.js';
+import { type KindName, readContent } from '#src/content/content.js';
+import { policyWith } from '../support/approvals/people.js';
+import { PROVENANCE, pae, SHA256, signingInput, statement } from '../support/input/attestations.js';
+import { keyOn } from '../support/input/content.js';
+
+async function allows(conditions: object, kind: KindName, message: Uint8Array): Promise<boolean> {
+  const rule = { name: 'rule', operation: 'sign', approvals: 0, ...conditions };
+  const policy = parseApprovalPolicy(policyWith(rule), 'approvals.json');
+  const messages = [{ kind, ...(await readContent(kind, message, { key: keyOn('P-256') })) }];
+  const request = { from: 'alice', operation: 'sign', messages };
+  return judge(policy, request, [], { now: new Date(), spent: () => '0' }).decision === 'approved';
+}
+
+const about = (...names: readonly (string | undefined)[]): Uint8Array =>
+  pae(statement({ subject: names.map((name) => ({ name, digest: { sha256: SHA256 } })) }));
+
+test('a rule names the artifacts and the type of the predicate', async () => {
+  const rule = { kind: 'dsse', names: ['shop.tar', 'shop.zip'], type: PROVENANCE };
+  assert.ok(await allows(rule, 'dsse', about('shop.tar', 'shop.zip')));
+  for (const message of [
+    about('shop.tar', 'other.tar'),
+    about('shop.tar', undefined),
+    pae(statement({ predicateType: 'https://spdx.dev/Document' })),
+  ])
+    assert.ok(!(await allows(rule, 'dsse', message)));
+});
+
+test('a rule for names or types allows no attestation unless it names the kind', async () => {
+  for (const rule of [{ names: '*.example.com' }, { type: PROVENANCE }]) {
+    assert.ok(!(await allows(rule, 'dsse', about('shop.example.com'))));
+    assert.ok(await allows({ ...rule, kind: 'dsse' }, 'dsse', about('shop.example.com')));
+  }
+  const covers = (wide: object) =>
+    messageKind.covers(undefined, ['dsse'], { wide: { name: 'a', ...wide }, narrow: { name: 'b' } });
+  assert.deepEqual([covers({}), covers({ names: ['a'] })], [true, false]);
+});
+
+test('a token with jku needs a rule that allows key-headers', async () => {
+  const token = signingInput({ jku: 'https://keys.example' });
+  assert.ok(!(await allows({ issuer: 'shop' }, 'jwt', token)));
+  assert.ok(await allows({ issuer: 'shop', allow: ['key-headers'] }, 'jwt', token));
+});

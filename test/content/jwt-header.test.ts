@@ -1,0 +1,118 @@
+/** The headers that issuers of tokens use, judged by what jose makes of them. */
+import assert from 'node:assert/strict';
+import { createHash, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { test } from 'node:test';
+import { AsnConvert } from '@peculiar/asn1-schema';
+import * as x509 from '@peculiar/asn1-x509';
+import { calculateJwkThumbprint, EmbeddedJWK, jwtVerify, SignJWT } from 'jose';
+import { describe, plainMessage, readContent } from '#src/content/content.js';
+import { jwkOf } from '#src/content/jwk.js';
+import { bytesToBigint } from '#src/core/bytes.js';
+import { OTHERS } from '../support/corpus/others.js';
+import { signingInput } from '../support/input/attestations.js';
+import { keyOn, refused, utf8 } from '../support/input/content.js';
+
+const pair = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const { privateKey, publicKey } = pair();
+const { d = '', ...jwk } = privateKey.export({ format: 'jwk' });
+const context = { key: keyOn('P-256', bytesToBigint(Buffer.from(d, 'base64url'))) };
+const read = (header: object) => readContent('jwt', signingInput(header), context);
+
+/** The DER of a certificate for `key`. The reader checks no signature of it. */
+function certificateFor(key: KeyObject): Buffer {
+  const tbsCertificate = AsnConvert.parse(OTHERS['a certificate']!.message, x509.TBSCertificate);
+  const spki = key.export({ type: 'spki', format: 'der' });
+  tbsCertificate.subjectPublicKeyInfo = AsnConvert.parse(spki, x509.SubjectPublicKeyInfo);
+  const signatureAlgorithm = tbsCertificate.signature;
+  const certificate = new x509.Certificate({
+    tbsCertificate,
+    signatureAlgorithm,
+    signatureValue: new ArrayBuffer(8),
+  });
+  return Buffer.from(AsnConvert.serialize(certificate));
+}
+const der = certificateFor(publicKey);
+const [own, other] = [der, certificateFor(pair().publicKey)].map((each) => each.toString('base64'));
+const thumbprint = (hash: string): string => createHash(hash).update(der).digest('base64url');
+
+test('the headers of real issuers are shown, and are not grave', async () => {
+  const headers: readonly Record<string, string>[] = [
+    { typ: 'at+jwt', kid: 'k1' },
+    { typ: 'secevent+jwt', cty: 'json' },
+    { cty: 'twilio-fpa;v=1' },
+    { x5t: thumbprint('sha1'), 'x5t#S256': thumbprint('sha256') },
+    { kid: '3J4F34EF89', id: 'DEF123GHIJ.com.example.weather' },
+    { kid: 'organizations/1/apiKeys/2', nonce: '5f0e' },
+    { kid: 'https://ca.example/acct/1', nonce: '6S8I', url: 'https://ca.example/new-order' },
+  ];
+  for (const header of headers) {
+    const { fields, grave } = await read(header);
+    assert.equal(grave, undefined);
+    for (const [name, value] of Object.entries(header))
+      assert.equal(fields.find((field) => field.name === `header ${name}`)?.value, value);
+  }
+});
+
+test('a request of ACME may have an empty payload, and no other token', async () => {
+  const message = plainMessage('jwt', signingInput({ nonce: '1', url: 'https://ca.example/order/1' }, ''));
+  assert.match((await readContent('jwt', message, context)).summary, /to "https:\/\/ca.example\/order\/1"/);
+  await refused('jwt', signingInput({}, ''), context, /not valid JSON/);
+});
+
+test('a header that says where to fetch a key is grave', async () => {
+  for (const name of ['jku', 'x5u']) {
+    const { grave, fields } = await read({ [name]: 'https://keys.example' });
+    assert.deepEqual([grave, fields.at(-1)?.value], [['key-headers'], 'https://keys.example']);
+  }
+});
+
+test('a proof of DPoP has the key that signs', async () => {
+  const proof = await new SignJWT({ htm: 'GET' })
+    .setProtectedHeader({ alg: 'ES256', typ: 'dpop+jwt', jwk })
+    .sign(privateKey);
+  await jwtVerify(proof, EmbeddedJWK);
+  const { fields, grave } = await readContent('jwt', utf8(proof.slice(0, proof.lastIndexOf('.'))), context);
+  assert.deepEqual([fields.at(-1)?.value, grave], [`the key that signs: ${JSON.stringify(jwk)}`, undefined]);
+});
+
+test('the certificates of x5c are shown', async () => {
+  const reading = await read({ x5t: thumbprint('sha1'), x5c: [own, other] });
+  assert.deepEqual(describe(reading).slice(5, 13), [
+    '  header x5c 1:',
+    '    | the key that signs, as CN=shop.example.com',
+    '    | issued by CN=Example CA',
+    '    | valid from Mar 2 09:30:00 2026 GMT until Apr 1 09:30:00 2026 GMT',
+    '    | also named DNS:shop.example.com',
+    `    | SHA-256 ${createHash('sha256').update(der).digest('hex')}`,
+    '  header x5c 2:',
+    '    | certificate of CN=shop.example.com',
+  ]);
+});
+
+test('a header with another key, or one that changes how claims are read, is refused', async () => {
+  const cases: readonly (readonly [object, RegExp])[] = [
+    [{ jwk: pair().publicKey.export({ format: 'jwk' }) }, /not the key that signs/],
+    [{ jwk: { ...jwk, y: jwk.x } }, /not the key that signs/],
+    [{ jwk: { ...jwk, crv: 'secp256k1' } }, /not the key that signs/],
+    [{ jwk: { ...jwk, d } }, /has a private key$/],
+    [{ jwk: { ...jwk, x5u: 'https://keys.example' } }, /has the member "x5u"/],
+    [{ jwk: 'key' }, /not an object/],
+    [{ x5c: [other, own] }, /not for the key that signs/],
+    [{ x5c: [own], 'x5t#S256': thumbprint('sha1') }, /not the thumbprint/],
+    [{ x5c: [own, 'AAAA'] }, /entry 2 .* not a certificate/],
+    [{ x5c: [Buffer.concat([der, der]).toString('base64')] }, /entry 1 .* not a certificate/],
+    [{ x5c: own }, /not a list/],
+    [{ x5c: Array(11).fill(own) }, /1 to 10 certificates/],
+    [{ cty: 'application/JWT' }, /token inside the token/],
+    [{ jku: ['https://keys.example'] }, /not a text/],
+    ...['crit', 'b64', 'zip', 'JKU', 'iss'].map((name) => [{ [name]: 'x' }, /has the field/] as const),
+  ];
+  for (const [header, why] of cases) await refused('jwt', signingInput(header), context, why);
+});
+
+test('the kid of a key is its thumbprint, and the key can stand in a header', async () => {
+  const ours = jwkOf('P-256', publicKey.export({ type: 'spki', format: 'der' }).subarray(-65));
+  assert.ok(createPublicKey({ key: { ...ours }, format: 'jwk' }).equals(publicKey));
+  assert.equal(ours.kid, await calculateJwkThumbprint(jwk));
+  await read({ jwk: ours });
+});
