@@ -35,6 +35,7 @@ export type MonitorAddress = Output<typeof monitorSchema>;
 export type ApiAddress = Readonly<z.output<typeof apiSchema>>;
 export type ConsoleAddress = Output<typeof consoleSchema>;
 export type SshAgentPlace = Output<typeof sshAgentSchema>;
+export type Pkcs11Place = Output<typeof pkcs11Schema>;
 
 /** A program of the user that the daemon runs: see daemon/approvals/program.ts. */
 export interface UserProgram {
@@ -257,6 +258,28 @@ const sshAgentSchema = (folder: string) =>
       .describe('`-cert.pub` files with certificates of the keys, which the agent offers for logins, too'),
   });
 
+const pkcs11Schema = (folder: string) =>
+  z.strictObject({
+    socket: pathField(folder).describe("path of the token's socket"),
+    group: systemText
+      .min(1)
+      .optional()
+      .describe('a system group whose members may use the token, too, as with `sshAgent.group`'),
+    keys: z
+      .array(systemText.min(1))
+      .min(1)
+      .optional()
+      .describe(
+        'the names or whole ids of the keys that the token shows; by default all that can sign there',
+      ),
+    certificates: z
+      .preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(pathField(folder)))
+      .optional()
+      .describe(
+        'the certificates of the keys and of their issuers, in PEM or DER: a folder, a file, or a list of these',
+      ),
+  });
+
 /** The schema of a settings file in `folder`. A file whose `approval` is an object has {@link commandSchema} for that field. */
 export const settingsSchema = (folder: string) =>
   z.strictObject({
@@ -335,6 +358,9 @@ export const settingsSchema = (folder: string) =>
     sshAgent: sshAgentSchema(folder)
       .optional()
       .describe('an ssh-agent for the keys that sign `ssh` or `ssh-certificate`; see docs/ssh.md'),
+    pkcs11: pkcs11Schema(folder)
+      .optional()
+      .describe('a PKCS#11 token for OpenSSL, Java and other programs; see docs/pkcs11.md'),
     control: pathField(folder)
       .optional()
       .describe(

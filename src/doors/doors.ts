@@ -41,11 +41,11 @@ export interface Door {
 }
 
 /** In the order in which they open. */
-const NAMES = ['control', 'monitor', 'sshAgent', 'api', 'console'] as const;
+const NAMES = ['control', 'monitor', 'sshAgent', 'pkcs11', 'api', 'console'] as const;
 type DoorName = (typeof NAMES)[number];
 type Places = { readonly [N in DoorName]: NonNullable<Settings[N]> };
 
-// The HTTP servers are loaded only by daemons that have one.
+// The HTTP servers and the PKCS#11 token are loaded only by daemons that have one.
 const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContext) => Promise<Door> } = {
   control: (path, { service, logger }) =>
     ControlServer.listen({
@@ -86,6 +86,11 @@ const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContex
   },
 
   sshAgent: (place, { service, logger }) => SshAgent.listen(place, service, noticeTo(logger)),
+
+  async pkcs11(place, { service, logger }) {
+    const { Pkcs11Server } = await import('./pkcs11/server.js');
+    return await Pkcs11Server.listen(place, service, noticeTo(logger));
+  },
 
   async api(address, { service, identity, version, logger }) {
     const { serveApplications } = await import('./http/server.js');

@@ -61,6 +61,10 @@ export class Clients implements Disposable {
     }));
   }
 
+  has(name: string): boolean {
+    return this.#clients.some((client) => client.name === name);
+  }
+
   withId(accessKeyId: string): Client | undefined {
     return this.#clients.find((client) => client.accessKeyId === accessKeyId);
   }
@@ -82,7 +86,7 @@ export class Clients implements Disposable {
 
   /** Throws `USAGE` for a name that is taken, for a key that is not here, for a faulty webhook, and for one client or key too many. */
   add({ name, keys, kinds, may, path, webhook, webhookCa }: z.output<typeof newClient>): Client {
-    if (this.#clients.some((client) => client.name === name))
+    if (this.has(name))
       throw new MpcError('USAGE', `there is a client ${name} already`, {
         hint: `take another name, or remove that client first: ecdsa-mpc clients remove ${name}`,
       });

@@ -1,0 +1,192 @@
+/** One connected program, which PKCS#11 calls an application: its sessions, and what it searches and signs in them. */
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import { readTemplate, valuesOf } from './attributes.js';
+import { CallError, CKF, CKR } from './constants.js';
+import { type Requests, SIGNATURE_BYTES, Signing } from './signing.js';
+import type { Token } from './token.js';
+import { byteArray, type Field, type Fields, lengthOnly, NULL, ulong, ulongs } from './wire.js';
+
+/** Most sessions of one program. */
+export const MAX_SESSIONS = 128;
+/** The id of the only slot. */
+export const SLOT = 1;
+
+interface Session {
+  readonly isReadWrite: boolean;
+  /** The handles that a search has found, and not yet given out. */
+  found?: number[] | undefined;
+  signing?: Signing | undefined;
+}
+
+/** The fields of an answer. Only a signature takes time. */
+export type Answer = readonly Field[] | Promise<readonly Field[]>;
+
+/** Each public method with `fields` reads the fields of its call, and throws {@link CallError} for the call's failure. */
+export class Application {
+  readonly token: Token;
+  readonly #requests: Requests;
+  readonly #sessions = new Map<number, Session>();
+  #lastHandle = 0;
+  #isLoggedIn = false;
+
+  constructor(token: Token, requests: Requests) {
+    this.token = token;
+    this.#requests = requests;
+  }
+
+  /** How many bytes the sessions keep, apart from what waits to be signed. */
+  get held(): number {
+    let bytes = 0;
+    for (const { found, signing } of this.#sessions.values())
+      bytes += 8 * (found?.length ?? 0) + (signing?.held ?? 0);
+    return bytes;
+  }
+
+  openSession(flags: number): Answer {
+    if (this.#sessions.size >= MAX_SESSIONS)
+      throw new CallError(CKR.SESSION_COUNT, `a program wants more than ${MAX_SESSIONS} sessions`);
+    this.#lastHandle += 1;
+    // Some libraries open every session for writing. Nothing can be written all the same.
+    this.#sessions.set(this.#lastHandle, { isReadWrite: (flags & CKF.RW_SESSION) !== 0 });
+    return [ulong(this.#lastHandle)];
+  }
+
+  closeSession(handle: number): Answer {
+    this.#session(handle).signing?.withdraw();
+    this.#sessions.delete(handle);
+    this.#isLoggedIn &&= this.#sessions.size > 0;
+    return [];
+  }
+
+  /** Withdraws all requests of the program. */
+  closeAll(): Answer {
+    for (const handle of this.#sessions.keys()) this.closeSession(handle);
+    return [];
+  }
+
+  sessionInfo(handle: number): Answer {
+    const { isReadWrite } = this.#session(handle);
+    // From CKS_RO_PUBLIC_SESSION to CKS_RW_USER_FUNCTIONS.
+    const state = 2 * Number(isReadWrite) + Number(this.#isLoggedIn);
+    return [SLOT, state, CKF.SERIAL_SESSION | (isReadWrite ? CKF.RW_SESSION : 0), 0].map(ulong);
+  }
+
+  /** A login gives no right, and so any PIN will do: the socket's permissions decide who may ask. */
+  setLoggedIn(handle: number, isLoggedIn: boolean): Answer {
+    this.#session(handle);
+    this.#isLoggedIn = isLoggedIn;
+    return [];
+  }
+
+  attributeValues(fields: Fields): Answer {
+    this.#session(fields.ulong());
+    const attributes = this.token.attributes(fields.ulong());
+    if (attributes === undefined) throw new CallError(CKR.OBJECT_HANDLE_INVALID);
+    return valuesOf(attributes, fields);
+  }
+
+  beginSearch(fields: Fields): Answer {
+    const session = this.#session(fields.ulong());
+    const template = readTemplate(fields);
+    session.found = template === undefined ? [] : this.token.find(template);
+    return [];
+  }
+
+  nextFound(fields: Fields): Answer {
+    const { found } = this.#session(fields.ulong());
+    const room = fields.uint32();
+    if (found === undefined) throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
+    return [ulongs(found.splice(0, room), room)];
+  }
+
+  endSearch(handle: number): Answer {
+    this.#session(handle).found = undefined;
+    return [];
+  }
+
+  beginSigning(fields: Fields): Answer {
+    const session = this.#session(fields.ulong());
+    const mechanism = fields.uint32();
+    // Releases of p11-kit write "no parameters" as nothing, or as a null pointer. The key is the last field.
+    const parameters = fields.take(fields.left - 8);
+    const handle = fields.ulong();
+    if (mechanism === NULL) {
+      session.signing?.withdraw();
+      session.signing = undefined;
+      return [];
+    }
+    if (session.signing !== undefined) throw new CallError(CKR.OPERATION_ACTIVE);
+    const signing = new Signing(handle, this.#key(handle), mechanism);
+    if (parameters.length > 4) throw new CallError(CKR.MECHANISM_PARAM_INVALID, 'ECDSA takes no parameters');
+    session.signing = signing;
+    return [];
+  }
+
+  /** `C_Sign`. */
+  signWhole(fields: Fields): Answer {
+    return this.#step(fields, (session, signing) => {
+      const [data, room] = [fields.bytes(), fields.room()];
+      fields.end();
+      if (signing.state === 'parts') throw new CallError(CKR.OPERATION_ACTIVE);
+      if (room < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
+      signing.add(data);
+      return this.#finish(session, signing);
+    });
+  }
+
+  /** `C_SignUpdate`. */
+  addPart(fields: Fields): Answer {
+    return this.#step(fields, (_session, signing) => {
+      signing.add(fields.bytes());
+      fields.end();
+      signing.state = 'parts';
+      return [];
+    });
+  }
+
+  /** `C_SignFinal`. */
+  signParts(fields: Fields): Answer {
+    return this.#step(fields, (session, signing) => {
+      const room = fields.room();
+      fields.end();
+      if (room < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
+      // Java gives an unused operation up in this way, and expects this code. Nobody is to be asked for an empty message.
+      if (signing.state === 'begun') throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
+      return this.#finish(session, signing);
+    });
+  }
+
+  /** Carries out a call of a signing operation. A failure ends the operation, so no message is signed without one of its parts. */
+  #step(fields: Fields, act: (session: Session, signing: Signing) => Answer): Answer {
+    const session = this.#session(fields.ulong());
+    const { signing } = session;
+    if (signing === undefined) throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
+    if (signing.state === 'asked') throw new CallError(CKR.OPERATION_ACTIVE);
+    try {
+      return act(session, signing);
+    } catch (error) {
+      session.signing = undefined;
+      throw error;
+    }
+  }
+
+  async #finish(session: Session, signing: Signing): Promise<readonly Field[]> {
+    try {
+      return [byteArray(await this.#requests.ask(this.#key(signing.handle), signing.take(), signing.signal))];
+    } finally {
+      if (session.signing === signing) session.signing = undefined;
+    }
+  }
+
+  #key(handle: number): ListedKey {
+    const key = this.token.key(handle);
+    if (key !== undefined) return key;
+    throw new CallError(CKR.KEY_HANDLE_INVALID, 'a program names a key that is unknown here, or is disabled');
+  }
+
+  #session(handle: number): Session {
+    const session = this.#sessions.get(handle);
+    if (session === undefined) throw new CallError(CKR.SESSION_HANDLE_INVALID);
+    return session;
+  }
+}

@@ -1,0 +1,113 @@
+/** The certificates that the token shows: those in the operator's files, and a stand-in for each key that has none. */
+import { X509Certificate } from 'node:crypto';
+import { join } from 'node:path';
+import { fromHex } from '../../core/bytes.js';
+import { element, sequenceOf } from '../../core/der.js';
+import { asMpcError } from '../../core/errors.js';
+import { savedPem } from '../../core/saved-pem.js';
+import { isSavedText, savedText } from '../../core/saved-text.js';
+import { displayPath, isPlainFile, listFolder, readBytes } from '../../storage/files/files.js';
+
+/** Most files that are read, and most certificates that are shown of them. */
+export const MAX_CERTIFICATES = 256;
+const MAX_CERTIFICATE_BYTES = 64 * 1024;
+
+const ENDINGS = /\.(pem|crt|cer|der)$/i;
+const BLOCKS = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
+const [INTEGER, BIT_STRING, UTF8_STRING, UTC_TIME, GENERALIZED_TIME] = [0x02, 0x03, 0x0c, 0x17, 0x18];
+const [SEQUENCE, SET, VERSION] = [0x30, 0x31, 0xa0];
+
+/** A certificate and its parts, all in DER. */
+export interface Certificate {
+  readonly der: Uint8Array;
+  readonly serialNumber: Uint8Array;
+  readonly issuer: Uint8Array;
+  readonly subject: Uint8Array;
+  readonly publicKeyInfo: Uint8Array;
+}
+
+/** Throws for anything but a certificate in DER. */
+function partsOf(der: Uint8Array): Certificate {
+  const content = sequenceOf(sequenceOf(der)![0]!.whole)!.filter(({ tag }) => tag !== VERSION);
+  const part = (index: number): Uint8Array => content[index]!.whole;
+  return { der, serialNumber: part(0), issuer: part(2), subject: part(4), publicKeyInfo: part(5) };
+}
+
+/**
+ * The certificates in these files and folders, the newest first. `skip` hears why something is left out: a folder is read while
+ * programs write to it. Throws `FILE` when a place is missing.
+ */
+export function readCertificates(places: readonly string[], skip: (why: string) => void): Certificate[] {
+  const found = new Map<string, { readonly from: number; readonly certificate: Certificate }>();
+  for (const [index, path] of places.flatMap(filesAt).entries()) {
+    const saved = savedIn(path, skip);
+    if (index >= MAX_CERTIFICATES || found.size + saved.length > MAX_CERTIFICATES) {
+      skip(
+        `${displayPath(path)} and later files are left out: ${MAX_CERTIFICATES} certificates are the most`,
+      );
+      break;
+    }
+    for (const each of saved)
+      try {
+        const { raw, fingerprint256, validFrom } = new X509Certificate(each);
+        if (raw.length > MAX_CERTIFICATE_BYTES) throw new RangeError('the certificate is too long');
+        found.set(fingerprint256, { from: Date.parse(validFrom), certificate: partsOf(raw) });
+      } catch {
+        skip(`${displayPath(path)} holds something else than certificates in PEM or DER of up to 64 KiB`);
+      }
+  }
+  return [...found.values()].sort((a, b) => b.from - a.from).map(({ certificate }) => certificate);
+}
+
+const filesAt = (place: string): readonly string[] =>
+  isPlainFile(place)
+    ? [place]
+    : listFolder(place)
+        .filter((name) => ENDINGS.test(name))
+        .sort()
+        .map((name) => join(place, name));
+
+/** Each certificate of a file, as it is saved. An empty file has none: a program may be about to write it. */
+function savedIn(path: string, skip: (why: string) => void): readonly (string | Uint8Array)[] {
+  try {
+    const bytes = isPlainFile(path) ? readBytes(path) : new Uint8Array();
+    if (bytes.length === 0) return [];
+    return (isSavedText(bytes) ? savedPem(savedText(bytes)).match(BLOCKS) : null) ?? [bytes];
+  } catch (error) {
+    skip(asMpcError(error).message);
+    return [];
+  }
+}
+
+/** From the year 2000, and without an end (RFC 5280 §4.1.2.5). */
+const [NOT_BEFORE, NOT_AFTER] = ['000101000000Z', '99991231235959Z'];
+const COMMON_NAME = fromHex('0603550403')!;
+const ECDSA_WITH_SHA256 = fromHex('300a06082a8648ce3d040302')!;
+
+const nameOf = (text: string): Uint8Array =>
+  element(SEQUENCE, element(SET, element(SEQUENCE, COMMON_NAME, element(UTF8_STRING, Buffer.from(text)))));
+
+const integer = (...bytes: readonly number[]): Uint8Array => element(INTEGER, Uint8Array.from(bytes));
+
+/**
+ * A certificate that only carries a key and its name: Java shows no key without a certificate. Its signature is the pair (1, 1),
+ * so nobody is asked for one, and nobody trusts it.
+ */
+export function standIn(name: string, keyId: Uint8Array, publicKeyInfo: Uint8Array): Certificate {
+  const content = element(
+    SEQUENCE,
+    element(VERSION, integer(2)),
+    integer(1, ...keyId),
+    ECDSA_WITH_SHA256,
+    nameOf('unsigned stand-in of ecdsa-mpc'),
+    element(
+      SEQUENCE,
+      element(UTC_TIME, Buffer.from(NOT_BEFORE)),
+      element(GENERALIZED_TIME, Buffer.from(NOT_AFTER)),
+    ),
+    nameOf(name),
+    publicKeyInfo,
+  );
+  const signature = element(BIT_STRING, Uint8Array.of(0), element(SEQUENCE, integer(1), integer(1)));
+  return partsOf(element(SEQUENCE, content, ECDSA_WITH_SHA256, signature));
+}

@@ -1,0 +1,130 @@
+/** The signing operation of a session, from `C_SignInit` to its signature. Only its last call makes a request. */
+import { toHex } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
+import { CollectedBytes } from '../../core/collected-bytes.js';
+import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
+import { messageDigest } from '../../crypto/curve/digest.js';
+import { signsDigests, type Unnamed } from '../../service/sign-unnamed.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import { nameOf } from '../../storage/keystore/terms.js';
+import { CallError, CKM, CKR } from './constants.js';
+import { MAX_MESSAGE_BYTES } from './wire.js';
+
+/** r ‖ s. */
+export const SIGNATURE_BYTES = 64;
+/** For so long a program gets the same answer to a message that was not signed. */
+export const REPETITION_MILLIS = 60_000;
+/** Most such messages that are remembered for one program. */
+const MAX_FAILURES = 64;
+
+/** The sizes of SHA-256, SHA-384 and SHA-512. ECDSA signs the first 32 bytes of each. */
+const DIGEST_SIZES = [32, 48, 64];
+
+/** Makes one request, and returns r ‖ s. Throws what has ended the request. */
+export type Sign = (key: ListedKey, signed: Unnamed, signal: AbortSignal) => Promise<Uint8Array>;
+
+export class Signing {
+  readonly handle: number;
+  readonly #isDigest: boolean;
+  readonly #data = new CollectedBytes();
+  readonly #withdrawn = new AbortController();
+  /** `parts`: `C_SignUpdate` has been called. */
+  state: 'begun' | 'parts' | 'asked' = 'begun';
+
+  /** `handle` is that of `key`. Throws {@link CallError} unless the key signs by the mechanism. */
+  constructor(handle: number, key: ListedKey, mechanism: number) {
+    this.handle = handle;
+    this.#isDigest = mechanism === CKM.ECDSA;
+    if (!this.#isDigest && mechanism !== CKM.ECDSA_SHA256)
+      throw new CallError(
+        CKR.MECHANISM_INVALID,
+        `a program asks for the mechanism 0x${mechanism.toString(16)}: have it sign by ECDSA with SHA-256 (CKM_ECDSA_SHA256)`,
+      );
+    if (this.#isDigest && !signsDigests(key))
+      throw new CallError(
+        CKR.MECHANISM_INVALID,
+        `a program offers only a digest (CKM_ECDSA), which approvers cannot read, and the key ${nameOf(key)} does not sign the ` +
+          'kind digest: have the program send the whole message (CKM_ECDSA_SHA256); see docs/programs.md',
+      );
+  }
+
+  /** How many bytes have come so far. */
+  get held(): number {
+    return this.#data.length;
+  }
+
+  get signal(): AbortSignal {
+    return this.#withdrawn.signal;
+  }
+
+  /** Throws {@link CallError} when the message becomes too long. */
+  add(part: Uint8Array): void {
+    if (this.#data.length + part.length > MAX_MESSAGE_BYTES)
+      throw new CallError(
+        CKR.DATA_LEN_RANGE,
+        'a message has more than 1 MiB, and every approver gets all of it: sign a list of checksums',
+      );
+    this.#data.add(part);
+  }
+
+  /** Takes what is to be signed. Throws {@link CallError} for a digest of a wrong size. */
+  take(): Unnamed {
+    this.state = 'asked';
+    const data = this.#data.take();
+    if (!this.#isDigest) return { message: data };
+    if (DIGEST_SIZES.includes(data.length)) return { digest: data.subarray(0, 32) };
+    throw new CallError(
+      CKR.DATA_LEN_RANGE,
+      `CKM_ECDSA signs a digest of 32, 48 or 64 bytes, and a program has sent ${data.length}`,
+    );
+  }
+
+  /** Ends the request, if there is one. */
+  withdraw(): void {
+    this.#withdrawn.abort(
+      new MpcError('INTERRUPTED', 'the PKCS#11 program has gone, or has closed its session'),
+    );
+  }
+}
+
+const CODES: { readonly [C in ErrorCode]?: number } = {
+  CONTENT: CKR.DATA_INVALID,
+  REJECTED: CKR.FUNCTION_REJECTED,
+  INTERRUPTED: CKR.FUNCTION_CANCELED,
+};
+
+/**
+ * The requests of one program. After a failure `pkcs11-tool` sends the same message again, in parts. That must be no second request:
+ * people would be asked for what they have just rejected.
+ */
+export class Requests {
+  readonly #sign: Sign;
+  readonly #clock: Pick<Clock, 'millis'>;
+  /** By key and digest, the oldest first. */
+  readonly #failures = new Map<string, { readonly code: number; readonly at: number }>();
+
+  constructor(sign: Sign, clock: Pick<Clock, 'millis'>) {
+    this.#sign = sign;
+    this.#clock = clock;
+  }
+
+  /** The signature. Throws {@link CallError}. */
+  async ask(key: ListedKey, signed: Unnamed, signal: AbortSignal): Promise<Uint8Array> {
+    const name = toHex(key.keyId) + toHex('digest' in signed ? signed.digest : messageDigest(signed.message));
+    const earlier = this.#failures.get(name);
+    if (earlier !== undefined && this.#clock.millis() - earlier.at < REPETITION_MILLIS)
+      throw new CallError(earlier.code);
+    this.#failures.delete(name);
+    try {
+      return await this.#sign(key, signed, signal);
+    } catch (cause) {
+      const error = asMpcError(cause);
+      const code = CODES[error.code] ?? CKR.FUNCTION_FAILED;
+      if (!signal.aborted) this.#failures.set(name, { code, at: this.#clock.millis() });
+      const [oldest] = this.#failures.keys();
+      if (this.#failures.size > MAX_FAILURES) this.#failures.delete(oldest!);
+      const hint = error.hint === undefined ? '' : `: ${error.hint}`;
+      throw new CallError(code, `no signature with the key ${nameOf(key)}: ${error.message}${hint}`);
+    }
+  }
+}

@@ -1,0 +1,58 @@
+/** Signs for a door whose protocol names no kind, and whose socket's permissions are the only right that it checks. */
+import { isKindName, KINDS, type KindName } from '../content/content.js';
+import { fromHex, toHex } from '../core/bytes.js';
+import { messageDigest } from '../crypto/curve/digest.js';
+import { chooseKey } from '../party/choose-key.js';
+import { itemOrder, readOrdered } from '../party/operations/sign.js';
+import { printId } from '../protocol/key-share.js';
+import type { ListedKey } from '../storage/keystore/keystore.js';
+import { identifyKind } from './clients/identify.js';
+import { parse } from './parse.js';
+import type { Asker, User } from './parts.js';
+import type { Service } from './service.js';
+
+/** A whole message, whose SHA-256 is to be signed, or the 32 bytes of a bare digest. */
+export type Unnamed = { readonly message: Uint8Array } | { readonly digest: Uint8Array };
+
+export const signsDigests = ({ terms }: ListedKey): boolean => terms.kinds.includes('digest');
+
+/** Whether the key signs the SHA-256 of any message. */
+export const signsSha256 = (key: ListedKey): boolean =>
+  signsDigests(key) || key.terms.kinds.some((kind) => isKindName(kind) && KINDS[kind].hash === 'SHA-256');
+
+/** Makes one request, and returns r ‖ s. Throws `CONTENT` before any request when the message is of no kind that the key signs. */
+export async function signUnnamed(
+  service: Service,
+  key: ListedKey,
+  signed: Unnamed,
+  { client, signal }: Pick<User, 'client' | 'signal'>,
+): Promise<Uint8Array> {
+  const order = { key: printId(key.keyId), items: [await itemOf(service, key, signed)] };
+  const asker: Asker = { emit: () => {}, signal, client, authorise: (made) => made };
+  const { outcome } = await service.ask('sign', order, asker);
+  const { r, s } = (await outcome).signatures![0]!;
+  return fromHex(r + s)!;
+}
+
+interface Item {
+  readonly kind: KindName;
+  readonly message: string;
+}
+
+const item = (kind: KindName, bytes: Uint8Array): Item => ({
+  kind,
+  message: Buffer.from(bytes).toString('base64'),
+});
+
+/** No message is of two kinds that share a key, so at most one reader accepts it. Only this party's readers are tried. */
+async function itemOf({ context }: Service, key: ListedKey, signed: Unnamed): Promise<Item> {
+  if ('digest' in signed) return item('digest', signed.digest);
+  const { message } = signed;
+  if (signsDigests(key)) return item('digest', messageDigest(message));
+  const stored = chooseKey(context.store, printId(key.keyId));
+  const kind = await identifyKind(message, key.terms.kinds, async (each) => {
+    const { digests } = await readOrdered(parse(itemOrder, item(each, message)), stored, context.cluster);
+    return digests.map(({ digest }) => toHex(digest));
+  });
+  return item(kind, message);
+}
