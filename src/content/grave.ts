@@ -11,6 +11,8 @@ export const GRAVE_READINGS = {
   'unread-bytes': 'bytes after the arguments of a call, and `bytes` arguments that are no call',
   'other-scripts':
     'a Bitcoin transaction with more than single SegWit keys as inputs and addresses as outputs',
+  'other-extensions':
+    'a part of X.509 whose meaning is not known here: an extension in hex, or an irregular name',
   'key-headers': 'a token that tells its receiver where to fetch the key: `jku` or `x5u`',
   'unbound-logins': 'an SSH login that does not name its server',
 } as const;

@@ -171,76 +171,24 @@ test('a certificate that programs could take for another is refused', { skip }, 
   const dNSName = 'shop.example';
   type Case = readonly [change: (content: Content) => void, why: RegExp];
   const cases: readonly Case[] = [
-    // Names in several places.
-    [
-      ({ subject }) => subject.push(name(CN, { utf8String: 'bank.example' })),
-      /names "bank\.example", which is none/,
-    ],
-    [
-      ({ subject }) => subject.push(name('1.2.840.113549.1.9.1', { ia5String: 'root@bank.example' })),
-      /none of the alt/,
-    ],
-    [(content) => replaceNames(content, { dNSName: 'bank.example' }), /names "shop\.example", which is none/],
     // Names that some read to a point only, or not as letters.
     [
       ({ subject }) => subject.push(name(CN, { utf8String: 'shop.example\0.bank.example' })),
       /cannot be read/,
     ],
-    [({ subject }) => subject.push(name(CN, { bmpString: dNSName })), /cannot be read/],
+    [({ subject }) => subject.push(name(CN, { bmpString: 'shop\ud800' })), /cannot be read/],
+    [({ subject }) => subject.push(name(CN, { anyValue: Uint8Array.of(4, 1, 97).buffer })), /cannot be read/],
     [({ subject }) => subject.push(name('2.5.4.10', { printableString: 'b\u00e4nk' })), /cannot be read/],
-    [
-      ({ subject }) => subject.push(name('1.2.3', { utf8String: 'x' })),
-      /part "1\.2\.3" of a name cannot be read/,
-    ],
-    [
-      ({ subject }) => {
-        const attributes = ['a', 'b'].map((value) => name('2.5.4.10', { utf8String: value })[0]!);
-        subject.push(new x509.RelativeDistinguishedName(attributes));
-      },
-      /cannot be read/,
-    ],
     [
       (content) => replaceNames(content, { dNSName }, { dNSName: 'bank.example\0.x' }),
       /alternative name .* cannot/,
     ],
-    [
-      (content) => replaceNames(content, { dNSName }, { dNSName: 'bank.example ' }),
-      /alternative name .* cannot/,
-    ],
-    [
-      (content) => replaceNames(content, { dNSName }, { dNSName: 'b\u00e4nk.example' }),
-      /alternative name .* cannot/,
-    ],
-    [(content) => replaceNames(content, { dNSName }, { dNSName: '*' }), /alternative name .* cannot/],
-    [
-      (content) => replaceNames(content, { dNSName }, { registeredID: '1.2.3' }),
-      /alternative name .* cannot/,
-    ],
-    [
-      (content) =>
-        replaceNames(content, { dNSName }, { directoryName: new x509.Name([name(CN, { utf8String: 'x' })]) }),
-      /alternative name .* cannot/,
-    ],
     // Powers.
     [
-      ({ extensions }) => {
-        const usage = new x509.KeyUsage(x509.KeyUsageFlags.keyCertSign);
-        extensions!.splice(1, 1, extension(x509.id_ce_keyUsage, usage));
-      },
-      /differ in whether the holder is a CA/,
-    ],
-    [
       ({ extensions }) => extensions!.push(extension('2.16.840.1.113730.1.1', new OctetString())),
-      /cannot be read/,
+      /"Netscape type" is not encoded/,
     ],
     [({ extensions }) => extensions!.push(extensions![0]!), /stands twice/],
-    [
-      ({ extensions }) => {
-        const constraints = new x509.BasicConstraints({ cA: true });
-        extensions!.splice(0, 1, extension(x509.id_ce_basicConstraints, constraints));
-      },
-      /differ in whether the holder is a CA/,
-    ],
     ...[
       { cA: true, pathLenConstraint: -1 },
       { cA: false, pathLenConstraint: 1 },
@@ -251,30 +199,23 @@ test('a certificate that programs could take for another is refused', { skip }, 
         /invalid path length/,
       ],
     ),
-    ...[[0x80], [0], [0, 5], Array<number>(21).fill(1)].map(
+    ...[[0xff, 0x80], [0, 5], Array<number>(65).fill(1)].map(
       (serial): Case => [
         (content) => Object.assign(content, { serialNumber: Uint8Array.from(serial).buffer }),
-        /serial number is not positive/,
+        /serial number is (not encoded|too long)/,
       ],
     ),
     [
       ({ extensions }) => extensions!.push(extension('2.5.29.35', new x509.KeyUsage(1))),
       /"issuer key id.*DER/,
     ],
-    [(content) => Object.assign(content, { version: 0, extensions: undefined }), /not of version 3/],
-    [(content) => Object.assign(content, { subjectUniqueID: new ArrayBuffer(4) }), /unique identifiers/],
+    [(content) => Object.assign(content, { version: 0 }), /not of version 3/],
+    [(content) => Object.assign(content, { version: 3, extensions: undefined }), /not of version 3/],
     [({ signature }) => Object.assign(signature, { algorithm: '1.2.840.10045.4.3.3' }), /ECDSA and SHA-256/],
     [
       ({ validity }) =>
         Object.assign(validity, { notBefore: validity.notAfter, notAfter: validity.notBefore }),
       /ends before/,
-    ],
-    [
-      (content) => {
-        content.subject = new x509.Name([name('2.5.4.6', { printableString: 'CH' })]);
-        content.extensions = new x509.Extensions([]);
-      },
-      /names nobody/,
     ],
   ];
   for (const [change, why] of cases) {
@@ -329,15 +270,11 @@ test('a request is for the key that signs it', { skip }, async () => {
 
   await refused('certificate-request', bytes(content), { key: keyOn('P-256') }, /for another key/);
   await refused('certificate-request', request.der, request.context, /not encoded in DER/);
-  const password = new x509.Attribute({
-    type: '1.2.840.113549.1.9.7',
-    values: [AsnConvert.serialize(new x509.AttributeValue({ utf8String: 'x' }))],
-  });
-  const more = new CertificationRequestInfo({
+  const twice = new CertificationRequestInfo({
     ...content,
-    attributes: new Attributes([...content.attributes, password]),
+    attributes: new Attributes([...content.attributes, ...content.attributes]),
   });
-  await refused('certificate-request', bytes(more), request.context, /attributes that cannot be read/);
+  await refused('certificate-request', bytes(twice), request.context, /two lists of extensions/);
   for (const kind of ['certificate', 'jwt', 'text'] as const)
     await refused(kind, bytes(content), request.context, /DER|token|UTF-8|control/);
 });

@@ -1,12 +1,45 @@
 /** `certificate-request`: the CertificationRequestInfo (RFC 2986 §4.1) by which this key asks for a certificate of itself. */
-import { type Kind, one, refusal, sha256 } from '../kind.js';
-import { type Asn1, exactly, loadAsn1 } from './asn1.js';
+import { element } from '../../core/der.js';
+import { countOf, type Kind, one, refusal, sha256 } from '../kind.js';
+import { type Asn1, checkSize, exactly, loadAsn1 } from './asn1.js';
+import {
+  asName,
+  asOther,
+  asText,
+  asValue,
+  type Reader,
+  type Readers,
+  type Statement,
+  saying,
+} from './extension.js';
 import { checkUnsigned, formsOf, signedAs } from './forms.js';
-import { holderOf } from './holder.js';
-import { isSigningKey, keyText, readKey } from './keys.js';
+import { hashField, holderOf } from './holder.js';
+import { holderKeyOf } from './keys.js';
 import { namesText } from './names.js';
+import { templatePurpose } from './purposes.js';
+import { elementOf, elementsIn, identifierOf, membersOf, notDer, TAGS, textIn } from './values.js';
 
-const EXTENSION_REQUEST = '1.2.840.113549.1.9.14';
+const REQUEST = 'the request';
+const ATTRIBUTES_TAG = 0xa0;
+const MAX_VALUES = 1000;
+
+/** The attributes that ask for extensions: that of PKCS #9, and Microsoft's older one. */
+const EXTENSION_REQUESTS = ['1.2.840.113549.1.9.14', '1.3.6.1.4.1.311.2.1.14'];
+
+/** Whoever knows the password can enrol with the CA, or revoke. Approvers need only know that there is one. */
+const password: Reader = (given) =>
+  saying(given, `a secret of ${countOf([...textIn(given.der, given.what)].length, 'character')}, not shown`);
+
+/** The other attributes that are known here. Microsoft's pairs of names and values are not: they can ask for any name. */
+const ATTRIBUTES: Readers = {
+  '1.2.840.113549.1.9.2': ['unstructured name', asName('unstructuredName')],
+  '1.2.840.113549.1.9.7': ['challenge password', password],
+  '1.2.840.113549.1.9.8': ['unstructured address', asName('unstructuredAddress')],
+  '1.2.840.113549.1.9.20': ['friendly name', asText],
+  '1.3.6.1.4.1.311.13.2.2': ['key provider', asValue(TAGS.sequence)],
+  '1.3.6.1.4.1.311.13.2.3': ['version of Windows', asText],
+  '1.3.6.1.4.1.311.21.20': ['made by', asValue(TAGS.sequence)],
+};
 
 export const certificateRequest: Kind = {
   about: 'a request for a certificate without its signature: the DER of a CertificationRequestInfo',
@@ -19,39 +52,68 @@ export const certificateRequest: Kind = {
       loadAsn1(),
       import('@peculiar/asn1-csr'),
     ]);
-    const content = exactly(asn1, message, CertificationRequestInfo, 'the request');
+    checkSize(message, REQUEST);
+    const parts = membersOf(elementOf(message, REQUEST), REQUEST);
+    const attributes = parts[3];
+    if (parts.length !== 4 || attributes?.tag !== ATTRIBUTES_TAG) throw notDer(REQUEST);
+    // The library reads all but the attributes.
+    const rest = element(
+      TAGS.sequence,
+      ...parts.slice(0, 3).map(({ whole }) => whole),
+      element(ATTRIBUTES_TAG),
+    );
+    const content = exactly(asn1, rest, CertificationRequestInfo, REQUEST);
     if (content.version !== 0)
       throw refusal('the request is not of version 1', 'make a request of version 1');
-    const key = readKey(new Uint8Array(asn1.AsnConvert.serialize(content.subjectPKInfo)));
-    if (!isSigningKey(key, context))
+    const key = holderKeyOf(asn1, content.subjectPKInfo, context);
+    if (!key.isSigning)
       throw refusal(
         'the request is for another key than the one that signs it',
         'put the public key of the signing key into the request',
       );
-    const { names, ca, purposes, usages, fields } = holderOf(
-      asn1,
-      content.subject,
-      extensionsOf(asn1, content.attributes),
-    );
+    const { extensions, statements } = readAttributes(asn1, attributes.content);
+    const holder = holderOf(asn1, content.subject, extensions, statements);
+    const { names, ca, grave } = holder;
+    // A request that names no purpose leaves the choice to the CA. A request that names a template has chosen.
+    const purposes = new Set([
+      ...holder.purposes,
+      ...holder.usages,
+      ...holder.templates.map(templatePurpose),
+    ]);
     return {
       summary: `a request for a certificate ${ca ? 'of a CA, ' : ''}for ${namesText(names)}`,
-      fields: [...fields, { name: 'key', value: `${keyText(key)} (the key that signs)` }],
-      // A request that names no purpose leaves the choice to the CA.
-      facts: { names, ca, purposes: [...purposes, ...usages] },
+      fields: [...holder.fields, { name: 'key', value: key.text }, hashField(message)],
+      facts: { names, ca, purposes: [...purposes] },
+      grave,
       digests: one(sha256(message), context),
     };
   },
 };
 
-/** The extensions that are asked for: the one attribute that can be read. */
-function extensionsOf(asn1: Asn1, attributes: Iterable<{ type: string; values: ArrayBuffer[] }>) {
-  const [attribute, ...others] = attributes;
-  if (attribute === undefined) return undefined;
-  const [value, ...more] = attribute.values;
-  if (attribute.type !== EXTENSION_REQUEST || value === undefined || others.length + more.length > 0)
+/** The extensions that are asked for, and what the other attributes say. */
+function readAttributes(asn1: Asn1, attributes: Uint8Array) {
+  const values = elementsIn(attributes, REQUEST).flatMap((attribute) => {
+    const [id, set, ...others] = membersOf(attribute, REQUEST);
+    if (id === undefined || set?.tag !== TAGS.set || others.length > 0) throw notDer(REQUEST);
+    const type = identifierOf(id, REQUEST);
+    if (set.content.length === 0)
+      throw refusal(`the attribute ${type} of the request has no value`, 'leave the attribute out');
+    return elementsIn(set.content, REQUEST).map(({ whole: der }) => ({ type, der }));
+  });
+  if (values.length > MAX_VALUES)
     throw refusal(
-      'the request has attributes that cannot be read',
-      'ask for extensions only, in one attribute',
+      `the attributes of the request have more than ${MAX_VALUES} values`,
+      'use fewer attributes',
     );
-  return exactly(asn1, new Uint8Array(value), asn1.Extensions, 'the list of extensions');
+  const [list, ...otherLists] = values.filter(({ type }) => EXTENSION_REQUESTS.includes(type));
+  // A CA reads one list only, so a second list could show a limit that the CA never sees.
+  if (otherLists.length > 0)
+    throw refusal('the request has two lists of extensions', 'ask for all extensions in one attribute');
+  const statements = values
+    .filter((value) => value !== list)
+    .map(({ type, der }): Statement => {
+      const [title, read] = ATTRIBUTES[type] ?? [`attribute ${type}`, asOther];
+      return read({ asn1, der, title, what: `the attribute "${title}"` });
+    });
+  return { extensions: list?.der, statements };
 }

@@ -1,14 +1,22 @@
 /** `certificate`: the TBSCertificate (RFC 5280 §4.1) that a CA signs with ECDSA and SHA-256. */
+import type { TBSCertificate } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
+import { element } from '../../core/der.js';
 import { type Kind, one, refusal, sha256, timeText } from '../kind.js';
-import { ECDSA_WITH_SHA256, exactly, loadAsn1 } from './asn1.js';
+import { type Asn1, checkSize, ECDSA_WITH_SHA256, exactly, loadAsn1 } from './asn1.js';
+import { asOther, type Statement } from './extension.js';
 import { checkUnsigned, formsOf, signedAs } from './forms.js';
-import { holderOf } from './holder.js';
-import { isSigningKey, keyText, readKey } from './keys.js';
+import { hashField, holderOf } from './holder.js';
+import { holderKeyOf } from './keys.js';
 import { nameFields, namesText } from './names.js';
-import { ANY_PURPOSE } from './purposes.js';
+import { ANY_PURPOSE, templatePurpose } from './purposes.js';
+import { elementOf, isShortest, membersOf, notDer, TAGS } from './values.js';
 
-const V3 = 2;
+const [V1, V3] = [0, 2];
+/** RFC 5280 allows 20 bytes. Some CAs have issued a few more. */
+const [REGULAR_SERIAL_BYTES, MAX_SERIAL_BYTES] = [20, 64];
+/** The tag of the extensions, which stand last. */
+const EXTENSIONS = 0xa3;
 const DAY_MILLIS = 24 * 60 * 60 * 1000;
 
 export const certificate: Kind = {
@@ -19,46 +27,84 @@ export const certificate: Kind = {
   read: async (message, context) => {
     checkUnsigned(message, 'certificate');
     const asn1 = await loadAsn1();
-    const content = exactly(asn1, message, asn1.TBSCertificate, 'the certificate');
-    const { version, signature, issuer, subject, extensions } = content;
-    // Some take a certificate of version 1, which has no extensions, for that of a CA.
-    if (version !== V3)
-      throw refusal('the certificate is not of version 3', 'make a certificate with extensions');
+    const { content, extensions } = partsOf(asn1, message);
+    const { signature, issuer, subject } = content;
     if (signature.algorithm !== ECDSA_WITH_SHA256 || signature.parameters !== undefined)
       throw refusal('the certificate is not to be signed with ECDSA and SHA-256', 'set ecdsa-with-SHA256');
-    if (content.issuerUniqueID !== undefined || content.subjectUniqueID !== undefined)
-      throw refusal('the certificate has unique identifiers beside its names', 'leave the identifiers out');
-    const serial = new Uint8Array(content.serialNumber);
-    const [first = 0, second = 0] = serial;
-    if (serial.length > 20 || first >= 0x80 || (first === 0 && second < 0x80))
-      throw refusal(
-        'the serial number is not positive, or too long',
-        'use a positive number of at most 20 bytes, without leading zeros',
-      );
-    const { names, ca, purposes, usages, fields } = holderOf(asn1, subject, extensions);
+    const serial = serialText(new Uint8Array(content.serialNumber));
+    const holder = holderOf(asn1, subject, extensions, [
+      versionOf(content, extensions),
+      ...identifiersOf(content),
+    ]);
+    const { names, ca, grave } = holder;
     const from = content.validity.notBefore.getTime().getTime();
     const until = content.validity.notAfter.getTime().getTime();
     if (until < from) throw refusal('the certificate ends before it begins', 'correct its dates');
     const days = Math.ceil((until - from) / DAY_MILLIS);
-    const key = readKey(new Uint8Array(asn1.AsnConvert.serialize(content.subjectPublicKeyInfo)));
+    const key = holderKeyOf(asn1, content.subjectPublicKeyInfo, context);
+    const purposes = new Set([
+      ...(holder.purposes.length > 0 ? holder.purposes : [ANY_PURPOSE]),
+      ...holder.usages,
+      // Windows takes the holder of this template for a server of Kerberos. Other templates are labels in a certificate.
+      ...holder.templates.filter((name) => /DomainController/i.test(name)).map(templatePurpose),
+    ]);
+    const title = holder.isPrecertificate ? 'precertificate' : 'certificate';
     return {
-      summary: `a certificate ${ca ? 'of a CA, ' : ''}for ${namesText(names)}, for ${days} days`,
+      summary: `a ${title} ${ca ? 'of a CA, ' : ''}${key.isWeak ? 'with a weak key, ' : ''}for ${namesText(names)}, for ${days} days`,
       fields: [
-        ...fields,
+        ...holder.fields,
         { name: 'valid from', value: timeText(from / 1000) },
         { name: 'valid until', value: `${timeText(until / 1000)} (${days} days)` },
-        { name: 'key', value: `${keyText(key)}${isSigningKey(key, context) ? ' (the key that signs)' : ''}` },
+        { name: 'key', value: key.text },
         ...nameFields('issuer', issuer),
-        { name: 'serial number', value: toHex(serial) },
+        { name: 'serial number', value: serial },
+        hashField(message),
       ],
-      facts: {
-        names,
-        days,
-        expires: until / 1000,
-        ca,
-        purposes: [...(purposes.length > 0 ? purposes : [ANY_PURPOSE]), ...usages],
-      },
+      facts: { names, days, expires: until / 1000, ca, purposes: [...purposes] },
+      grave,
       digests: one(sha256(message), context),
     };
   },
 };
+
+/** The DER of the extensions, and all else as the library reads it. */
+function partsOf(asn1: Asn1, message: Uint8Array) {
+  const what = 'the certificate';
+  checkSize(message, what);
+  const parts = [...membersOf(elementOf(message, what), what)];
+  const extensions = parts.at(-1)?.tag === EXTENSIONS ? parts.pop()?.content : undefined;
+  if (parts.length > 9 || parts.some(({ tag }) => tag === EXTENSIONS)) throw notDer(what);
+  const rest = element(TAGS.sequence, ...parts.map(({ whole }) => whole));
+  return { content: exactly(asn1, rest, asn1.TBSCertificate, what), extensions };
+}
+
+/** Before version 3, a certificate has no extension that could say that its holder is no CA. */
+function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefined): Statement {
+  if (version === V3) return { fields: [] };
+  if (!(version >= V1 && version < V3) || extensions !== undefined)
+    throw refusal(
+      'the certificate is not of version 3, and is no older one without extensions',
+      'make a certificate of version 3',
+    );
+  return { fields: [{ name: 'version', value: String(version + 1) }], caBy: `its version ${version + 1}` };
+}
+
+/** The unique identifiers beside the names, which no standard gives a meaning. */
+const identifiersOf = ({ issuerUniqueID, subjectUniqueID }: TBSCertificate): readonly Statement[] =>
+  Object.entries({ 'issuer unique id': issuerUniqueID, 'holder unique id': subjectUniqueID }).flatMap(
+    ([title, id]) => (id === undefined ? [] : asOther({ title, der: new Uint8Array(id) })),
+  );
+
+function serialText(serial: Uint8Array): string {
+  if (!isShortest(serial)) throw notDer('the serial number');
+  if (serial.length > MAX_SERIAL_BYTES)
+    throw refusal(
+      'the serial number is too long',
+      `use a positive number of at most ${REGULAR_SERIAL_BYTES} bytes`,
+    );
+  const isRegular =
+    serial.length <= REGULAR_SERIAL_BYTES && serial[0]! < 0x80 && serial.some((byte) => byte > 0);
+  return isRegular
+    ? toHex(serial)
+    : `${toHex(serial)} (irregular: no positive number of at most ${REGULAR_SERIAL_BYTES} bytes)`;
+}

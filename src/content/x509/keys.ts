@@ -1,7 +1,22 @@
 /** The key of a certificate's holder. */
-import { createHash, createPublicKey, type KeyObject } from 'node:crypto';
-import { equalBytes } from '../../core/bytes.js';
-import { type Context, publicKeyOf, refusal } from '../kind.js';
+import { createPublicKey, type KeyObject } from 'node:crypto';
+import type { SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
+import { equalBytes, toHex } from '../../core/bytes.js';
+import { type Context, publicKeyOf, refusal, sha256 } from '../kind.js';
+import type { Asn1 } from './asn1.js';
+
+/** The algorithms of RSA, elliptic curves and DSA. Every version of Node.js reads their keys. */
+const USUAL_ALGORITHMS = ['1.2.840.113549.1.1.1', '1.2.840.10045.2.1', '1.2.840.10040.4.1'];
+
+const [MIN_RSA_BITS, MIN_CURVE_BITS] = [2048, 256];
+
+export interface HolderKey {
+  /** The kind and size of the key, its fingerprint as `certs request` prints it, and what else to know of it. */
+  readonly text: string;
+  readonly isWeak: boolean;
+  /** Whether the key is the one that is asked to sign. */
+  readonly isSigning: boolean;
+}
 
 /** The key of a SubjectPublicKeyInfo. */
 export function readKey(der: Uint8Array): KeyObject {
@@ -12,14 +27,39 @@ export function readKey(der: Uint8Array): KeyObject {
   }
 }
 
-/** The kind and size of a key, and its fingerprint, as `certs request` prints it. */
-export function keyText(key: KeyObject): string {
+/** Throws `CONTENT` for a damaged key of a usual algorithm. */
+export function holderKeyOf({ AsnConvert }: Asn1, info: SubjectPublicKeyInfo, context: Context): HolderKey {
+  const der = new Uint8Array(AsnConvert.serialize(info));
+  const { algorithm } = info.algorithm;
+  let key: KeyObject;
+  try {
+    key = readKey(der);
+  } catch (error) {
+    if (USUAL_ALGORITHMS.includes(algorithm)) throw error;
+    const text = `algorithm ${algorithm}, SHA-256 ${toHex(sha256(der))} (its strength is not known here)`;
+    return { text, isWeak: false, isSigning: false };
+  }
   const { namedCurve, modulusLength } = key.asymmetricKeyDetails ?? {};
   const size = namedCurve ?? (modulusLength === undefined ? '' : `${modulusLength} bits`);
-  const hash = createHash('sha256')
-    .update(key.export({ type: 'spki', format: 'der' }))
-    .digest('hex');
-  return `${[key.asymmetricKeyType, size].filter(Boolean).join(' ')}, SHA-256 ${hash}`;
+  const [weakness, isSigning] = [weaknessOf(key), isSigningKey(key, context)];
+  const text = [
+    `${[key.asymmetricKeyType ?? `algorithm ${algorithm}`, size].filter(Boolean).join(' ')}, SHA-256 ${toHex(sha256(der))}`,
+    ...(weakness === undefined ? [] : [`(weak: ${weakness})`]),
+    ...(isSigning ? ['(the key that signs)'] : []),
+  ].join(' ');
+  return { text, isWeak: weakness !== undefined, isSigning };
+}
+
+function weaknessOf({ asymmetricKeyType: type, asymmetricKeyDetails = {} }: KeyObject): string | undefined {
+  const { namedCurve = '', modulusLength = 0, publicExponent = 0n } = asymmetricKeyDetails;
+  if (type === 'dsa') return 'DSA is withdrawn';
+  if (type === 'ec') {
+    const bits = namedCurve === 'SM2' ? MIN_CURVE_BITS : Number(/\d{3}/.exec(namedCurve)?.[0] ?? 0);
+    return bits < MIN_CURVE_BITS ? `no known curve of at least ${MIN_CURVE_BITS} bits` : undefined;
+  }
+  if (type !== 'rsa' && type !== 'rsa-pss') return undefined;
+  if (modulusLength < MIN_RSA_BITS) return `RSA needs at least ${MIN_RSA_BITS} bits`;
+  return publicExponent < 3n || publicExponent % 2n === 0n ? 'the exponent is 1 or even' : undefined;
 }
 
 /** Whether `key` is the one that is asked to sign. */

@@ -17,16 +17,31 @@ export const TLS_PURPOSES: readonly string[] = ['serverAuth', 'clientAuth'];
 /** A key usage. It counts as a purpose, because its holder can speak for a CA about revocation. */
 export const CRL_PURPOSE = 'cRLSign';
 
+/** Microsoft's template as a purpose: the template chooses what a certificate is good for. */
+export const templatePurpose = (template: string): string => `template=${template}`;
+
+/** Words for approvers about purposes that facts and rules know by their object identifiers. */
+const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
+  ['1.3.6.1.4.1.311.20.2.1', 'asking for certificates of others'],
+  ['1.3.6.1.4.1.311.20.2.2', 'login by smart card'],
+  ['1.3.6.1.4.1.11129.2.4.4', 'signing precertificates for the CA'],
+  ['1.3.6.1.5.2.3.4', 'Kerberos client'],
+  ['1.3.6.1.5.2.3.5', 'Kerberos server'],
+]);
+
 export const PURPOSE_NAMES: readonly string[] = [
   ...Array.from(PURPOSES.values(), ([name]) => name),
   CRL_PURPOSE,
 ];
 
-/** Whether `text` is the name or the object identifier of a purpose. */
+/** Whether `text` is the name or the object identifier of a purpose, or names a template. */
 export const isPurpose = (text: string): boolean =>
-  PURPOSE_NAMES.includes(text) || /^[0-2](\.(0|[1-9]\d{0,39})){1,30}$/.test(text);
+  PURPOSE_NAMES.includes(text) ||
+  /^template=.{1,200}$/.test(text) ||
+  /^[0-2](\.(0|[1-9]\d{0,39})){1,30}$/.test(text);
 
 /** The name of the purpose with this object identifier. Any other text stays as it is. */
 export const purposeName = (id: string): string => PURPOSES.get(id)?.[0] ?? id;
 
-export const purposeWords = (id: string): string => PURPOSES.get(id)?.[1] ?? id;
+export const purposeWords = (id: string): string =>
+  PURPOSES.get(id)?.[1] ?? (OTHER_WORDS.has(id) ? `${id} (${OTHER_WORDS.get(id)})` : id);

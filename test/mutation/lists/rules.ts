@@ -177,15 +177,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'cRLSign is no purpose',
-    file: 'content/x509/holder',
-    edits: [["usage?.includes('crlSign')", 'false']],
+    file: 'content/x509/extensions',
+    edits: [["usage.includes('crlSign')", 'false']],
     test: 'approvals/certificate-rules',
     named: 'signs revocation lists',
   },
   {
     name: 'a request for a certificate hides its purposes',
     file: 'content/x509/certificate-request',
-    edits: [['[...purposes, ...usages]', '[]']],
+    edits: [['purposes: [...purposes]', 'purposes: []']],
     test: 'approvals/certificate-rules',
     named: 'a request for a certificate is judged',
   },

@@ -1,0 +1,170 @@
+/** The extensions of certificates that are known here (RFC 5280 §4.2 and others). Any other one is shown in hex, and is grave. */
+import { toHex } from '../../core/bytes.js';
+import { visible } from '../../core/untrusted.js';
+import { refusal } from '../kind.js';
+import type { Asn1 } from './asn1.js';
+import {
+  asName,
+  asOther,
+  asType,
+  asValue,
+  parsed,
+  type Reader,
+  type Readers,
+  type Statement,
+  saying,
+} from './extension.js';
+import { alternativeOf } from './names.js';
+import { policies, policyConstraints } from './policies.js';
+import { CRL_PURPOSE, purposeName, purposeWords } from './purposes.js';
+import { timestamps } from './timestamps.js';
+import { derText, elementOf, flagsIn, identifierOf, membersOf, notDer, TAGS } from './values.js';
+import { VENDOR_EXTENSIONS } from './vendors.js';
+
+export const ALTERNATIVE_NAMES = '2.5.29.17';
+export const POISON = '1.3.6.1.4.1.11129.2.4.3';
+export const BY_CONSTRAINTS = 'the basic constraints';
+
+const alternativeNames: Reader = (given) => {
+  const names = Array.from(parsed(given, given.asn1.SubjectAlternativeName), alternativeOf);
+  if (names.length === 0) return saying(given, 'none');
+  return {
+    fields: names.map(({ title, value }) => ({ name: title, value: visible(value) })),
+    names: names.map(({ prefix, value }) => (prefix === undefined ? value : `${prefix}=${value}`)),
+    isOther: names.some(({ isIrregular }) => isIrregular),
+  };
+};
+
+const basicConstraints: Reader = (given) => {
+  const { cA, pathLenConstraint: below } = parsed(given, given.asn1.BasicConstraints);
+  if (below !== undefined && !(cA && below >= 0))
+    throw refusal(
+      'the basic constraints have an invalid path length',
+      'give pathLenConstraint to a CA only, from 0',
+    );
+  const value = cA ? `certificates (levels of issuers below: ${below ?? 'any number'})` : 'nothing';
+  return { fields: [{ name: 'may issue', value }], caBy: cA ? BY_CONSTRAINTS : undefined };
+};
+
+const USAGES = [
+  ...['digitalSignature', 'nonRepudiation', 'keyEncipherment', 'dataEncipherment', 'keyAgreement'],
+  ...['keyCertSign', 'crlSign', 'encipherOnly', 'decipherOnly'],
+];
+
+const keyUsage: Reader = (given) => {
+  const usage = flagsIn(given.der, USAGES, 'the key usage');
+  return {
+    ...saying(given, JSON.stringify(usage)),
+    caBy: usage.includes('keyCertSign') ? 'the key usage' : undefined,
+    usages: usage.includes('crlSign') ? [CRL_PURPOSE] : [],
+  };
+};
+
+const extendedKeyUsage: Reader = (given) => {
+  const ids = membersOf(elementOf(given.der, given.what), given.what).map((id) =>
+    identifierOf(id, given.what),
+  );
+  // Some programs take an empty list for a missing one.
+  const text = ids.length > 0 ? JSON.stringify(ids.map(purposeWords)) : 'an empty list';
+  return { ...saying(given, text), purposes: ids.map(purposeName) };
+};
+
+/** The library cannot read names of X.400 and EDI, or a mask with gaps. A value in DER that has one is shown in hex. */
+const nameConstraints: Reader = (given) => {
+  try {
+    return asType((asn1) => asn1.NameConstraints)(given);
+  } catch {
+    derText(given.der, given.what, TAGS.sequence);
+    return asOther(given);
+  }
+};
+
+/** An extension without a value, which means `words`. */
+const asMark =
+  (words: string, usages: readonly string[] = []): Reader =>
+  (given) => {
+    derText(given.der, given.what, TAGS.null);
+    return { ...saying(given, words), usages };
+  };
+
+const tlsFeatures: Reader = (given) => {
+  const text = derText(given.der, given.what, TAGS.sequence);
+  return saying(given, text === '(5)' ? 'status_request (OCSP must-staple)' : text);
+};
+
+/** An extension that is not read, but is known to let the holder issue certificates. */
+const asIssuing: Reader = (given) => ({ ...asOther(given), caBy: given.what });
+
+const EXTENSIONS: Readers = {
+  '2.5.29.1': ['old issuer key identifier', asValue(TAGS.sequence)],
+  '2.5.29.10': ['old basic constraints', asIssuing],
+  '2.5.29.14': ['key identifier', asType((asn1) => asn1.SubjectKeyIdentifier)],
+  '2.5.29.15': ['key usage', keyUsage],
+  '2.5.29.16': ['private key usage period', asValue(TAGS.sequence)],
+  [ALTERNATIVE_NAMES]: ['alternative names', alternativeNames],
+  '2.5.29.18': ['issuer alternative names', asType((asn1) => asn1.IssueAlternativeName)],
+  '2.5.29.19': ['basic constraints', basicConstraints],
+  '2.5.29.30': ['name constraints', nameConstraints],
+  '2.5.29.31': ['revocation lists', asType((asn1) => asn1.CRLDistributionPoints)],
+  '2.5.29.32': ['policies', policies],
+  '2.5.29.33': ['policy mappings', asValue(TAGS.sequence)],
+  '2.5.29.35': ['issuer key identifier', asType((asn1) => asn1.AuthorityKeyIdentifier)],
+  '2.5.29.36': ['policy constraints', policyConstraints],
+  '2.5.29.37': ['purposes', extendedKeyUsage],
+  '2.5.29.46': ['delta revocation lists', asType((asn1) => asn1.CRLDistributionPoints)],
+  '2.5.29.54': ['inhibit any policy', asValue(TAGS.integer)],
+  '1.3.6.1.5.5.7.1.1': ['about the issuer', asType((asn1) => asn1.AuthorityInfoAccessSyntax)],
+  '1.3.6.1.5.5.7.1.3': ['qualified statements', asValue(TAGS.sequence)],
+  '1.3.6.1.5.5.7.1.11': ['about the holder', asType((asn1) => asn1.SubjectInfoAccessSyntax)],
+  '1.3.6.1.5.5.7.1.14': ['proxy certificate', asIssuing],
+  '1.3.6.1.4.1.3536.1.222': ['Globus proxy certificate', asIssuing],
+  '1.3.6.1.5.5.7.1.24': ['TLS features', tlsFeatures],
+  // Only a responder should be beyond revocation, so the extension needs the purpose of one.
+  '1.3.6.1.5.5.7.48.1.5': [
+    'ocsp-nocheck',
+    asMark('nobody asks whether the certificate is revoked', ['OCSPSigning']),
+  ],
+  '1.3.6.1.4.1.11129.2.4.2': ['log timestamp (SCT)', timestamps],
+  [POISON]: ['poison', asMark('marks a precertificate for logs, if it is critical')],
+  '1.2.840.113549.1.9.15': ['S/MIME capabilities', asValue(TAGS.sequence)],
+  '2.23.140.3.1': [
+    'organization identifier',
+    asName('cabfOrganizationIdentifier', ({ der, what }) => derText(der, what, TAGS.sequence)),
+  ],
+  ...VENDOR_EXTENSIONS,
+};
+
+export interface ReadExtension extends Statement {
+  readonly id: string;
+  readonly title: string;
+  readonly critical: boolean;
+}
+
+/** Enough for any certificate. */
+const MAX_EXTENSIONS = 1000;
+
+/**
+ * Reads the DER of a list of extensions. The ASN.1 library would refuse long object identifiers, such as those made of a UUID.
+ * Throws `CONTENT` for a known extension that cannot be read, and for any that stands twice.
+ */
+export function readExtensions(asn1: Asn1, list: Uint8Array): readonly ReadExtension[] {
+  const what = 'the list of extensions';
+  const extensions = membersOf(elementOf(list, what), what);
+  if (extensions.length > MAX_EXTENSIONS)
+    throw refusal(`there are more than ${MAX_EXTENSIONS} extensions`, 'use fewer extensions');
+  const seen = new Set<string>();
+  return extensions.map((extension) => {
+    const [first, ...others] = membersOf(extension, what);
+    const value = others.pop();
+    // DER leaves out "not critical".
+    const flags = others.map(({ whole }) => toHex(whole)).join('');
+    if (first === undefined || value?.tag !== TAGS.octets || !['', '0101ff'].includes(flags))
+      throw notDer(what);
+    const id = identifierOf(first, what);
+    if (seen.has(id)) throw refusal(`the extension ${id} stands twice`, 'give each extension once');
+    seen.add(id);
+    const [title, read] = EXTENSIONS[id] ?? [`extension ${id}`, asOther];
+    const said = read({ asn1, der: value.content, title, what: `the extension "${title}"` });
+    return { ...said, id, title, critical: flags !== '' };
+  });
+}

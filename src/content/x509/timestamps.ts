@@ -1,0 +1,48 @@
+/** Signed certificate timestamps (SCTs, RFC 6962 §3.3): the promises of logs to publish a certificate. */
+import { toHex } from '../../core/bytes.js';
+import { type Field, refusal, timeText } from '../kind.js';
+import { asOther, type Reader } from './extension.js';
+import { elementOf, TAGS } from './values.js';
+
+/** The end of the year 9999. */
+const MAX_MILLIS = 253_402_300_800_000;
+
+/** The bytes that a length of two bytes announces, and the rest. */
+function vectorOf(bytes: Buffer): readonly [content: Buffer, rest: Buffer] | undefined {
+  const end = bytes.length < 2 ? 2 : 2 + bytes.readUInt16BE();
+  return bytes.length < end ? undefined : [bytes.subarray(2, end), bytes.subarray(end)];
+}
+
+/** `undefined` for all but a timestamp of version 1. */
+function timestampText(bytes: Buffer): string | undefined {
+  const [extensions, signed] = vectorOf(bytes.subarray(41)) ?? [];
+  const [signature, rest] = (signed && vectorOf(signed.subarray(2))) ?? [];
+  if (bytes[0] !== 0 || !extensions || !signed || !signature || rest?.length !== 0) return undefined;
+  const millis = Number(bytes.readBigUInt64BE(33));
+  if (millis >= MAX_MILLIS) return undefined;
+  return [
+    `log ${bytes.subarray(1, 33).toString('base64')}`,
+    `at ${timeText(millis / 1000)}`,
+    ...(extensions.length > 0 ? [`extensions ${toHex(extensions)}`] : []),
+    `algorithm ${toHex(signed.subarray(0, 2))}`,
+    `signature ${toHex(signature)}`,
+  ].join(', ');
+}
+
+export const timestamps: Reader = (given) => {
+  const { der, title, what } = given;
+  const damaged = () =>
+    refusal(`${what} is no list of timestamps`, 'encode the list as RFC 6962 describes it');
+  const [list, after] = vectorOf(Buffer.from(elementOf(der, what, TAGS.octets).content)) ?? [];
+  if (list === undefined || after?.length !== 0) throw damaged();
+  const fields: Field[] = [];
+  for (let rest = list; rest.length > 0; ) {
+    const next = vectorOf(rest);
+    if (next === undefined) throw damaged();
+    const value = timestampText(next[0]);
+    if (value === undefined) return asOther(given);
+    fields.push({ name: title, value });
+    rest = next[1];
+  }
+  return { fields: fields.length > 0 ? fields : [{ name: title, value: 'none' }] };
+};

@@ -1,0 +1,100 @@
+/** Extensions of Netscape, Microsoft, Entrust and step-ca. Several give a name or a right, beside those of RFC 5280. */
+import {
+  asName,
+  asText,
+  asValue,
+  type Given,
+  parsed,
+  type Reader,
+  type Readers,
+  saying,
+} from './extension.js';
+import { policiesOf } from './policies.js';
+import { ANY_PURPOSE, purposeName, purposeWords } from './purposes.js';
+import {
+  derText,
+  elementOf,
+  flagsIn,
+  identifierOf,
+  membersOf,
+  notDer,
+  TAGS,
+  textIn,
+  valueText,
+} from './values.js';
+
+/** The bits of Netscape's type, by OpenSSL's names, and the purposes that the first four stand for. */
+const TYPES = ['client', 'server', 'email', 'objsign', 'reserved', 'sslCA', 'emailCA', 'objCA'];
+const TYPE_PURPOSES = ['clientAuth', 'serverAuth', 'emailProtection', 'codeSigning'];
+
+const netscapeType: Reader = (given) => {
+  const types = flagsIn(given.der, TYPES, given.what);
+  return {
+    ...saying(given, JSON.stringify(types)),
+    caBy: types.some((type) => type.endsWith('CA')) ? "Netscape's type" : undefined,
+    usages: TYPE_PURPOSES.filter((_, bit) => types.includes(TYPES[bit]!)),
+  };
+};
+
+/** Windows takes application policies in the place of the extended key usage. */
+const applicationPolicies: Reader = (given) => {
+  const policies = policiesOf(given);
+  const shown = policies.map((policy) =>
+    policy.qualifiers === undefined ? purposeWords(policy.policyIdentifier) : policy,
+  );
+  const usages = policies.map(({ policyIdentifier }) => purposeName(policyIdentifier));
+  return { ...saying(given, JSON.stringify(shown)), usages: usages.length > 0 ? usages : [ANY_PURPOSE] };
+};
+
+const templateName: Reader = (given) => {
+  const template = textIn(given.der, given.what);
+  return { ...saying(given, template), template };
+};
+
+/** The object identifier of a template, and its versions. */
+const templateId: Reader = (given) => {
+  const { der, what } = given;
+  const [id] = membersOf(elementOf(der, what), what);
+  if (id === undefined) throw notDer(what);
+  return { ...saying(given, derText(der, what)), template: identifierOf(id, what) };
+};
+
+/** The account in Active Directory as which the holder logs in (MS-WCCE §2.2.2.7.7.4). */
+function securityIdentifier(given: Given): string {
+  const [name, ...others] = parsed(given, given.asn1.GeneralNames);
+  if (name?.otherName?.typeId !== '1.3.6.1.4.1.311.25.2.1' || others.length > 0) throw notDer(given.what);
+  const { content } = elementOf(new Uint8Array(name.otherName.value), given.what, TAGS.octets);
+  const text = Buffer.from(content).toString('latin1');
+  if (!/^S(?:-\d+)+$/.test(text)) throw notDer(given.what);
+  return text;
+}
+
+/** The type, name and credential of the provisioner that has let the holder in, and further details. */
+const provisioner: Reader = (given) => {
+  const { der, what } = given;
+  const members = membersOf(elementOf(der, what), what);
+  const titles = ['type ', 'name ', 'credential '];
+  const texts = members.map(
+    (member, at) => (titles[at] ?? '') + valueText(member, what).replace(/^bytes (?=")/, ''),
+  );
+  return saying(given, texts.join(', '));
+};
+
+export const VENDOR_EXTENSIONS: Readers = {
+  '2.16.840.1.113730.1.1': ['Netscape type', netscapeType],
+  '2.16.840.1.113730.1.2': ['Netscape base URL', asText],
+  '2.16.840.1.113730.1.3': ['Netscape revocation URL', asText],
+  '2.16.840.1.113730.1.4': ['Netscape CA revocation URL', asText],
+  '2.16.840.1.113730.1.7': ['Netscape renewal URL', asText],
+  '2.16.840.1.113730.1.8': ['Netscape policy URL', asText],
+  '2.16.840.1.113730.1.12': ['Netscape server name', asName('nsSslServerName')],
+  '2.16.840.1.113730.1.13': ['Netscape comment', asText],
+  '1.3.6.1.4.1.311.20.2': ['template name', templateName],
+  '1.3.6.1.4.1.311.21.1': ['version of the CA', asValue(TAGS.integer)],
+  '1.3.6.1.4.1.311.21.2': ['previous CA certificate', asValue(TAGS.octets)],
+  '1.3.6.1.4.1.311.21.7': ['template', templateId],
+  '1.3.6.1.4.1.311.21.10': ['application policies', applicationPolicies],
+  '1.3.6.1.4.1.311.25.2': ['SID', asName('SID', securityIdentifier)],
+  '1.2.840.113533.7.65.0': ['Entrust version', asValue(TAGS.sequence)],
+  '1.3.6.1.4.1.37476.9000.64.1': ['step-ca provisioner', provisioner],
+};

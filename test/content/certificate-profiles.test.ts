@@ -1,0 +1,283 @@
+/** Certificates and requests as authorities issue them: what is shown, and which names and rights the facts have. */
+import assert from 'node:assert/strict';
+import { generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { test } from 'node:test';
+import { type Reading, readContent } from '#src/content/content.js';
+import { element, sequenceOf } from '#src/core/der.js';
+import {
+  asked,
+  context,
+  hex,
+  issued,
+  profile,
+  raw,
+  SID_LINE,
+  timestampLine,
+  UPN,
+  withPart,
+} from '../support/input/certificates.js';
+import { lacks, refused } from '../support/input/content.js';
+
+const skip = lacks('openssl');
+const read = (message: Uint8Array) => readContent('certificate', message, context);
+const readRequest = (message: Uint8Array) => readContent('certificate-request', message, context);
+const SERVER = 'extendedKeyUsage=serverAuth';
+const server = (...lines: string[]) => issued('/CN=a.example.com', [SERVER, ...lines]);
+
+function shows({ fields }: Reading, ...wanted: readonly string[]): void {
+  const lines = fields.map(({ name, value }) => `${name}: ${value}`);
+  for (const line of wanted) assert.ok(lines.includes(line), `${line}\n\n${lines.join('\n')}`);
+}
+
+test('what usual issuers write is read, and is not grave', { skip }, async () => {
+  const check = async (name: Parameters<typeof profile>[0], names: string[], ...lines: string[]) => {
+    const reading = await read(profile(name));
+    assert.deepEqual([reading.facts.names, reading.grave], [names, []]);
+    shows(reading, ...lines);
+  };
+  await check('kubeadm', ['kubernetes', 'kubernetes.default', '10.96.0.1', 'kube-apiserver']);
+  await check('step-ca', ['a.example.com'], 'step-ca provisioner: type 1, name "admin", credential "kid"');
+  await check('cert-manager', ['spiffe://cluster.local/ns/a/sa/b'], 'critical: alternative names');
+  await check(
+    'AD CS',
+    ['UPN=ann@example.com', 'DC=example', 'Users', 'Ann Lee', 'SID=S-1-5-21-1-2-3-500'],
+    'UPN: ann@example.com',
+    'template name: User',
+    'template: (1.2.3.4, 100, 2)',
+    'application policies: ["TLS client"]',
+    'S/MIME capabilities: ((AES-256-CBC))',
+  );
+  await check(
+    'a public CA',
+    ['businessCategory=Private', 'organizationIdentifier=NTRCH-1', 'a.example.com'],
+    'holder postalCode: 8001',
+    'holder jurisdictionC: CH',
+    'issuer alternative names: [{"rfc822Name":"ca@example.com"}]',
+    'TLS features: status_request (OCSP must-staple)',
+    'qualified statements: ((QcCompliance))',
+    `policies: [{"policyIdentifier":"2.25.329800735698586629295641978511506172918"},{"policyIdentifier":"1.2.3","qualifiers":"((CPS, 'https://ca.example/cps'), (notice, ('No warranty')))"}]`,
+    `log timestamp (SCT): log ${hex('11'.repeat(32)).toString('base64')}, at 2026-01-01 00:00:00 UTC, algorithm 0403, signature abcd`,
+  );
+  await check(
+    'a bridge CA',
+    ['Bridge'],
+    'policy constraints: requireExplicitPolicy 0, inhibitPolicyMapping 2',
+    'policy mappings: ((1.2.3, 1.2.4))',
+    'inhibit any policy: 0',
+    'Netscape comment: made by hand',
+    'name constraints: {"permittedSubtrees":[{"base":{"iPAddress":"10.0.0.0/8"},"minimum":0},{"base":{"directoryName":"O=Example"},"minimum":0}]}',
+    'critical: basic constraints, name constraints',
+  );
+});
+
+test('names of every string type and level are read', { skip }, async () => {
+  const joined = await read(issued('/O=Example/CN=ann+UID=7', [SERVER]));
+  assert.deepEqual(joined.facts.names, ['O=Example', 'ann', 'UID=7']);
+  shows(joined, 'holder CN: ann', 'holder + UID: 7');
+  for (const [mask, type] of [
+    ['MASK:0x800', 'bmpString'],
+    ['MASK:0x4', 'teletexString'],
+  ]) {
+    const reading = await read(issued('/O=Zürich', [SERVER], mask));
+    assert.deepEqual(reading.facts.names, ['O=Zürich']);
+    shows(reading, `holder O (${type}): Z\\u{fc}rich`);
+  }
+  const attribute = (id: string, value: string) => element(0x31, element(0x30, hex(id), hex(value)));
+  const subject = element(
+    0x30,
+    attribute('06022a03', '0c0178'),
+    attribute('06022a03', '020105'),
+    attribute('0603550410', '30030c0178'),
+    attribute('060355040a', '1c04000000fc'),
+    hex('3100'),
+  );
+  const rare = await read(withPart(server(), 5, subject));
+  assert.deepEqual(rare.facts.names, ['1.2.3=x', '1.2.3;DER=5', 'O=ü', 'emptyLevel=']);
+  shows(rare, 'holder postalAddress;DER: ("x")');
+  assert.equal((await read(issued('/C=CH', [SERVER]))).summary, 'a certificate for nobody, for 30 days');
+});
+
+test('no form of a name passes for another', { skip }, async () => {
+  const alternative = (line: string, ...more: string[]) => issued('/', [`subjectAltName=${line}`, ...more]);
+  const cases: readonly (readonly [Uint8Array, string])[] = [
+    [alternative(`${UPN}a@example.com`), 'UPN=a@example.com'],
+    [issued('/CN=UPN=a@example.com', [SERVER]), 'CN=UPN=a@example.com'],
+    [alternative('email:UPN=a@example.com'), 'email=UPN=a@example.com'],
+    [alternative('email:a@example.com'), 'a@example.com'],
+    [alternative('DNS:UPN=a@example.com'), 'DNS=UPN=a@example.com'],
+    [alternative('URI:a.example.com'), 'URI=a.example.com'],
+    [alternative('RID:1.2.3.4'), 'registeredID=1.2.3.4'],
+    [alternative('otherName:1.2.3;UTF8:a.example.com'), 'otherName=1.2.3:"a.example.com"'],
+    [alternative('dirName:dir', '[dir]', 'O=a', 'CN=b'), 'directoryName=O=a, CN=b'],
+    [alternative('dirName:dir', '[dir]', 'O=a, CN=b'), 'directoryName=O=a\\, CN=b'],
+    [issued('/', [SID_LINE]), 'SID=S-1-5-21-1-2-3-500'],
+    [issued('/', ['nsSslServerName=a.example.com']), 'nsSslServerName=a.example.com'],
+  ];
+  for (const [message, name] of cases) assert.deepEqual((await read(message)).facts.names, [name]);
+  const upn = element(0xa0, hex('060a2b060104018237140203'), element(0xa0, hex('0c03610062')));
+  await refused('certificate', server(raw('2.5.29.17', element(0x30, upn))), context, /"UPN" cannot be read/);
+});
+
+test('every part that makes a CA for some program makes the fact ca', { skip }, async () => {
+  const version1 = withPart(withPart(server(), 7), 0);
+  for (const [message, by] of [
+    [server('basicConstraints=CA:false', 'keyUsage=keyCertSign'), 'the key usage'],
+    [server('nsCertType=sslCA'), "Netscape's type"],
+    [server('nsCertType=objCA'), "Netscape's type"],
+    [server('proxyCertInfo=critical,language:id-ppl-inheritAll'), 'the extension "proxy certificate"'],
+    [version1, 'its version 1'],
+  ] as const) {
+    const reading = await read(message);
+    assert.equal(reading.facts.ca, true);
+    assert.match(reading.summary, /^a certificate of a CA/);
+    assert.deepEqual(reading.fields[0], {
+      name: 'warning',
+      value: `some programs take the holder for a CA, by ${by}`,
+    });
+  }
+  assert.equal((await read(server('basicConstraints=CA:true', 'keyUsage=digitalSignature'))).facts.ca, true);
+  assert.equal((await read(server('nsCertType=server,client'))).facts.ca, false);
+});
+
+test('every part that gives a purpose adds it to the facts', { skip }, async () => {
+  for (const [line, ...more] of [
+    ['nsCertType=server'],
+    ['nsCertType=email,objsign', 'emailProtection', 'codeSigning'],
+    ['noCheck=ignored', 'OCSPSigning'],
+    [raw('1.3.6.1.4.1.311.21.10', hex('300c300a06082b06010505070303')), 'codeSigning'],
+    [raw('1.3.6.1.4.1.311.21.10', hex('3000')), 'any'],
+    ['1.3.6.1.4.1.311.20.2=ASN1:BMP:WebServer'],
+    ['1.3.6.1.4.1.311.20.2=ASN1:BMP:DomainController', 'template=DomainController'],
+    // All nine bits of the key usage, as two public roots have them.
+    [raw('2.5.29.15', hex('0303078200')), 'cRLSign'],
+  ])
+    assert.deepEqual((await read(server(line!))).facts.purposes, ['serverAuth', ...more], line);
+  // Programs that ignore Netscape's type see no limit.
+  assert.deepEqual((await read(issued('/CN=a', ['nsCertType=server']))).facts.purposes, [
+    'any',
+    'serverAuth',
+  ]);
+  const signer = await read(issued('/CN=a', ['extendedKeyUsage=1.3.6.1.4.1.11129.2.4.4']));
+  assert.deepEqual(signer.facts.purposes, ['1.3.6.1.4.1.11129.2.4.4']);
+  shows(signer, 'purposes: ["1.3.6.1.4.1.11129.2.4.4 (signing precertificates for the CA)"]');
+});
+
+test('only a critical poison makes a precertificate', { skip }, async () => {
+  const summaryOf = async (value: string) => (await read(server(`1.3.6.1.4.1.11129.2.4.3=${value}`))).summary;
+  assert.equal(await summaryOf('critical,ASN1:NULL'), 'a precertificate for a.example.com, for 30 days');
+  assert.equal(await summaryOf('ASN1:NULL'), 'a certificate for a.example.com, for 30 days');
+});
+
+test('what is not known is shown, and is grave', { skip }, async () => {
+  const uuid = '2.25.329800735698586629295641978511506172918';
+  const plain = server();
+  const withId = withPart(plain, 7, Buffer.concat([hex('820200ab'), sequenceOf(plain)![7]!.whole]));
+  for (const [message, ...lines] of [
+    [server('1.2.3.4=critical,DER:c0ffee'), 'extension 1.2.3.4: c0ffee', 'critical: extension 1.2.3.4'],
+    [server(`${uuid}=DER:0500`), `extension ${uuid}: 0500`],
+    [server('subjectAltName=DNS:a*.example.com'), 'irregular DNS name: a*.example.com'],
+    [server('subjectAltName=DNS:*'), 'irregular DNS name: *'],
+    [
+      server(raw('2.5.29.30', hex('300ea00c300a8708c0a8010101020304'))),
+      'name constraints: 300ea00c300a8708c0a8010101020304',
+    ],
+    [server(timestampLine('01'))],
+    [server(timestampLine('00', 'ff'))],
+    [withId, 'holder unique id: ab'],
+  ] as const) {
+    const reading = await read(message);
+    assert.deepEqual(reading.grave, ['other-extensions']);
+    shows(reading, ...lines);
+  }
+});
+
+test('a known extension that is damaged is refused', { skip }, async () => {
+  for (const [id, value, why] of [
+    ['2.5.29.15', '030100', /key usage is empty/],
+    ['2.5.29.30', '3003', /"name constraints" is not encoded/],
+    ['2.5.29.32', '30023000', /"policies" is not encoded/],
+    ['2.5.29.36', '3006810100800100', /"policy constraints" is not encoded/],
+    ['2.5.29.37', '300506032a8001', /"purposes" is not encoded/],
+    ['2.5.29.54', '02020001', /"inhibit any policy" is not encoded/],
+    ['1.3.6.1.5.5.7.48.1.5', '050100', /"ocsp-nocheck" is not encoded/],
+    ['1.3.6.1.4.1.311.25.2', '3003820161', /"SID" is not encoded/],
+    ['1.3.6.1.4.1.11129.2.4.2', '040400020005', /no list of timestamps/],
+  ] as const)
+    await refused('certificate', issued('/CN=a', [raw(id, hex(value))]), context, why);
+  const notCritical = element(0xa3, element(0x30, element(0x30, hex('06022a03010100'), hex('0400'))));
+  await refused(
+    'certificate',
+    withPart(server(), 7, notCritical),
+    context,
+    /list of extensions is not encoded/,
+  );
+});
+
+test('weak keys and irregular serial numbers are said so', { skip }, async () => {
+  const plain = server();
+  const withKey = ({ publicKey }: { publicKey: KeyObject }) =>
+    read(withPart(plain, 6, publicKey.export({ type: 'spki', format: 'der' })));
+  const keyOf = ({ fields }: Reading) => fields.find(({ name }) => name === 'key')!.value;
+  for (const [pair, why] of [
+    [generateKeyPairSync('rsa', { modulusLength: 1024 }), /^rsa 1024 bits.*weak: RSA needs at least 2048/],
+    [generateKeyPairSync('ec', { namedCurve: 'prime192v1' }), /weak: no known curve of at least 256/],
+    [generateKeyPairSync('dsa', { modulusLength: 1024, divisorLength: 160 }), /weak: DSA/],
+  ] as const) {
+    const reading = await withKey(pair);
+    assert.match(keyOf(reading), why);
+    assert.equal(reading.summary, 'a certificate with a weak key, for a.example.com, for 30 days');
+  }
+  for (const pair of [
+    generateKeyPairSync('ed25519'),
+    generateKeyPairSync('ec', { namedCurve: 'P-384' }),
+    generateKeyPairSync('rsa', { modulusLength: 2048 }),
+  ])
+    assert.doesNotMatch(JSON.stringify(await withKey(pair)), /weak/);
+  const unknown = await read(withPart(plain, 6, hex('300a300406022a0303020001')));
+  assert.match(keyOf(unknown), /^algorithm 1\.2\.3, SHA-256 \w{64} \(its strength is not known here\)$/);
+  for (const serial of ['00', '80', '01'.repeat(21)])
+    shows(
+      await read(withPart(plain, 1, element(2, hex(serial)))),
+      `serial number: ${serial} (irregular: no positive number of at most 20 bytes)`,
+    );
+});
+
+test('certificates that differ only in their encoding do not read the same', { skip }, async () => {
+  const plain = server();
+  const subjects = ['utf8only', 'nombstr'].map(
+    (mask) => sequenceOf(issued('/CN=a', [SERVER], mask))![5]!.whole,
+  );
+  const [one, other] = await Promise.all(subjects.map((subject) => read(withPart(plain, 5, subject))));
+  assert.deepEqual(one!.facts, other!.facts);
+  assert.notDeepEqual(one!.fields, other!.fields);
+});
+
+test('a request shows its attributes, but not its password', { skip }, async () => {
+  const reading = await readRequest(
+    asked(['challengePassword=open sesame', 'unstructuredName=router.example.com']),
+  );
+  assert.deepEqual(reading.facts.names, ['a.example.com', 'unstructuredName=router.example.com']);
+  assert.deepEqual(reading.grave, []);
+  shows(reading, 'challenge password: a secret of 11 characters, not shown');
+  assert.doesNotMatch(JSON.stringify(reading), /sesame|736573616d65/);
+
+  const plain = asked([]);
+  const withAttribute = (id: string, value: string) =>
+    withPart(plain, 3, element(0xa0, element(0x30, hex(id), element(0x31, hex(value)))));
+  const windows = await readRequest(withAttribute('060a2b0601040182370d0203', '160431302e30'));
+  shows(windows, 'version of Windows: 10.0');
+  assert.deepEqual(windows.grave, []);
+  const pairs = await readRequest(withAttribute('060a2b0601040182370d0201', '3000'));
+  shows(pairs, 'attribute 1.3.6.1.4.1.311.13.2.1: 3000');
+  assert.deepEqual(pairs.grave, ['other-extensions']);
+  const older = await readRequest(
+    withAttribute('060a2b06010401823702010e', '300e300c0603551d13040530030101ff'),
+  );
+  assert.equal(older.facts.ca, true);
+  await refused('certificate-request', withAttribute('06022a03', ''), context, /has no value/);
+});
+
+test('the template of a request is a purpose', { skip }, async () => {
+  const { facts } = await readRequest(asked([], ['1.3.6.1.4.1.311.20.2=ASN1:BMP:SubCA']));
+  assert.deepEqual(facts.purposes, ['template=SubCA']);
+});
