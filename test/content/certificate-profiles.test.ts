@@ -242,6 +242,14 @@ test('weak keys and irregular serial numbers are said so', { skip }, async () =>
     );
 });
 
+test('a key that is the point at infinity, or is huge, is refused', { skip }, async () => {
+  const infinity = hex('3019301306072a8648ce3d020106082a8648ce3d03010703020000');
+  await refused('certificate', withPart(server(), 6, infinity), context, /key cannot be read/);
+  await refused('certificate-request', withPart(asked([]), 2, infinity), context, /key cannot be read/);
+  const huge = element(0x30, hex('300406022a03'), element(3, new Uint8Array(16_384)));
+  await refused('certificate', withPart(server(), 6, huge), context, /more than 16384 bytes/);
+});
+
 test('certificates that differ only in their encoding do not read the same', { skip }, async () => {
   const plain = server();
   const subjects = ['utf8only', 'nombstr'].map(

@@ -18,10 +18,16 @@ export interface HolderKey {
   readonly isSigning: boolean;
 }
 
+/** More than any key has. Node.js takes quadratic time for the exponent of RSA. */
+const MAX_KEY_BYTES = 16 * 1024;
+
 /** The key of a SubjectPublicKeyInfo. */
 export function readKey(der: Uint8Array): KeyObject {
   try {
-    return createPublicKey({ key: Buffer.from(der), type: 'spki', format: 'der' });
+    const key = createPublicKey({ key: Buffer.from(der), type: 'spki', format: 'der' });
+    // The export throws for the point at infinity. To ask for the details of that key would end the process.
+    key.export({ type: 'spki', format: 'der' });
+    return key;
   } catch (error) {
     throw refusal("the holder's key cannot be read", 'make a key on P-256, or of RSA', error);
   }
@@ -30,6 +36,8 @@ export function readKey(der: Uint8Array): KeyObject {
 /** Throws `CONTENT` for a damaged key of a usual algorithm. */
 export function holderKeyOf({ AsnConvert }: Asn1, info: SubjectPublicKeyInfo, context: Context): HolderKey {
   const der = new Uint8Array(AsnConvert.serialize(info));
+  if (der.length > MAX_KEY_BYTES)
+    throw refusal(`the holder's key has more than ${MAX_KEY_BYTES} bytes`, 'make a key on P-256, or of RSA');
   const { algorithm } = info.algorithm;
   let key: KeyObject;
   try {
