@@ -79,8 +79,9 @@ const isNamed = (certificate: X509Certificate, name: string): boolean =>
   certificate.checkHost(name, { subject: 'never', wildcards: false }) !== undefined;
 
 /** Whether `key` is an RSA key that is too short. TLS 1.3 has no other weak keys. */
-export const isWeak = ({ asymmetricKeyDetails }: KeyObject): boolean =>
-  (asymmetricKeyDetails?.modulusLength ?? MIN_RSA_BITS) < MIN_RSA_BITS;
+export const isWeak = (key: KeyObject): boolean =>
+  // To ask for the details of the point at infinity would end the process.
+  key.asymmetricKeyType !== 'ec' && (key.asymmetricKeyDetails?.modulusLength ?? MIN_RSA_BITS) < MIN_RSA_BITS;
 
 /** A fingerprint without the colons and capitals of OpenSSL. */
 export const plainFingerprint = (text: string): string => text.replaceAll(':', '').toLowerCase();

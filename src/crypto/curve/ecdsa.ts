@@ -94,7 +94,10 @@ export function publicKeyFromPem(pem: string): { curve: Curve; point: Point } {
 function readPublicKey(pem: string): JsonWebKey | undefined {
   if (!/^\s*-----BEGIN PUBLIC KEY-----/.test(pem)) return undefined;
   try {
-    return createPublicKey(pem).export({ format: 'jwk' });
+    const key = createPublicKey(pem);
+    // This export throws for the point at infinity, where the other one would end the process.
+    key.export({ type: 'spki', format: 'der' });
+    return key.export({ format: 'jwk' });
   } catch {
     return undefined;
   }
