@@ -30,6 +30,34 @@ const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]
   'a login with a certificate': ['a login', 'key, user and server are the same'],
   'an SSH certificate of a user': ['a text', 'a new kind; no rule for names or days allows it'],
   'an SSH certificate of a host': ['a text', 'a new kind; no rule allows it without its type'],
+  'a certificate with a second name': ['a certificate', '`names` has both'],
+  'a precertificate': ['a certificate', 'the mark gives no right'],
+  'a certificate for a server of Netscape': ['a certificate', 'the type adds no purpose'],
+  'a certificate with a foreign common name': [
+    'a certificate for another name',
+    'a rule with names must list the name',
+  ],
+  'a certificate with a UPN': ['a certificate for another name', 'a rule with names must list the name'],
+  'a certificate with a directory name': [
+    'a certificate for another name',
+    'a rule with names must list the name',
+  ],
+  'a certificate with a SID': ['a certificate for another name', 'a rule with names must list the name'],
+  'a certificate for a CA of Netscape': ['a certificate of a CA', 'a rule must allow a CA'],
+  'a certificate of a CA by its key usage': ['a certificate of a CA', 'a rule must allow a CA'],
+  'a certificate of version 1': ['a certificate of a CA', 'a rule must allow a CA'],
+  'a certificate for code of Netscape': [
+    'a certificate for code',
+    'only "auto" allows more than TLS by itself',
+  ],
+  'a certificate for code of Microsoft': [
+    'a certificate for code',
+    'only "auto" allows more than TLS by itself',
+  ],
+  'a certificate that nobody checks': [
+    'a certificate for code',
+    'only "auto" allows more than TLS by itself',
+  ],
   'a message for Bitcoin': ['a personal message', 'a new kind, which a key signs only if its terms name it'],
 };
 

@@ -30,6 +30,10 @@ function certificate({
   from = 0,
   cA = false,
   purposes = [x509.id_kp_serverAuth],
+  commonName = '',
+  more = {} as Readonly<Record<string, string>>,
+  otherNames = [] as readonly Partial<x509.GeneralName>[],
+  isVersion1 = false,
 }): Message {
   const content = new x509.TBSCertificate({
     version: x509.Version.v3,
@@ -37,21 +41,34 @@ function certificate({
     signature: new x509.AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.2' }),
     issuer: nameOf('Example CA'),
     validity: new x509.Validity({ notBefore: inDays(from), notAfter: inDays(from + 30) }),
-    subject: nameOf(name),
+    subject: nameOf(commonName || name),
     subjectPublicKeyInfo: publicKey,
     extensions: new x509.Extensions([
       extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA })),
       extension(
         x509.id_ce_subjectAltName,
-        new x509.SubjectAlternativeName([new x509.GeneralName({ dNSName: name })]),
+        new x509.SubjectAlternativeName(
+          [{ dNSName: name }, ...otherNames].map((each) => new x509.GeneralName(each)),
+        ),
       ),
       ...(purposes.length === 0
         ? []
         : [extension(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage(purposes))]),
+      ...Object.entries(more).map(
+        ([extnID, hex]) =>
+          new x509.Extension({ extnID, extnValue: new OctetString(Buffer.from(hex, 'hex')) }),
+      ),
     ]),
   });
+  if (isVersion1) Object.assign(content, { version: x509.Version.v1, extensions: undefined });
   return { kind: 'certificate', message: new Uint8Array(AsnConvert.serialize(content)) };
 }
+
+const NETSCAPE_TYPE = '2.16.840.1.113730.1.1';
+const upn = new x509.OtherName({
+  typeId: '1.3.6.1.4.1.311.20.2.3',
+  value: Uint8Array.of(12, 13, ...Buffer.from('a.example.com')).buffer,
+});
 
 const asked = new CertificationRequestInfo({
   subject: nameOf('shop.example.com'),
@@ -117,6 +134,27 @@ export const OTHERS: Readonly<Record<string, Message>> = {
   'a certificate for any purpose': certificate({ purposes: [] }),
   'a certificate that begins in a year': certificate({ from: 365 }),
   'a certificate of a CA': certificate({ cA: true, purposes: [] }),
+  'a certificate with a second name': certificate({ commonName: 'www.example.com' }),
+  'a certificate with a foreign common name': certificate({ commonName: 'shop.example.org' }),
+  'a certificate with a UPN': certificate({ otherNames: [{ otherName: upn }] }),
+  'a certificate with a directory name': certificate({
+    otherNames: [{ directoryName: nameOf('a.example.com') }],
+  }),
+  'a certificate with a SID': certificate({
+    more: { '1.3.6.1.4.1.311.25.2': '3017a015060a2b060104018237190201a0070405532d312d35' },
+  }),
+  'a precertificate': certificate({ more: { '1.3.6.1.4.1.11129.2.4.3': '0500' } }),
+  'a certificate for a server of Netscape': certificate({ more: { [NETSCAPE_TYPE]: '03020640' } }),
+  'a certificate for a CA of Netscape': certificate({ more: { [NETSCAPE_TYPE]: '03020204' } }),
+  'a certificate for code of Netscape': certificate({ more: { [NETSCAPE_TYPE]: '03020410' } }),
+  'a certificate for code of Microsoft': certificate({
+    more: { '1.3.6.1.4.1.311.21.10': '300c300a06082b06010505070303' },
+  }),
+  'a certificate that nobody checks': certificate({ more: { '1.3.6.1.5.5.7.48.1.5': '0500' } }),
+  'a certificate of a CA by its key usage': certificate({ more: { '2.5.29.15': '03020204' } }),
+  'a certificate of version 1': certificate({ isVersion1: true }),
+  'a certificate of a proxy': certificate({ more: { '1.3.6.1.5.5.7.1.14': '300c300a06082b06010505071501' } }),
+  'a certificate with an unknown extension': certificate({ more: { '1.2.3.4': '0500' } }),
   'a request for a certificate': {
     kind: 'certificate-request',
     message: new Uint8Array(AsnConvert.serialize(asked)),
