@@ -272,6 +272,20 @@ test('the summary warns of a high fee and of change at a far index', async () =>
   );
 });
 
+test('a tiny coin among the inputs hides no change from the summary', async () => {
+  const warningOf = async (other: string, change: string, value = 546n) => {
+    const coins = [coin, { ...single(other), value }];
+    const { summary } = await read(psbtOf(coins, [payment, rest(single(change))]));
+    return summary.split(', ')[2];
+  };
+  assert.equal(await warningOf('m/0/999990', 'm/1/999999'), 'change at the far index 999999');
+  assert.equal(await warningOf('m/4815/162/0/0', 'm/4815/162/1/0'), 'change at the FAR PATH 4815/162/1/0');
+  assert.equal(await warningOf('m/777777/0', 'm/777777/1'), 'change at the FAR PATH 777777/1');
+  assert.equal(await warningOf('m/0/900', 'm/1/901', BTC / 10n), undefined);
+  assert.equal(await warningOf('m/0/900', 'm/1/6'), undefined);
+  assert.equal(await warningOf('m/0/900', 'm'), undefined);
+});
+
 test('a key of a test network pays tBTC to the addresses of that network', async () => {
   const psbt = psbtOf([coin], [payment, { script: single('m/0', 'pkh', ann).script, value: 69_990_000n }]);
   for (const [network, prefixes] of [

@@ -58,11 +58,7 @@ export function outputsOf(
 }
 
 /** The address that stands for just this script. */
-function addressOn(
-  { prefixes }: Network,
-
-  script: Uint8Array,
-): string | undefined {
+function addressOn({ prefixes }: Network, script: Uint8Array): string | undefined {
   try {
     const coder = Address(prefixes);
     const address = coder.encode(OutScript.decode(script));
@@ -99,7 +95,7 @@ function placeOf(
  * Whether somebody who has the key but not this transaction would find the coins at `path`: beside those of an input, as
  * `1/7` is beside `0/5`. Otherwise whoever made the PSBT could hide them, and ask for a ransom.
  */
-function isFindable(path: Path, inputs: readonly Input[]): boolean {
+export function isFindable(path: Path, inputs: readonly Input[]): boolean {
   const [last = 0, chain = 0] = path.toReversed();
   const account = (of: Path) => of.slice(0, -2).join('/');
   const isBeside = ({ path: other }: Input) =>

@@ -8,7 +8,7 @@ import { listedName, withName } from '../names.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
 import type { Input } from './inputs.js';
 import type { Multisig } from './multisig.js';
-import type { Outputs, Payment } from './outputs.js';
+import { isFindable, type Outputs, type Payment } from './outputs.js';
 
 /** A transaction that was read. */
 export interface Spending extends Outputs {
@@ -28,20 +28,30 @@ const walletText = ({ name, descriptor }: Multisig): string =>
 
 /** A fee is high if it is more than what is paid, and at least so many satoshi. */
 const HIGH_FEE = 100_000n;
-/** Change is far if its index is so much higher than those of all inputs. Wallets stop after 20 to 1,000 unused addresses. */
+/** Change is far if its index is so much higher than those of the inputs. Wallets stop after 20 to 1,000 unused addresses. */
 const FAR = 100;
+/** An input is tiny if another one is more than so many times as large. */
+const TINY = 100n;
 
 export function summaryOf(spending: Spending, context: Context): string {
-  const { inputs, payments, change, data, fee } = spending;
+  const { payments, change, data, fee } = spending;
   const isHigh = fee >= HIGH_FEE && fee > sum(payments.length > 0 ? payments : change);
-  const farthest = Math.max(...change.map(({ index }) => index));
-  const isFar = inputs.every(({ index }) => farthest > index + FAR);
   return [
     `${isHigh ? 'a HIGH FEE for ' : ''}${paymentText(spending, context)}`,
     `fee ${coins(fee, context)}`,
-    ...(isFar ? [`change at the far index ${farthest}`] : []),
+    ...farChange(spending),
     ...(data.length > 0 ? ['with data (OP_RETURN)'] : []),
   ].join(', ');
+}
+
+/** Change that a wallet may not find. Anybody can send a tiny coin to any path, so such an input shows nothing of the wallet. */
+function farChange({ inputs, change }: Spending): readonly string[] {
+  const real = inputs.filter(({ amount }) => inputs.every((other) => amount * TINY >= other.amount));
+  const paths = inputs[0]!.wallet === undefined ? change.flatMap(({ paths }) => paths) : [];
+  const hidden = paths.find((path) => !isFindable(path, real));
+  if (hidden !== undefined) return [`change at the FAR PATH ${hidden.join('/')}`];
+  const farthest = Math.max(...change.map(({ index }) => index));
+  return real.every(({ index }) => farthest > index + FAR) ? [`change at the far index ${farthest}`] : [];
 }
 
 /** Who gets most, and what all others get together. */
