@@ -1,0 +1,148 @@
+/** Grave requests at daemons in memory: the lists of the approval policy, the sums of several rules, and restarts. */
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { after, test } from 'node:test';
+import { HDKey } from '@scure/bip32';
+import type { Grave } from '#src/config/operations.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { approvalOf } from '#src/daemon/approvals/approval.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { postEnds } from '#src/doors/webhooks/post-ends.js';
+import { policyFile } from '../../support/approvals/approvals.js';
+import {
+  batchOf,
+  CATALOG,
+  callOf,
+  ETHEREUM,
+  PAYEE,
+  SAFE,
+  safeTx,
+  TOKENS,
+  transaction,
+  USDC,
+} from '../../support/corpus/ethereum.js';
+import type { Message } from '../../support/corpus/message.js';
+import { assertAgreement, DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
+import { LastingPair } from '../../support/daemons/lasting.js';
+import { PAYEE as ADDRESS, ann, ben, descriptorOf, psbtOf, shared } from '../../support/input/psbts.js';
+import { until } from '../../support/until.js';
+
+const made = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('secp256k1'));
+after(() => made[Symbol.dispose]());
+
+async function start(): Promise<LastingPair> {
+  const pair = await LastingPair.of(made, { facts: true });
+  for (const { keystore } of [pair.alice, pair.bob]) {
+    const [{ keyId, terms }] = keystore.list() as [ReturnType<typeof keystore.list>[number]];
+    keystore.changeTerms(keyId, { ...terms, kinds: ['ethereum', 'ethereum-typed-data', 'bitcoin'] });
+  }
+  return pair;
+}
+
+/** Starts both daemons again, with an approval policy if `fields` are given. */
+async function restart(pair: LastingPair, fields?: object): Promise<void> {
+  const policy = fields && { policy: JSON.stringify({ ...policyFile(), ...fields }) };
+  await until(() => pair.bob.daemon.participant.list().length === 0, 'nothing is open at bob');
+  await pair.bob.context.synced();
+  pair.daemons.kill('bob');
+  await pair.daemons.start('bob', { ...policy, facts: true });
+  await pair.restart(undefined, policy);
+}
+
+const orderOf = ({ kind, message }: Message) => ({
+  items: [{ kind, message: Buffer.from(message).toString('base64') }],
+});
+const sign = async (pair: LastingPair, message: Message) => (await pair.ask(orderOf(message))).outcome;
+
+test('the wallets of the approval policy are read, and their payments need other-scripts', async () => {
+  const pair = await start();
+  const { xpub } = await pair.run('public-key', {}, nobody());
+  const shape = { roots: [HDKey.fromExtendedKey(xpub!), ann, ben] };
+  const outputs = [
+    { address: ADDRESS, value: 30_000_000n },
+    { ...shared('m/1/6', shape), value: 69_990_000n },
+  ];
+  const payment = { kind: 'bitcoin', message: psbtOf([shared('m/0/5', shape)], outputs).toBuffer() } as const;
+  const rule = { name: 'coins', operation: 'sign', asset: 'BTC', to: ADDRESS, perDay: '0.5', approvals: 0 };
+  const wallets = [descriptorOf(shape)];
+  await restart(pair, { rules: [{ ...rule, allow: ['other-scripts'] }] });
+  await assert.rejects(sign(pair, payment), /no wallet in the list `wallets`/);
+  await restart(pair, { wallets, rules: [rule] });
+  await assert.rejects(sign(pair, payment), /does not allow other-scripts/);
+  await restart(pair, { wallets, rules: [{ ...rule, allow: ['other-scripts'] }] });
+  assert.equal((await sign(pair, payment)).signatures?.length, 1);
+  await assert.rejects(sign(pair, payment), /would make 0.6 in 24 hours/);
+  await assertAgreement(pair.daemons);
+});
+
+test('fees and the amounts of several rules stay counted at each daemon after a restart', async () => {
+  const pair = await start();
+  const any = { operation: 'sign', chain: 1, approvals: 0 };
+  const ofSafe = { ...any, account: SAFE, allow: ['calls', 'delegatecalls'] };
+  const rules = [
+    { ...any, name: 'own', kind: 'ethereum', asset: 'ETH', feesPerDay: '0.0015' },
+    { ...ofSafe, name: 'ether', asset: 'ETH', perDay: '3' },
+    { ...ofSafe, name: 'dollars', asset: 'USDC', perDay: '8' },
+  ];
+  await restart(pair, { ...CATALOG, tokens: TOKENS, rules });
+  const batch = (ether: bigint, dollars: bigint) =>
+    safeTx(
+      batchOf([PAYEE, ether * 10n ** 18n, '0x'], [USDC, 0n, callOf('transfer', PAYEE, dollars * 10n ** 6n)]),
+    );
+  const payment = transaction({ to: PAYEE, value: 1n });
+  await sign(pair, payment);
+  await sign(pair, batch(1n, 5n));
+  await restart(pair);
+  for (const self of ['alice', 'bob']) {
+    const refused = (message: Message, why: string) =>
+      assert.rejects(sign(pair, message), new RegExp(`${self} does not take part: .*${why}`));
+    await refused(payment, 'the fee 0.001 would make 0.002 in 24 hours');
+    await refused(batch(3n, 1n), 'would make 4 in 24 hours');
+    await refused(batch(1n, 4n), 'would make 9 in 24 hours');
+    // From here on alice has no limits, and only bob's sums decide.
+    const wide = rules.map((rule) => ({ ...rule, perDay: undefined, feesPerDay: undefined }));
+    pair.alice.context.policyApprovals.install(
+      JSON.stringify({ ...policyFile(), ...CATALOG, tokens: TOKENS, rules: wide }),
+    );
+  }
+  assert.equal((await sign(pair, batch(2n, 3n))).signatures?.length, 1);
+  await assertAgreement(pair.daemons);
+});
+
+test('a lasting grave request is decided again after a restart, and its webhook says what is grave', async (t) => {
+  const pair = await start();
+  const bodies: { state: string; grave: string[] }[] = [];
+  const receiver = createServer(async (request, response) => {
+    bodies.push(JSON.parse((await request.toArray()).join('')));
+    response.end();
+  }).listen(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  t.after(() => receiver.close().closeAllConnections());
+  const webhook = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/`;
+  const client = pair.alice.clients.add({ name: 'tools', keys: [pair.key], may: ['sign'], webhook });
+  postEnds(pair.context.service, { debug() {}, info() {}, warn: assert.fail, error: assert.fail });
+  for (const also of [[], ['deployments']] as Grave[][]) {
+    const { id } = await pair.sessionOf(client).ask('sign', {
+      ...orderOf(ETHEREUM['a deployment']!),
+      idempotencyKey: `with ${also.length}`,
+    });
+    await until(() => pair.bob.daemon.participant.list().length === 1, 'bob has the request');
+    await pair.bob.context.synced();
+    pair.daemons.kill('bob');
+    const approval = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals(), also });
+    await pair.daemons.start('bob', { approval });
+    await pair.endOf(id);
+    await until(() => pair.bob.daemon.participant.list().length === 0, 'nothing is open at bob');
+    await pair.bob.context.synced();
+    pair.daemons.kill('bob');
+    await pair.startBob();
+  }
+  await until(() => bodies.length === 2, 'both ends are posted');
+  assert.deepEqual(
+    bodies.map(({ state, grave }) => `${state} ${grave}`),
+    ['rejected deployments', 'done deployments'],
+  );
+});
