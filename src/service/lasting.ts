@@ -15,6 +15,7 @@ import { REMEMBERED_MILLIS } from './clients/requests.js';
 import { type LastingDescription, MAX_LISTED } from './lasting-schemas.js';
 import type { ServiceParts, User } from './parts.js';
 import type { CommandOrder, CommandResult, OperationResult } from './schemas.js';
+import { cancelWithSuccessors } from './successors.js';
 
 type Parts = Pick<ServiceParts, 'context' | 'daemon'>;
 
@@ -147,14 +148,14 @@ export async function requestState(
 }
 
 export async function cancel(
-  { context, daemon }: Parts,
+  parts: Parts,
   { id, reason }: CommandOrder<'cancel'>,
   { client }: User,
 ): Promise<CommandResult<'cancel'>> {
   const why =
     client === undefined ? reason : `the client ${client} has withdrawn it${reason ? `: ${reason}` : ''}`;
-  await daemon.lasting.cancel(id, why);
-  return { event: 'cancelled', party: context.self, id, state: 'cancelled' };
+  await cancelWithSuccessors(parts, id, why);
+  return { event: 'cancelled', party: parts.context.self, id, state: 'cancelled' };
 }
 
 export interface Listing {

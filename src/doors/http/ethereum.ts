@@ -28,6 +28,8 @@ const ANSWERS: RoomLimits = { count: Number.POSITIVE_INFINITY, bytes: 128 * 1024
 export interface EthereumOptions {
   readonly context: ClientsContext;
   readonly nodes: readonly NodeAddress[];
+  /** Most open transactions of one client for one account. */
+  readonly most: number;
   /** Called with an error of this program. */
   readonly failed: (error: Error) => void;
   /** Called when a signed transaction does not reach its node. */
@@ -51,11 +53,12 @@ export class EthereumDoor {
   readonly #answers = new Room(ANSWERS);
 
   constructor(options: EthereumOptions) {
-    const { context, nodes, failed, warn } = options;
+    const { context, nodes, most, failed, warn } = options;
     this.#options = options;
     this.#nodes = new Map(nodes.map((node) => [node.chain, new HttpNode(node, context.service.context)]));
     this.#transactions = new Transactions({
       context,
+      most,
       nodeOf: (chain) => this.#nodes.get(chain),
       warn: (error) => (error.code === 'BUG' ? failed(error) : warn(error)),
     });
@@ -64,16 +67,18 @@ export class EthereumDoor {
   /** The body of the answer; empty if all calls are notifications. Throws `USAGE` for a faulty URL or header. */
   async answer(posted: Posted): Promise<string> {
     const { context } = this.#options;
-    const { session, incoming, outgoing } = posted;
+    const { session, incoming } = posted;
     const { socket } = incoming;
     const { chain, choice, millis } = readUrl(posted);
     const { isBatch, calls } = callsIn(posted.body);
 
-    using place = this.#answers.take(session.client.accessKeyId, 0);
+    const place = this.#answers.take(session.client.accessKeyId, 0);
     using present = anyOf(context.service.context.signal);
-    const leave = (): void => present.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
-    if (socket.destroyed) leave();
-    outgoing.once('close', leave);
+    // An answer stays in memory until its client has read it.
+    whenClosed(posted, () => {
+      present.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
+      place[Symbol.dispose]();
+    });
     using patient = anyOf(present.signal);
     using _timer =
       millis === undefined
@@ -127,6 +132,20 @@ export class EthereumDoor {
     const age = now - (daemon.lasting.find(request)?.facts.since ?? now);
     return Math.min(Math.max(1, Math.round((age - FOUNDRY_MILLIS) / 2_000)), MAX_PAUSE_SECONDS);
   }
+}
+
+/** Calls `act` once: when the answer has left, or the client has gone. */
+function whenClosed({ incoming: { socket }, outgoing }: HttpBindings, act: () => void): void {
+  let isOpen = true;
+  const close = (): void => {
+    socket.off('close', close);
+    if (isOpen) act();
+    isOpen = false;
+  };
+  outgoing.once('close', close);
+  // An answer that waits behind another one on its connection is never closed itself.
+  if (socket.destroyed) close();
+  else socket.setMaxListeners(0).once('close', close);
 }
 
 const faulty = (what: string, hint: string): MpcError => new MpcError('USAGE', what, { hint });

@@ -83,6 +83,8 @@ export interface ApiLimits {
   /** Requests of all clients that are read or answered at a time, and the bytes of their bodies: see clients/room.ts. */
   readonly count: number;
   readonly bytes: number;
+  /** Open transactions of JSON-RPC that one client may have for one account. */
+  readonly transactions: number;
 }
 
 const DEFAULT_LIMITS: ApiLimits = {
@@ -91,6 +93,7 @@ const DEFAULT_LIMITS: ApiLimits = {
   ofClient: 256,
   count: 8_192,
   bytes: 64 * 1024 * 1024,
+  transactions: 1_000,
 };
 
 /** One answered request, for the log: nothing of its content. */
@@ -122,7 +125,13 @@ export function serveApplications(options: ApiOptions): Promise<HttpServer> {
   const limits = { ...DEFAULT_LIMITS, ...options.limits };
   const strangers = new Strangers({ most: limits.strangers, millis: limits.strangerMillis });
   const { context, address, failed, warn = () => {} } = options;
-  const ethereum = new EthereumDoor({ context, nodes: address.nodes ?? [], failed, warn });
+  const ethereum = new EthereumDoor({
+    context,
+    nodes: address.nodes ?? [],
+    most: limits.transactions,
+    failed,
+    warn,
+  });
   return HttpServer.listen({
     ...options,
     app: appOf(options, limits, strangers, ethereum),

@@ -18,11 +18,15 @@ const keyText = (path: Path): string =>
 const elsewhere = (client: Client, what: string) =>
   forbidden(client, what, `use the derived keys of this client: ${client.path?.join(', ')}`);
 
+/** Throws `FORBIDDEN` unless the key at `path` is the client's. */
+export function checkSigner(client: Client, path: Path): void {
+  if (!allowsPath(client, path)) throw elsewhere(client, `sign with ${keyText(path)}`);
+}
+
 /** Throws `FORBIDDEN` unless each key that signs, and each to which change returns, is the client's. */
 export function checkPaths(client: Client, messages: readonly Pick<Reading, 'digests' | 'change'>[]): void {
   for (const { digests, change = [] } of messages) {
-    for (const { path } of digests)
-      if (!allowsPath(client, path)) throw elsewhere(client, `sign with ${keyText(path)}`);
+    for (const { path } of digests) checkSigner(client, path);
     for (const path of change)
       if (!allowsPath(client, path)) throw elsewhere(client, `send change to ${keyText(path)}`);
   }

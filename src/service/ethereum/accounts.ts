@@ -1,10 +1,13 @@
 /** The Ethereum accounts of a client: its keys that sign a kind of Ethereum, or keys that are derived from them. */
+import { setImmediate } from 'node:timers/promises';
 import { isPathPattern } from '../../approvals/paths.js';
 import { MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
+import { parsePath } from '../../crypto/curve/derivation.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { allowsKind, forbidden } from '../clients/clients.js';
+import { checkSigner } from '../clients/paths.js';
 import { checkRight } from '../clients/rights.js';
 import type { ClientSession } from '../clients/session.js';
 import type { CommandResult } from '../schemas.js';
@@ -37,7 +40,7 @@ const MAX_REMEMBERED = 20_000;
 
 export class Accounts {
   /** By client, key and path. The rights of a client never change. */
-  readonly #addresses = new Map<string, string>();
+  readonly #addresses = new Map<string, Promise<string | undefined>>();
 
   /** Throws `FORBIDDEN` for a client that signs nothing of Ethereum, and `USAGE` for a faulty choice. */
   async list(session: ClientSession, choice: Choice): Promise<Account[]> {
@@ -48,6 +51,7 @@ export class Accounts {
       throw new MpcError('USAGE', `the client has more than ${MAX_ACCOUNTS} accounts at this URL`, {
         hint: 'choose some: add ?key=NAME or ?path=0/5 to the URL',
       });
+    for (const path of paths) checkSigner(session.client, path === undefined ? [] : parsePath(path));
     const accounts: Account[] = [];
     for (const listed of keys)
       for (const path of paths) {
@@ -78,26 +82,39 @@ export class Accounts {
     });
   }
 
-  /** `undefined` for a key that is not complete, or has no derived keys. */
+  /** The calls of a batch come together, and share one derivation. */
   async #addressOf(
     session: ClientSession,
     key: string,
     path: string | undefined,
   ): Promise<string | undefined> {
     const name = `${session.client.accessKeyId} ${key} ${path}`;
-    const known = this.#addresses.get(name);
-    if (known !== undefined) return known;
-    // A thousand addresses take seconds. Let other requests be served in between.
-    await new Promise((resolve) => setImmediate(resolve));
+    if (this.#addresses.size >= MAX_REMEMBERED) this.#addresses.clear();
+    const derived = this.#addresses.get(name) ?? addressOf(session, key, path);
+    this.#addresses.set(name, derived);
+    let address: string | undefined;
     try {
-      const { ethereum } = (await session.run('public-key', { key, path })) as CommandResult<'public-key'>;
-      if (this.#addresses.size >= MAX_REMEMBERED) this.#addresses.clear();
-      if (ethereum !== undefined) this.#addresses.set(name, ethereum);
-      return ethereum;
-    } catch (error) {
-      if (error instanceof MpcError && error.code === 'USAGE') return undefined;
-      throw error;
+      address = await derived;
+      return address;
+    } finally {
+      if (address === undefined) this.#addresses.delete(name);
     }
+  }
+}
+
+/** `undefined` for a key that is not complete, or has no derived keys. */
+async function addressOf(
+  session: ClientSession,
+  key: string,
+  path: string | undefined,
+): Promise<string | undefined> {
+  // A thousand addresses take seconds. Let other requests be served in between.
+  await setImmediate();
+  try {
+    return ((await session.run('public-key', { key, path })) as CommandResult<'public-key'>).ethereum;
+  } catch (error) {
+    if (error instanceof MpcError && error.code === 'USAGE') return undefined;
+    throw error;
   }
 }
 

@@ -7,6 +7,9 @@ import { RequestError } from './signing.js';
 const PAUSE_MILLIS = 5_000;
 const PATIENCE_MILLIS = 3_600_000;
 
+/** The words of Geth, Reth, Nethermind, Besu and anvil for a transaction that they have. */
+const KNOWN = /\b(already ?known|known transaction|already imported)/i;
+
 export interface Signed {
   /** The id of the request that has signed it. */
   readonly request: string;
@@ -59,7 +62,7 @@ async function refusalOf(node: ChainNode, signed: string, hash: string): Promise
     return undefined;
   } catch (error) {
     if (!(error instanceof NodeRefusal)) throw error;
-    // Nodes refuse what they have already, each in its own words.
-    return (await isKnownTo(node, hash)) ? undefined : error;
+    // Nodes refuse what they have already. A node of several machines may still not find it by its hash.
+    return KNOWN.test(error.message) || (await isKnownTo(node, hash)) ? undefined : error;
   }
 }

@@ -18,7 +18,11 @@ export async function freeNonce(
   clock: Clock,
 ): Promise<bigint> {
   const byNonce = new Map<string, OrderedTransaction[]>();
-  for (const each of all) byNonce.set(each.head.nonce, [...(byNonce.get(each.head.nonce) ?? []), each]);
+  for (const each of all) {
+    const same = byNonce.get(each.head.nonce) ?? [];
+    byNonce.set(each.head.nonce, same);
+    same.push(each);
+  }
   const isTaken = async (nonce: bigint): Promise<boolean> => {
     for (const { head } of byNonce.get(String(nonce)) ?? []) {
       if (head.ended === undefined) return true;

@@ -11,6 +11,7 @@ import { INTERNAL } from '../clients/client-errors.js';
 import { REMEMBERED_MILLIS } from '../clients/requests.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
 import { notKept } from '../lasting.js';
+import { successorKey, turnToEnd } from '../successors.js';
 import type { Account } from './accounts.js';
 import { broadcast } from './broadcast.js';
 import type { ChainNode } from './chain-node.js';
@@ -27,12 +28,12 @@ import {
 
 /** After any error forge repeats a call four times within ten seconds. People are not to be asked each time. */
 const ECHO_MILLIS = 15_000;
-/** Most open orders of one client for one account. */
-const MAX_OPEN = 1_000;
 
 export interface TransactionsOptions {
   readonly context: ClientsContext;
   readonly nodeOf: (chain: number) => ChainNode | undefined;
+  /** Most open orders of one client for one account. */
+  readonly most: number;
   /** Told when a signed transaction does not reach its node, and of faults of this program. There may be no caller to tell. */
   readonly warn: (error: MpcError) => void;
 }
@@ -119,11 +120,12 @@ export class Transactions {
   ): Promise<OrderedTransaction> {
     const { clock, signal } = this.#service.context;
     const { owner, chain, from, sends } = asked;
-    const [node, account] = [this.#options.nodeOf(chain), accountOf(asked)];
+    const { nodeOf, most } = this.#options;
+    const [node, account] = [nodeOf(chain), accountOf(asked)];
     using _turn = await this.#turnOf(account);
     const all = this.#store.of(account);
-    if (all.filter((each) => isOpen(each) && each.head.owner === owner).length >= MAX_OPEN)
-      throw new MpcError('UNREACHABLE', `the client has ${MAX_OPEN} open transactions of this account`, {
+    if (all.filter((each) => isOpen(each) && each.head.owner === owner).length >= most)
+      throw new MpcError('UNREACHABLE', `the client has ${most} open transactions of this account`, {
         hint: 'ask again when some have ended, or cancel some',
       });
     if (order.nonce === undefined) await giveHeadStart(all, clock, signal);
@@ -137,7 +139,13 @@ export class Transactions {
     // A delegation of the sender fits only one nonce of its transaction.
     const nonceIs = order.nonce !== undefined ? 'given' : order.type === 4 ? 'filled' : 'movable';
     const ordered = this.#store.add(
-      { ...asked, nonce: String(nonce), nonceIs, idempotencyKey: newIdempotencyKey(), since: this.#now },
+      {
+        ...asked,
+        nonce: String(nonce),
+        nonceIs,
+        idempotencyKey: `json-rpc-${randomUUID()}`,
+        since: this.#now,
+      },
       message,
     );
     try {
@@ -229,6 +237,7 @@ export class Transactions {
       .sort((one, other) => Number(BigInt(other.head.nonce) - BigInt(one.head.nonce)));
     if (node === undefined || last === undefined) return;
     const nonce = await freeNonce(node, ended.from, all, context.clock);
+    using _ending = await turnToEnd(this.#service, last.head.owner, last.request);
     if (nonce >= BigInt(last.head.nonce) || !isWaiting(last)) return;
     last.moving = this.#move(last, nonce);
     // The order that is moved ends with the error.
@@ -237,16 +246,16 @@ export class Transactions {
 
   /** Approvals bind the nonce, so the request is withdrawn, and made anew. Nothing is moved that may have been signed. */
   async #move(ordered: OrderedTransaction, nonce: bigint): Promise<void> {
-    const { owner, since } = ordered.head;
+    const { request, head } = ordered;
     const reason = `it asks again with the nonce ${nonce}, which has become free`;
     try {
-      await this.#sessionOf(owner).run('cancel', { id: ordered.request, reason });
+      await this.#service.daemon.lasting.cancel(request, reason);
     } catch {
       return;
     }
     const message = await withNonce(this.#messageOf(ordered), nonce);
-    this.#store.change(ordered, { nonce: String(nonce), idempotencyKey: newIdempotencyKey() }, { message });
-    const left = since + this.#service.context.settings.requestTimeoutMillis - this.#now;
+    this.#store.change(ordered, { nonce: String(nonce), idempotencyKey: successorKey(request) }, { message });
+    const left = head.since + this.#service.context.settings.requestTimeoutMillis - this.#now;
     await this.#ask(ordered, message, Math.max(1, left));
   }
 
@@ -278,5 +287,3 @@ export class Transactions {
     return this.#service.context.clock.now().getTime();
   }
 }
-
-const newIdempotencyKey = (): string => `json-rpc-${randomUUID()}`;

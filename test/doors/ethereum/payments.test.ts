@@ -256,6 +256,56 @@ test('a payment that was moved is paid once, and one with a given nonce is never
   assert.deepEqual(paid(), ['0: 2', '2: 3']);
 });
 
+test('the id that a caller was told withdraws its payment, also after the payment was moved twice', async () => {
+  const calls = [pay(1)];
+  for (const value of [2, 3]) {
+    await door.open(value - 1);
+    calls.push(pay(value, value === 2 ? { nonce: 1 } : {}));
+  }
+  const [first, second, third] = await door.open(3);
+  door.decide(second, REJECTED);
+  await pair.endOf(third!);
+  const [, moved] = await door.open(2);
+  door.decide(first, REJECTED);
+  await pair.endOf(moved!);
+  await door.open(1);
+  await pair.sessionOf(door.client).run('cancel', { id: third });
+  assert.deepEqual(door.openNow, []);
+  assert.match((await calls[2]!).error!.message, /the client tools has withdrawn it/);
+});
+
+test('a payment that is withdrawn while it is moved stays withdrawn', async (t) => {
+  const calls = [pay(1)];
+  await door.open(1);
+  calls.push(pay(2));
+  const [first, second] = await door.open(2);
+  const { initiator } = pair.alice.daemon;
+  const cancel = initiator.cancel.bind(initiator);
+  const withdrawn = new Promise((resolve) =>
+    t.mock.method(initiator, 'cancel').mock.mockImplementationOnce((...asked) => {
+      queueMicrotask(() => resolve(pair.run('cancel', { id: second }, nobody())));
+      return cancel(...asked);
+    }),
+  );
+  door.decide(first, REJECTED);
+  await withdrawn;
+  door.decision = APPROVED;
+  await pay(3);
+  assert.deepEqual([door.openNow, paid()], [[], ['0: 3']]);
+  await Promise.all(calls);
+});
+
+test('the withdrawal of a moved payment that is signed is too late', async () => {
+  const calls = [pay(1)];
+  await door.open(1);
+  calls.push(pay(2));
+  const [first, second] = await door.open(2);
+  door.decision = APPROVED;
+  door.decide(first, REJECTED);
+  await Promise.all(calls);
+  await assert.rejects(pair.run('cancel', { id: second }, nobody()), /too late: .* is done/);
+});
+
 test('a payment goes on after a restart, with its nonce, and equal calls still join it', async () => {
   const id = await abandon(1);
   await door.restart();
@@ -302,6 +352,35 @@ test("a node's refusal ends a payment and frees its nonce, unless the node has t
   refuse(true);
   assert.equal((await pay(2)).result, node.of(account.from)[0]?.hash);
   assert.deepEqual(paid(), ['0: 2']);
+});
+
+test('a payment that the node calls known is sent, also if the node does not find it', async () => {
+  door.decision = APPROVED;
+  const words = ['already known', 'AlreadyKnown', 'Known transaction', 'transaction already imported'];
+  const answer = (value: number, message: string) => {
+    node.instead = (method, response) =>
+      method === 'eth_sendRawTransaction' &&
+      response.end(JSON.stringify({ error: { code: -32000, message } }));
+    return pay(value);
+  };
+  for (const [at, message] of words.entries()) assert.match(`${(await answer(at, message)).result}`, /^0x/);
+  assert.equal((await answer(9, 'unknown transaction type')).error?.code, -32000);
+});
+
+test('a node that limits its calls has refused nothing, and has made no order', async () => {
+  door.decision = APPROVED;
+  const limit = (name: string, code: number) => {
+    node.instead = (method, response) =>
+      method === name && response.end(JSON.stringify({ error: { code, message: 'too many calls' } }));
+  };
+  limit('eth_estimateGas', -32005);
+  assert.equal((await pay(1)).error?.code, -32000);
+  limit('eth_sendRawTransaction', 429);
+  lengths.set(5_000, 20);
+  assert.equal((await pay(1)).error?.code, -32005);
+  node.instead = undefined;
+  await untilPaid(1);
+  assert.equal(asked(), 1);
 });
 
 test('the payment of a client that is removed ends, and frees its nonce', async () => {

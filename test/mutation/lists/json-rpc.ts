@@ -105,4 +105,16 @@ export const mutants: readonly Mutant[] = [
     ['if (head.ended === undefined) return true;', ';'],
     'payments at the same time get different nonces',
   ),
+  payment(
+    'a cancellation does not reach a moved payment',
+    'service/successors',
+    ['if (next !== undefined)', 'if (false)'],
+    'the id that a caller was told',
+  ),
+  payment(
+    'a cancellation falls between a request and its successor',
+    'service/successors',
+    ['order: `end ', 'order: Math.random() + `end '],
+    'withdrawn while it is moved',
+  ),
 ];

@@ -1,12 +1,13 @@
 /** Alice's door for JSON-RPC, in memory: a key for Ethereum, a node that the test controls, and bob, who decides on each request. */
 import assert from 'node:assert/strict';
+import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { after } from 'node:test';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Decision } from '#src/daemon/approvals/approval-request.js';
 import type { HttpServer } from '#src/doors/http/http-server.js';
-import { serveApplications } from '#src/doors/http/server.js';
+import { type ApiLimits, serveApplications } from '#src/doors/http/server.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
 import { TestAuthority } from '../network/certs.js';
 import { TestNode } from '../network/chain-node.js';
@@ -79,7 +80,7 @@ export class JsonRpcDoor {
   }
 
   /** Opens the door of the alice that runs, in the place of the earlier one. */
-  async serve(tls = true): Promise<void> {
+  async serve(tls = true, limits: Partial<ApiLimits> = {}): Promise<void> {
     await this.#server?.close();
     this.#server = await serveApplications({
       address: {
@@ -92,6 +93,7 @@ export class JsonRpcDoor {
       identity: tls ? await this.authority.issue(['localhost']) : undefined,
       context: this.pair.context,
       version: '0.0.0',
+      limits,
       log: (access) => this.logged.push(JSON.stringify(access)),
       warn: ({ message }) => this.logged.push(message),
       failed: assert.fail,
@@ -107,14 +109,18 @@ export class JsonRpcDoor {
     return this.logged.filter((line) => line.includes('"status"')).length;
   }
 
-  post(body: string, way: Way = {}): Promise<{ readonly status: number; readonly text: string }> {
+  async post(body: string, way?: Way): Promise<{ readonly status: number; readonly text: string }> {
+    const response = await this.begin(body, way);
+    return { status: response.statusCode!, text: (await response.toArray()).join('') };
+  }
+
+  /** The answer, of which nothing is read yet. */
+  begin(body: string, way: Way = {}): Promise<IncomingMessage> {
     const { at = String(CHAIN), client = this.client, signal } = way;
     const headers = { authorization: `Bearer ${secretText(client)}`, ...way.headers };
     const place = { host: '127.0.0.1', port: this.port, servername: 'localhost', ca: this.authority.cert };
     return new Promise((resolve, reject) => {
-      request({ ...place, method: 'POST', path: `/v1/ethereum/${at}`, headers, signal }, async (response) =>
-        resolve({ status: response.statusCode!, text: (await response.toArray()).join('') }),
-      )
+      request({ ...place, method: 'POST', path: `/v1/ethereum/${at}`, headers, signal }, resolve)
         .on('error', reject)
         .end(body);
     });
@@ -139,12 +145,17 @@ export class JsonRpcDoor {
     return { from: (await this.result('eth_accounts', [], { at }))[0]!, at };
   }
 
-  /** The ids of alice's open requests, the oldest first, once there are so many and bob has them. */
+  /** The ids of alice's open requests, the oldest first. */
+  get openNow(): string[] {
+    return [...this.pair.alice.daemon.lasting.after()]
+      .filter(({ until }) => until === undefined)
+      .map(({ id }) => id);
+  }
+
+  /** {@link openNow}, once there are so many and bob has them. */
   open(count: number): Promise<string[]> {
     return until(async () => {
-      const ids = [...this.pair.alice.daemon.lasting.after()]
-        .filter(({ until }) => until === undefined)
-        .map(({ id }) => id);
+      const ids = this.openNow;
       return ids.length === count && ids.every((id) => this.#waiting.has(id)) ? ids : undefined;
     }, `${count} requests are open`);
   }

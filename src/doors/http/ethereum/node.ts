@@ -21,6 +21,8 @@ export const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
 /** For so long the node's word on its chain is believed. */
 const CHECKED_MILLIS = 60_000;
 const MAX_CONNECTIONS = 32;
+/** The codes with which a node says nothing about a call: it has had too many. */
+const TOO_MANY_CALLS = [-32005, 429];
 /** A shorter part of a URL, such as `v3`, is no key. */
 const MIN_SECRET = 8;
 
@@ -54,7 +56,11 @@ export class HttpNode implements ChainNode {
   }
 
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
-    return valueIn(await this.pass(method, JSON.stringify(params)));
+    const result = await this.pass(method, JSON.stringify(params)).catch((error: unknown) => {
+      const isBusy = error instanceof NodeRefusal && TOO_MANY_CALLS.includes(error.number);
+      throw isBusy ? this.#fault(`limits its calls: ${error.message}`) : error;
+    });
+    return valueIn(result);
   }
 
   /** As {@link call}, with the parameters and the result as JSON. */

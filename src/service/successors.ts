@@ -1,0 +1,29 @@
+/**
+ * The daemon may withdraw a client's request, and ask again in its place: see ethereum/transactions.ts. Users still have the first
+ * id, so a cancellation goes on to each successor.
+ */
+import type { ServiceParts } from './parts.js';
+
+type Parts = Pick<ServiceParts, 'context' | 'daemon'>;
+
+/** The idempotency key of the request that takes the place of the request `id`. */
+export const successorKey = (id: string): string => `in-place-of-${id}`;
+
+/** Lets one at a time cancel or replace a client's lasting request, so that no cancellation falls between it and its successor. */
+export const turnToEnd = ({ context, daemon }: Parts, owner: string, id: string): Promise<Disposable> =>
+  daemon.lasting.turnOf(owner, { order: `end ${id}` }, context.signal);
+
+/** Withdraws the request `id` and its successors. Throws `USAGE` when one of them is unknown, or it is too late for one. */
+export async function cancelWithSuccessors(
+  parts: Parts,
+  id: string,
+  reason: string | undefined,
+): Promise<void> {
+  const { lasting } = parts.daemon;
+  const owner = lasting.entry(id)?.owner;
+  using _turn = owner === undefined ? undefined : await turnToEnd(parts, owner, id);
+  await lasting.cancel(id, reason);
+  const next =
+    owner === undefined ? undefined : lasting.repeated(owner, { idempotencyKey: successorKey(id) });
+  if (next !== undefined) await cancelWithSuccessors(parts, next.id, reason);
+}
