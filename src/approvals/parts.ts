@@ -1,5 +1,5 @@
 /** What a rule judges of a request: its messages, or the calls inside them, and what these move and cost together. */
-import { unitsOf } from '../content/amount.js';
+import { larger, unitsOf } from '../content/amount.js';
 import type { Catalog } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import type { GraveReading } from '../content/grave.js';
@@ -137,8 +137,6 @@ export class Tally {
     return isForCoin(this.rule, this.catalog) ? larger(amount, value) : amount;
   }
 }
-
-const larger = (a: bigint, b: bigint): bigint => (a > b ? a : b);
 
 export function totalsOf(parts: readonly Part[], rule: Viewer, catalog: Pick<Catalog, 'chains'>): Totals {
   const tally = new Tally(rule, catalog);

@@ -28,3 +28,5 @@ export const sumOf = (amounts: readonly string[]): string =>
     amounts.reduce((sum, amount) => sum + unitsOf(amount), 0n),
     DIGITS,
   );
+
+export const larger = (a: bigint, b: bigint): bigint => (a > b ? a : b);

@@ -353,20 +353,33 @@ test('transfers and approvals of collections are built in, and never have an ass
       `the end of the permission for ${BOB} to take all items of Vault`,
     ],
   ];
+  const isLikeToken = (data: Hex): boolean => /^0x(23b872dd|095ea7b3)/.test(data);
   const wholeAbi = vaultWith('setApprovalForAll(address who, bool yes)', 'approve(address who, uint256 id)');
   for (const [data, what] of calls) {
     for (const context of [vaultWith(), wholeAbi]) {
       const reading = await readSent({ data }, context);
+      const isDoubtful = context !== wholeAbi && isLikeToken(data);
       assert.deepEqual(
         [reading.summary, paid(reading), reading.grave],
-        [`${what} on Ethereum`, { to: [BOB] }, ['calls']],
+        [
+          `${isDoubtful ? what.replace('item', 'the item or amount') : what} on Ethereum`,
+          { to: [BOB] },
+          ['calls'],
+        ],
       );
     }
     await refuses({ to: CAROL, data }, vaultWith(), /not in the list/);
   }
-  const shares = await readSent({ data: calldata('approve(address,uint256)', BOB, 7n) }, vaultWith(DEPOSIT));
-  assert.match(shares.summary, /to take the item or amount 7 of Vault/);
+  const shares = await readSent({ data: calldata('approve(address,uint256)', BOB, 7n) }, vaultWith());
   assert.match(callLines(shares).at(-1)!, /if Vault is a token \(ERC-20\), the number is an amount/);
+});
+
+test('the shares of a vault do not leave by a function that its entry lacks', async () => {
+  for (const data of [
+    calldata('approve(address,uint256)', BOB, 7n),
+    calldata('transferFrom(address,address,uint256)', OWN, BOB, 7n),
+  ])
+    await refuses({ data }, vaultWith(DEPOSIT), /is not listed/);
 });
 
 test('approve of Permit2 is built in, for listed tokens', async () => {

@@ -162,6 +162,14 @@ test('each authorization of a transaction is a call of its own', async () => {
   );
   assert.equal(outline(sponsored)?.[1], `${other.address} transfer 2 USDC [calls]`);
   assert.equal(fieldOf(sponsored, 'call 1 authority'), other.address);
+  // Anybody can delegate to listed code, and gets no name by that.
+  const paid = await readSent(
+    ether(5n, other.address),
+    { ...CONTEXT, names: new Map() },
+    await authorized(DELEGATE, 1, other),
+  );
+  assert.equal(fieldOf(paid, 'call 2 to'), `${other.address} (not in any list)`);
+  assert.ok(paid.summary.includes(`5 ETH to ${other.address} (in all`), paid.summary);
   const serializedTransaction = (await signedForm(
     'ethereum',
     transaction({ to: KEY }, more),

@@ -17,6 +17,7 @@ import {
   fieldOf,
   LIBRARY,
   MULTI_SEND,
+  multicall,
   multiSend,
   OTHER_SAFE,
   outline,
@@ -277,4 +278,43 @@ test('a new Safe shows its owners and threshold', async () => {
   assert.deepEqual(reading.facts.arguments?.['setup.owners'], [BOB, STRANGER]);
   assert.deepEqual(reading.grave, ['calls', 'unread-bytes']);
   assert.match((await create(STRANGER)).summary, /^WARNING: a delegatecall to 0x66/);
+  assert.deepEqual((await create(STRANGER)).grave, ['calls', 'delegatecalls', 'unread-bytes']);
+});
+
+test('a SafeMessage is a blind signature, and is grave at a listed Safe', async () => {
+  const read = (domain: object) =>
+    readTyped({
+      types: { SafeMessage: [{ name: 'message', type: 'bytes' }] },
+      domain,
+      message: { message: zeroHash },
+    });
+  const cases = [
+    [{ chainId: 1, verifyingContract: SAFE }, ['unread-bytes']],
+    [{ verifyingContract: SAFE }, ['unread-bytes']],
+    [{ chainId: 10, verifyingContract: SAFE }, []],
+    [{ chainId: 1, verifyingContract: STRANGER }, []],
+  ] as const;
+  for (const [domain, grave] of cases) {
+    const reading = await read(domain);
+    assert.match(reading.summary, /^WARNING: a blind signature of the Safe/);
+    assert.deepEqual(reading.grave, grave);
+  }
+});
+
+test('no call of a batch keeps another out of the summary', async () => {
+  const endOf = async (...calls: readonly Sent[]) =>
+    /in all \d+ calls(.*)\)/.exec((await signed(multiSend(usdc(1000n), ...calls))).summary)?.[1];
+  const ofOther = (sent: Sent): Sent => exec(sent, OTHER_SAFE);
+  assert.equal(await endOf(ether(900n, OTHER_SAFE), ofOther(ether(1n))), ', which pay 900 ETH and 1000 USDC');
+  assert.equal(
+    await endOf(ether(900n, OTHER_SAFE), ofOther(ether(900n, SAFE))),
+    ', which pay 900 ETH and 1000 USDC',
+  );
+  assert.equal(await endOf(ether(1n, OTHER_SAFE), ofOther(ether(3n))), ', which pay 3 ETH and 1000 USDC');
+  const swaps = [swap(), multicall(swap(), swap())].map((sent) => ({ ...sent, value: 450n * ETHER }));
+  assert.equal(await endOf(...swaps), ', which pay 900 ETH and 1000 USDC');
+  assert.equal(
+    await endOf(call(USDC, 'approve(address,uint256)', STRANGER, 999n)),
+    ', with 1 other permission',
+  );
 });

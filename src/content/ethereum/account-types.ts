@@ -13,6 +13,10 @@ export const ACCOUNT_TYPES: readonly KnownType[] = [
     }),
   ),
   {
+    type: 'SafeMessage(bytes message)',
+    read: async (_message, typed) => (await import('./signed-calls.js')).readSafeMessage(typed),
+  },
+  {
     type: `PackedUserOperation(${USER_OPERATION_MEMBERS})`,
     read: async (message, typed) =>
       (await import('./signed-calls.js')).readUserOperation(message as UserOperation, typed),

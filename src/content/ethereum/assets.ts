@@ -1,4 +1,5 @@
 /** What moves on chains like Ethereum: their own coins, and the tokens that the organisation has listed. */
+import { memoized } from '../../core/memoized.js';
 import { decimal } from '../amount.js';
 import type { Catalog, Contract, Token } from '../catalog.js';
 
@@ -36,20 +37,30 @@ export const chainText = (chain: number, listing?: Listing): string =>
 /** The symbol of the chain's own coin, if it is known. */
 export const coinOf = (chain: number, listing?: Listing): string | undefined => known(chain, listing)?.[1];
 
+/** What follows an amount of the chain's own coin. */
+export const coinName = (chain: number, listing?: Listing): string =>
+  coinOf(chain, listing) ?? `of the coin of chain ${chain}`;
+
 /** An amount of the chain's own coin, given in its smallest unit (wei). */
 export const coins = (chain: number, wei: bigint, listing?: Listing): string =>
-  `${decimal(wei, COIN_DECIMALS)} ${coinOf(chain, listing) ?? `of the coin of chain ${chain}`}`;
+  `${decimal(wei, COIN_DECIMALS)} ${coinName(chain, listing)}`;
 
 /** A price of gas. */
 export const gwei = (wei: bigint): string => `${decimal(wei, 9)} gwei`;
 
 export const coinAmount = (wei: bigint): string => decimal(wei, COIN_DECIMALS);
 
+const keyOf = (chain: number, address: string): string => `${chain} ${address.toLowerCase()}`;
+
+/** A call can have thousands of addresses, and a list thousands of items. The first item of an address counts. */
+const indexOf = memoized(
+  (list: readonly (Token | Contract)[]) =>
+    new Map(list.toReversed().map((item) => [keyOf(item.chain, item.address), item])),
+);
+
 /** The item of a list that has this chain and address. */
-function itemAt<T extends Token | Contract>(list: readonly T[] | undefined, chain: number, address: string) {
-  const plain = address.toLowerCase();
-  return list?.find((item) => item.chain === chain && item.address.toLowerCase() === plain);
-}
+const itemAt = <T extends Token | Contract>(list: readonly T[] | undefined, chain: number, address: string) =>
+  list && (indexOf(list).get(keyOf(chain, address)) as T | undefined);
 
 export const tokenAt = itemAt<Token>;
 export const contractAt = itemAt<Contract>;

@@ -108,8 +108,7 @@ const ONLY_OF_COLLECTIONS = [
 /** No function of a collection has `asset` or `amount`, so no rule for a token allows one. */
 function collection({ name, functions }: Contract, scene: Scene): readonly BuiltIn[] {
   const listed = new Set(functions.map((entry) => signatureOf(entry).text));
-  const isListed = (entry: ListedFunction): boolean => listed.has(signatureOf(entry).text);
-  const isCollection = ONLY_OF_COLLECTIONS.some(isListed);
+  const isCollection = ONLY_OF_COLLECTIONS.some((entry) => listed.has(signatureOf(entry).text));
   const who = (address: Value | undefined): string => addressInSummary(address as string, scene);
   const transfer = (
     abi: ListedFunction,
@@ -127,7 +126,7 @@ function collection({ name, functions }: Contract, scene: Scene): readonly Built
   const remark = isCollection
     ? undefined
     : `if ${name} is a token (ERC-20), the number is an amount in its smallest unit`;
-  const item = isCollection || functions.length === 0 ? 'item' : 'the item or amount';
+  const item = isCollection ? 'item' : 'the item or amount';
   const likeTokens: readonly BuiltIn[] = [
     transfer(TRANSFER_ITEM, ([id]) => `${item} ${id}`, remark),
     {
@@ -151,6 +150,7 @@ function collection({ name, functions }: Contract, scene: Scene): readonly Built
           `${approved ? 'a permission' : 'the end of the permission'} for ${who(operator)} to take all items of ${name}`,
       },
     },
-    ...likeTokens.filter(({ abi }) => isCollection || !isListed(abi)),
+    // A contract with other functions may be a token, too, such as a vault. Its entry says what may be called.
+    ...(isCollection || functions.length === 0 ? likeTokens : []),
   ];
 }

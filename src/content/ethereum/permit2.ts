@@ -2,7 +2,7 @@
  * Permit2: one contract that hands on the permissions that it has for many tokens. Its types are read at its usual address,
  * which follows from its code (CREATE2), and at listed contracts, for copies elsewhere.
  */
-import { decimal } from '../amount.js';
+import { decimal, unitsOf } from '../amount.js';
 import { countOf, type Facts, type Field } from '../kind.js';
 import { contractAt, PERMIT2, tokenAt, tokens } from './assets.js';
 import {
@@ -94,8 +94,11 @@ function read({ grants, spender, deadline, unlimited }: Permission, scene: Typed
       scene,
     );
   const sums = sumsOf(grants).map((sum) => portionOf(sum, unlimited, scene));
-  // The summary names an unlimited permission first.
-  const [first, second] = sums.toSorted((a, b) => Number(b.isAll) - Number(a.isAll));
+  // The summary names an unlimited permission first, and else the largest number of a listed token.
+  const sizeOf = ({ facts }: Portion): bigint => unitsOf(facts.amount ?? '0');
+  const [first, second] = sums.toSorted(
+    (a, b) => Number(b.isAll) - Number(a.isAll) || Number(sizeOf(b) - sizeOf(a)),
+  );
   if (first === undefined) return undefined;
   const more =
     second === undefined

@@ -1,4 +1,5 @@
 /** A new Safe. Its factory gets owners and threshold as the bytes of a call of `setup`. */
+import { graveOf } from '../grave.js';
 import { countOf } from '../kind.js';
 import { decodeCall, selectorOf } from './abi.js';
 import { type Action, type Call, NO_ADDRESS, type Scene } from './action.js';
@@ -39,6 +40,6 @@ export function withSafeSetup(action: Action, call: Call, scene: Scene): Action 
     what: `${warning}a new Safe for ${threshold} of ${countOf(owners.length, 'owner')}, with the code of ${addressInSummary(code, scene)}${attached === undefined ? '' : ` and ${attached} attached`}`,
     fields: [...action.fields, ...fields.map(({ name, value }) => ({ name: `setup${name}`, value }))],
     facts: { ...action.facts, arguments: { ...action.facts.arguments, ...Object.fromEntries(values) } },
-    grave: action.grave,
+    grave: graveOf(action.grave, delegate === NO_ADDRESS ? [] : ['delegatecalls']),
   };
 }

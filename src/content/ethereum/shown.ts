@@ -11,10 +11,21 @@ export type Place = Pick<Scene, 'chain' | 'signer' | 'context'> & Partial<Pick<S
 
 export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
 
+/** The name of an account that is read like a listed contract, though no list has it. It never stands beside the address. */
+export const UNLISTED_ACCOUNT = 'an unlisted account';
+
+/** The name of a listed token or contract. */
+function catalogName(address: string, { chain, context }: Place): string | undefined {
+  const name =
+    tokenAt(context.tokens, chain, address)?.symbol ?? contractName(context.contracts, chain, address);
+  return name === UNLISTED_ACCOUNT ? undefined : name;
+}
+
 /** An address for a field, with all that the lists say about it. */
-export function addressText(address: string, { chain, signer, account, context }: Place): string {
+export function addressText(address: string, place: Place): string {
+  const { chain, signer, account, context } = place;
   const token = tokenAt(context.tokens, chain, address);
-  const name = token?.symbol ?? contractName(context.contracts, chain, address);
+  const name = catalogName(address, place);
   const remarks = [
     address === signer && 'this key',
     address !== signer && address === account && 'the account that calls',
@@ -26,12 +37,11 @@ export function addressText(address: string, { chain, signer, account, context }
 }
 
 /** An address for a summary: with its name, if it has one. */
-export function addressInSummary(address: string, { chain, signer, context }: Place): string {
+export function addressInSummary(address: string, place: Place): string {
   const name =
-    listedName(address, context) ??
-    tokenAt(context.tokens, chain, address)?.symbol ??
-    contractName(context.contracts, chain, address) ??
-    (address === signer ? 'this key' : undefined);
+    listedName(address, place.context) ??
+    catalogName(address, place) ??
+    (address === place.signer ? 'this key' : undefined);
   return name === undefined ? address : `${address} (${name})`;
 }
 

@@ -7,6 +7,7 @@ import { coinAmount, contractAt } from './assets.js';
 import type { Contents } from './move.js';
 import { CallReader, isRefusal, REFUND } from './nested.js';
 import { safeMove } from './safe.js';
+import { UNLISTED_ACCOUNT } from './shown.js';
 import { callsOf, gravityOf, headline, type Step, WARNING, withFee, withoutWarning } from './steps.js';
 import type { Meaning, TypedScene } from './typed-meaning.js';
 import { type UserOperation, unpack } from './user-operation.js';
@@ -21,20 +22,33 @@ const sceneOf = ({ signer, context, library }: TypedScene, chain: number): Scene
   library,
 });
 
+/** The entries of the Safe for which typed data is meant: without a chain id, those of all chains. */
+const entriesOf = ({ chain, contract, domain, context }: TypedScene): readonly Contract[] =>
+  (context.contracts ?? []).filter(
+    (entry) =>
+      entry.address.toLowerCase() === contract?.toLowerCase() &&
+      (domain.chainId === undefined || entry.chain === chain),
+  );
+
+/** The bytes of a `SafeMessage` are mostly a hash. Whatever has that hash counts as signed by the Safe (ERC-1271). */
+export const readSafeMessage = (typed: TypedScene): Meaning => ({
+  summary: warned(['a blind signature of the Safe, which can stand for any permission or order'], typed),
+  fields: [],
+  facts: {},
+  grave: entriesOf(typed).length === 0 ? [] : ['unread-bytes'],
+});
+
 export function readSafeTx(
   { to, value, data, operation, gasPrice }: SafeTx,
   typed: TypedScene,
 ): Meaning | undefined {
-  const { contract: safe, context, domain } = typed;
+  const { contract: safe, domain } = typed;
   if (safe === undefined) return undefined;
   const moves = [safeMove({ to, value, data }, operation, safe)];
   const contents = { fields: [], moves, hasRefund: gasPrice !== 0n };
   // Before version 1.3 the domain has no chain id. The list says where the Safe is, but the calls get no fact `chain`.
   const isChainless = domain.chainId === undefined;
-  const entries = (context.contracts ?? []).filter(
-    ({ chain, address }) =>
-      address.toLowerCase() === safe.toLowerCase() && (isChainless || chain === typed.chain),
-  );
+  const entries = entriesOf(typed);
   if (entries.length === 0) return atUnlistedSafe(contents, safe, typed);
   const scene = sceneOf(typed, entries[0]!.chain);
   const reader = new CallReader(scene);
@@ -56,7 +70,7 @@ export function readSafeTx(
 /** Rules learn nothing, and nothing is grave. Approvers are warned all the same. */
 function atUnlistedSafe(contents: Contents, safe: string, typed: TypedScene): Meaning {
   const { chain = 0, context, plainSummary } = typed;
-  const entry: Contract = { chain, address: safe, name: 'not listed', functions: [] };
+  const entry: Contract = { chain, address: safe, name: UNLISTED_ACCOUNT, functions: [] };
   const scene = sceneOf(
     { ...typed, context: { ...context, contracts: [...(context.contracts ?? []), entry] } },
     chain,

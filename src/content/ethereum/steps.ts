@@ -1,10 +1,10 @@
 /** The innermost calls of a message, and the one line that tells the most important of them. */
 import type { MpcError } from '../../core/errors.js';
-import { sumOf, unitsOf } from '../amount.js';
+import { DIGITS, decimal, larger, unitsOf } from '../amount.js';
 import type { GraveReading } from '../grave.js';
-import type { Facts, InnerCall } from '../kind.js';
+import { countOf, type Facts, type InnerCall } from '../kind.js';
 import type { Scene } from './action.js';
-import { coinOf, coins } from './assets.js';
+import { coinName, coinOf, coins } from './assets.js';
 import { addressInSummary } from './shown.js';
 
 /** One innermost call. Its facts lack what the whole message gives it: `chain`, `fee` and `type`. */
@@ -38,12 +38,10 @@ const ORDER: readonly GraveReading[] = [
 export const gravityOf = ({ own }: Step): number => ORDER.findLastIndex((name) => own.includes(name)) + 1;
 
 /** Nobody knows prices here, so amounts of different assets are compared by their numbers. */
-function sizeOf({ facts: { amount = '0', value = '0' } }: Step): bigint {
-  const [moved, attached] = [unitsOf(amount), unitsOf(value)];
-  return moved > attached ? moved : attached;
-}
+const sizeOf = ({ facts: { amount = '0', value = '0' } }: Step): bigint =>
+  larger(unitsOf(amount), unitsOf(value));
 
-/** Names the gravest call, the largest one, how many there are, and what they pay in all. */
+/** Names the gravest call, the largest one, how many there are, what they pay in all, and how many others give a permission. */
 export function headline(steps: readonly Step[], scene: Scene): string {
   const bySize = steps.toSorted((a, b) => Number(sizeOf(b) - sizeOf(a)));
   const largest = bySize[0]!;
@@ -57,30 +55,58 @@ export function headline(steps: readonly Step[], scene: Scene): string {
   const text = isOnePayer
     ? `${named.map(({ what }) => what).join(' and ')}${by(gravest)}`
     : named.map((step) => `${step.what}${by(step)}`).join(', and ');
-  return steps.length === 1 ? text : `${text} (in all ${steps.length} calls${totals(steps, named, scene)})`;
+  if (steps.length === 1) return text;
+  const others = steps.filter((step) => !named.includes(step));
+  const permissions = others.filter(isPermission).length;
+  const more = permissions === 0 ? '' : `, with ${countOf(permissions, 'other permission')}`;
+  return `${text} (in all ${steps.length} calls${totals(outflowsOf(steps, scene), named, scene)}${more})`;
+}
+
+const isPermission = ({ facts }: Step): boolean => /^(approve|setApprovalForAll)$/.test(facts.function ?? '');
+
+/** What one call takes out of its account, in the units of `unitsOf`. */
+interface Outflow {
+  readonly step: Step;
+  /** `undefined`: the coin. */
+  readonly token: string | undefined;
+  readonly units: bigint;
+}
+
+/** Coin that calls share counts once. So does what only passes through an account: an earlier call has paid it in. */
+function outflowsOf(steps: readonly Step[], { chain, context, signer }: Scene): readonly Outflow[] {
+  const purses = new Set<number | undefined>();
+  const paidIn = new Map<string, bigint>();
+  return steps.flatMap((step) => {
+    const { asset, amount = '0', value = '0', account = signer, to } = step.facts;
+    const isCounted = step.purse !== undefined && purses.has(step.purse);
+    purses.add(step.purse);
+    const [moved, attached] = [isPermission(step) ? 0n : unitsOf(amount), isCounted ? 0n : unitsOf(value)];
+    const outflow = (token: string | undefined, units: bigint): readonly Outflow[] => {
+      if (units === 0n) return [];
+      const [source, target] = [`${token} ${account}`, `${token} ${to}`];
+      const left = (paidIn.get(source) ?? 0n) - units;
+      paidIn.set(source, larger(left, 0n));
+      if (step.facts.function === 'transfer') paidIn.set(target, (paidIn.get(target) ?? 0n) + units);
+      return [{ step, token, units: larger(-left, 0n) }];
+    };
+    return asset === undefined || asset === coinOf(chain, context)
+      ? outflow(undefined, larger(moved, attached))
+      : [...outflow(undefined, attached), ...outflow(asset, moved)];
+  });
 }
 
 const MAX_ASSETS = 4;
 
-/** The sums of all payments, if the summary does not name each. Coin that only passes through an account counts once. */
-function totals(steps: readonly Step[], named: readonly Step[], { chain, context }: Scene): string {
-  const payers = new Set(steps.map(({ facts }) => facts.account));
-  const payments = steps.filter(
-    ({ facts }) =>
-      facts.function?.startsWith('transfer') && facts.asset !== undefined && facts.amount !== undefined,
-  );
-  if (payments.every((step) => named.includes(step))) return '';
-  const sums = new Map<string, string>();
-  for (const { facts } of payments)
-    if (!facts.to?.some((to) => payers.has(to)))
-      sums.set(facts.asset!, sumOf([sums.get(facts.asset!) ?? '0', facts.amount!]));
-  const coin = coinOf(chain, context);
+/** The sums of the outflows, if the summary does not name each. The coin is the first. */
+function totals(outflows: readonly Outflow[], named: readonly Step[], { chain, context }: Scene): string {
+  if (outflows.every(({ step }) => named.includes(step))) return '';
+  const sums = new Map<string | undefined, bigint>([[undefined, 0n]]);
+  for (const { token, units } of outflows) sums.set(token, (sums.get(token) ?? 0n) + units);
   const texts = [...sums]
-    .filter(([, sum]) => sum !== '0')
-    .toSorted(([a], [b]) => Number(b === coin) - Number(a === coin))
-    .map(([asset, sum]) => `${sum} ${asset}`);
-  const more = texts.length > MAX_ASSETS ? ' and other tokens' : '';
-  return texts.length === 0 ? '' : `, which pay ${texts.slice(0, MAX_ASSETS).join(' and ')}${more}`;
+    .filter(([, sum]) => sum !== 0n)
+    .map(([token = coinName(chain, context), sum]) => `${decimal(sum, DIGITS)} ${token}`);
+  const more = texts.length > MAX_ASSETS ? ` and ${countOf(texts.length - MAX_ASSETS, 'other token')}` : '';
+  return `, which pay ${texts.slice(0, MAX_ASSETS).join(' and ')}${more}`;
 }
 
 /** Summaries name a fee from 0.1 coins on, and from 0.01 coins on if the fee is more than the coin that is paid. */

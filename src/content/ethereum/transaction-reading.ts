@@ -7,7 +7,7 @@ import { readDelegation } from './delegation.js';
 import { readDeployment } from './deployment.js';
 import { loadLibrary } from './library.js';
 import { CallReader } from './nested.js';
-import { addressText } from './shown.js';
+import { addressText, UNLISTED_ACCOUNT } from './shown.js';
 import { callsOf, headline, withFee } from './steps.js';
 import { frameFields, partsOf, type Transaction } from './transaction-parts.js';
 
@@ -62,12 +62,16 @@ function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Sc
   };
 }
 
-/** `scene`, in which `to` has the functions of its delegate, if the transaction gives it just one. */
+/**
+ * `scene`, in which `to` has the functions of its delegate, if the transaction gives it just one. Anybody can delegate an account
+ * to listed code and keep its key, so the account does not get the delegate's name.
+ */
 function withDelegate({ authorizations }: Transaction, to: string, scene: Scene): Scene {
   const { chain, context } = scene;
   const [only, ...others] = authorizations.filter(({ authority }) => authority === to);
   const delegate = only && contractAt(context.contracts, chain, only.delegate);
   if (delegate === undefined || others.length > 0) return scene;
-  const account = { chain, address: to, name: delegate.name, functions: delegate.functions };
+  const name = to === scene.signer ? delegate.name : UNLISTED_ACCOUNT;
+  const account = { chain, address: to, name, functions: delegate.functions };
   return { ...scene, context: { ...context, contracts: [...(context.contracts ?? []), account] } };
 }

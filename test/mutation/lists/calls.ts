@@ -87,10 +87,10 @@ export const mutants: readonly Mutant[] = [
     'the wrapped coin',
   ),
   ofCalls(
-    'calldata: a listed approve is that of a collection',
+    'calldata: every contract has the approve of a collection',
     'built-in',
-    ['isCollection || !isListed(abi)', 'true'],
-    'no payment just because',
+    ['isCollection || functions.length === 0', 'true'],
+    'the shares of a vault',
   ),
   ofCalls(
     'calldata: a new contract is not grave',

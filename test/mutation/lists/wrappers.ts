@@ -14,6 +14,18 @@ const of = (test: string, rows: readonly (readonly [string, string, Edit, string
 export const mutants: readonly Mutant[] = [
   ...of('content/ethereum-safe', [
     [
+      'a SafeMessage is never grave',
+      'signed-calls',
+      ['entriesOf(typed).length === 0', 'true'],
+      'a SafeMessage is a blind',
+    ],
+    [
+      'a new Safe may make any delegatecall',
+      'safe-creation',
+      ["['delegatecalls']", '[]'],
+      'a new Safe shows',
+    ],
+    [
       'any listed contract is a delegate',
       'nested',
       ['move.to)?.delegate !== true', 'move.to) === undefined'],
