@@ -148,12 +148,27 @@ const argumentName = textField(
   'write for example "receiver", or "order.receiver" for a member; a list has one name, without indices',
 );
 
-/** The values of the argument `name`, or else of all members of that name. */
-const valuesOf = memoized((given: Arguments, name: string): readonly string[] =>
-  Object.hasOwn(given, name)
-    ? given[name]!
-    : Object.entries(given).flatMap(([other, all]) => (other.endsWith(`.${name}`) ? all : [])),
-);
+/** The values of each argument by its name. Other names have the values of all members of that name. */
+const byName = memoized((given: Arguments): ReadonlyMap<string, readonly string[]> => {
+  const members = new Map<string, (readonly string[])[]>();
+  for (const [name, all] of Object.entries(given)) {
+    const member = name.slice(name.lastIndexOf('.') + 1);
+    if (!members.has(member)) members.set(member, []);
+    members.get(member)!.push(all);
+  }
+  return new Map([
+    ...Array.from(members, ([name, all]) => [name, all.flat()] as const),
+    ...Object.entries(given),
+  ]);
+});
+
+/** The values that decide whether all lie in a range: one that is no integer, or else the least and the largest. */
+const extremesOf = memoized((all: readonly string[]): readonly string[] => {
+  const other = all.find((value) => !INTEGER.test(value));
+  if (other !== undefined) return [other];
+  const sorted = all.map(BigInt).sort((a, b) => Number(a - b));
+  return [sorted[0], sorted.at(-1)].map(String);
+});
 
 function* mustMeet(
   name: string,
@@ -162,11 +177,11 @@ function* mustMeet(
   { lists }: Judged,
 ): Generator<string> {
   const title = `argument ${name}`;
-  const given = facts.arguments === undefined ? [] : valuesOf(facts.arguments, name);
+  const given = (facts.arguments && byName(facts.arguments).get(name)) ?? [];
   if (Array.isArray(allowed)) return yield* mustAllBe(title, given, allowed, lists, asValue, own);
   if (given.length === 0) return yield `there is no ${title}`;
   const { min, max } = allowed;
-  for (const value of given) {
+  for (const value of extremesOf(given)) {
     if (!INTEGER.test(value)) return yield `the ${title} ${shown(value)} is no integer`;
     if (min !== undefined && BigInt(value) < BigInt(min))
       return yield `the ${title} ${value} is below ${min}`;

@@ -3,7 +3,15 @@ import type { z } from 'zod';
 import type { Catalog } from '../content/catalog.js';
 import type { Facts } from '../content/kind.js';
 import type { PartyName } from '../core/errors.js';
-import { asAddress, exactly, isSubset, type Lists, mustAllBe, mustBeOne } from './comparisons.js';
+import {
+  asAddress,
+  type Comparison,
+  exactly,
+  isSubset,
+  type Lists,
+  mustAllBe,
+  mustBeOne,
+} from './comparisons.js';
 import { oneOf, text } from './fields.js';
 import type { Message, Part, Totals, Viewer } from './parts.js';
 
@@ -51,7 +59,7 @@ export interface Judged {
 export interface Condition<V, S extends z.ZodType = z.ZodType> {
   /** The field in a rule. Its description is that of docs/rules.md. */
   readonly schema: S;
-  /** The reasons why the request does not meet the condition. */
+  /** The reasons why the request does not meet the condition. What holds for some parts must hold for fewer of them, too. */
   refusals(wanted: V, judged: Judged): Iterable<string>;
   /** Whether the value `wide` allows all that `narrow` allows. */
   covers(wide: V, narrow: V, rules: { readonly wide: Neighbours; readonly narrow: Neighbours }): boolean;
@@ -82,42 +90,32 @@ export const coversTexts = (
 /** The names of the facts whose values are of the type `T`. */
 type FactOf<T> = { [K in keyof Facts]-?: Facts[K] extends T | undefined ? K : never }[keyof Facts];
 
-/** A fact that is one text, which must be among those of the rule. Reasons call the fact `title`. */
-export const oneText = <K extends FactOf<string>>(
-  fact: K,
-  title: string,
-  description: string,
-  comparison = exactly,
-) => ({
-  fact,
-  example: text.optional(),
-  ...condition({
-    schema: oneOf(text).optional().describe(description),
-    refusals: (wanted, judged) =>
-      ofEach(judged, ({ facts, own }) =>
-        mustBeOne(title, facts[fact], wanted, judged.lists, comparison, own),
-      ),
-    covers: coversTexts,
-    lists: comparison === asAddress ? 'addresses' : 'texts',
-  }),
-});
+/** A condition on the texts of a fact. `mustBe` compares the fact with those of the rule; its reasons call the fact `title`. */
+const onTexts =
+  <T>(
+    example: z.ZodType<T | undefined>,
+    mustBe: (title: string, value: T | undefined, ...rest: Against) => Iterable<string>,
+  ) =>
+  <K extends FactOf<T>>(fact: K, title: string, description: string, comparison = exactly) => ({
+    fact,
+    example,
+    ...condition({
+      schema: oneOf(text).optional().describe(description),
+      refusals: (wanted, judged) =>
+        wanted === undefined
+          ? []
+          : ofEach(judged, ({ facts, own }) =>
+              mustBe(title, facts[fact] as T | undefined, wanted, judged.lists, comparison, own),
+            ),
+      covers: coversTexts,
+      lists: comparison === asAddress ? 'addresses' : 'texts',
+    }),
+  });
+
+type Against = [allowed: readonly string[], lists: Lists, comparison: Comparison, own: string | undefined];
+
+/** A fact that is one text, which must be among those of the rule. */
+export const oneText = onTexts<string>(text.optional(), mustBeOne);
 
 /** A fact that is a list of texts, which must all be among those of the rule. */
-export const allTexts = <K extends FactOf<readonly string[]>>(
-  fact: K,
-  title: string,
-  description: string,
-  comparison = exactly,
-) => ({
-  fact,
-  example: oneOf(text).optional(),
-  ...condition({
-    schema: oneOf(text).optional().describe(description),
-    refusals: (wanted, judged) =>
-      ofEach(judged, ({ facts, own }) =>
-        mustAllBe(title, facts[fact], wanted, judged.lists, comparison, own),
-      ),
-    covers: coversTexts,
-    lists: comparison === asAddress ? 'addresses' : 'texts',
-  }),
-});
+export const allTexts = onTexts<readonly string[]>(oneOf(text).optional(), mustAllBe);

@@ -3,6 +3,7 @@
  * `allow` take part. A wrapper needs no rule of its own, and no rule can allow a call by naming its wrapper.
  */
 import type { Judged } from './condition.js';
+import { CONTENT_ROWS } from './conditions.js';
 import { type Part, partsOf, Tally, type Totals, totalsOf } from './parts.js';
 import type { Rule } from './policy.js';
 import { contentRefusals, isEmpty, type Refusal } from './refusals.js';
@@ -38,6 +39,8 @@ export class Divider {
   readonly #parts: readonly Part[];
   /** The rules that would take each part if it stood alone. */
   readonly #takers: ReadonlyMap<Part, readonly Rule[]>;
+  /** The conditions of each rule that do not hold for all parts together. The others hold for any of the parts, too. */
+  readonly #unmet = new Map<Rule, typeof CONTENT_ROWS>();
 
   /** The conditions of `rules` on who asks, for which key and when, hold. */
   constructor(
@@ -48,6 +51,13 @@ export class Divider {
     const rank = (rule: Rule): number => Number(hasLimit(rule)) + Number(hasDailyLimit(rule));
     const sorted = rules.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
     this.#parts = partsOf(setting.request.messages, { allow: [] });
+    for (const rule of rules) {
+      const judged = judgedBy(rule, setting);
+      this.#unmet.set(
+        rule,
+        CONTENT_ROWS.filter(({ field, refusals }) => !isEmpty(refusals(rule[field], judged))),
+      );
+    }
     const takes = (rule: Rule, part: Part): boolean =>
       isEmpty(this.#refusals(rule, part, new Tally(rule, setting)));
     this.#takers = new Map(this.#parts.map((part) => [part, sorted.filter((rule) => takes(rule, part))]));
@@ -80,6 +90,17 @@ export class Divider {
   }
 
   #refusals(rule: Rule, part: Part, tally: Tally): Iterable<Refusal> {
-    return contentRefusals(rule, { ...this.setting, rule, parts: [part], totals: () => tally.with(part) });
+    const { request, lists, chains, now, spent } = this.setting;
+    const judged = {
+      request,
+      lists,
+      chains,
+      now,
+      spent,
+      rule,
+      parts: [part],
+      totals: () => tally.with(part),
+    };
+    return contentRefusals(rule, judged, this.#unmet.get(rule));
   }
 }

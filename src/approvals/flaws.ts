@@ -3,6 +3,7 @@ import { type Fault, faultyFile } from '../config/json-file.js';
 import { OPERATION_ROWS } from '../config/operations.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 import { checksumFaults } from './checks.js';
+import { OWN } from './comparisons.js';
 import { namesOf } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
 import { pathOf } from './paths.js';
@@ -51,7 +52,7 @@ function judgeTest(
   policy: ApprovalPolicy,
   { request, approvals, at, spent, feesSpent }: PolicyTest,
 ): Judgement {
-  const { operation, from, client, key, name, kind, path, grave, signer, ...facts } = request;
+  const { operation, from, client, key, name, kind, path, grave, signer = OWN, ...facts } = request;
   const digests = path?.map((each) => ({ path: pathOf(each) }));
   // A test calls its key by the name or by the id.
   const stored = key === undefined ? undefined : { name: isKeyName(key) ? key : null };

@@ -21,12 +21,12 @@ export function* requestRefusals(rule: Rule, judged: Judged): Generator<Refusal>
 }
 
 /** The refusals by the conditions on what is signed. */
-export function* contentRefusals(rule: Rule, judged: Judged): Generator<Refusal> {
-  for (const { field, refusals } of CONTENT_ROWS)
+export function* contentRefusals(rule: Rule, judged: Judged, rows = CONTENT_ROWS): Generator<Refusal> {
+  for (const { field, refusals } of rows)
     for (const reason of refusals(rule[field], judged)) yield { field, reason };
 }
 
-export const isEmpty = (refusals: Iterable<Refusal>): boolean =>
+export const isEmpty = (refusals: Iterable<unknown>): boolean =>
   refusals[Symbol.iterator]().next().done === true;
 
 /** A batch can have a thousand calls, each with a reason of its own. */

@@ -6,6 +6,7 @@
 import { DIGITS, decimal } from '../content/amount.js';
 import { graveOf } from '../content/grave.js';
 import type { PartyName } from '../core/errors.js';
+import { memoized } from '../core/memoized.js';
 import { approversOf, consolesOf } from './checks.js';
 import type { Judged, ReadRequest, SumName } from './condition.js';
 import { Divider, hasDailyLimit, judgedBy, type Setting } from './division.js';
@@ -90,7 +91,9 @@ export function judge(
   given: readonly Given[],
   { now, spent, suspended }: Circumstances,
 ): Judgement {
-  const asked: Case = { policy, request, given, now, spent, suspended };
+  // Each rule asks for its sums once for each call of the request.
+  const once = memoized((_: JudgedRequest, rule: string, sum: SumName) => spent(rule, sum));
+  const asked: Case = { policy, request, given, now, spent: (...key) => once(request, ...key), suspended };
   const judged = policy.rules.map((rule): Verdict => ({ rule, ...judgeBy(rule, asked) }));
   const allowing = judged.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
   // A rule without a limit per day leaves those of others untouched.

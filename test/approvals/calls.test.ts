@@ -455,3 +455,34 @@ test('a refusal begins with the rule that is about the request, however many oth
     'rule 0: the rule is for refresh',
   );
 });
+
+test('a test of the policy needs no signer to speak of @own', () => {
+  const rule = { ...CALLS, account: ['@own', SAFE], arguments: { receiver: '@own' } };
+  const example = (receiver: string, expect: string) => ({
+    name: expect,
+    request: { operation: 'sign', from: 'alice', kind: 'ethereum', ...call().facts, arguments: { receiver } },
+    expect,
+  });
+  const tests = [example('@own', 'approved'), example(STRANGER, 'rejected')];
+  assert.equal(policyOf([rule], { tests }).tests.length, 2);
+});
+
+test('a rule asks for its sum of the day once, however many calls a request has', () => {
+  const rule = { allow: [], account: SAFE, chain: 1, asset: 'USDC', perDay: '10' };
+  const messages = [batch(...Array.from({ length: 20 }, () => payment('1')))];
+  const asked: string[] = [];
+  const { rules } = judge(policyOf([rule, rule]), { from: 'alice', operation: 'sign', messages }, [], {
+    now: new Date(),
+    spent: (name) => {
+      asked.push(name);
+      return '0';
+    },
+  });
+  assert.deepEqual(
+    [rules, asked],
+    [
+      ['rule 0', 'rule 1'],
+      ['rule 0', 'rule 1'],
+    ],
+  );
+});

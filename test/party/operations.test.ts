@@ -117,6 +117,39 @@ test('signing: more than 64 signatures are refused when the request is read', as
   await assert.rejects(read(65), { code: 'USAGE', message: /^65 signatures in one request/ });
 });
 
+test('signing: the message with the 1,001st inner call is the last that is read', async () => {
+  const members = (list: string) =>
+    list.split(',').map((member) => ({ type: member.split(' ')[0], name: member.split(' ')[1] }));
+  const token = (at: number): string => `0x${String(at).padStart(40, '0')}`;
+  const permit = JSON.stringify({
+    types: {
+      PermitBatchTransferFrom: members(
+        'TokenPermissions[] permitted,address spender,uint256 nonce,uint256 deadline',
+      ),
+      TokenPermissions: members('address token,uint256 amount'),
+    },
+    domain: { name: 'Permit2', chainId: 1, verifyingContract: '0x000000000022D473030F116dDEE9F6B43aC78BA3' },
+    message: {
+      permitted: Array.from({ length: 250 }, (_, at) => ({ token: token(at), amount: 1 })),
+      spender: token(1),
+      nonce: 0,
+      deadline: 0,
+    },
+  });
+  const item = (json: string) => ({
+    ...text,
+    kind: 'ethereum-typed-data' as const,
+    message: Buffer.from(json),
+  });
+  const read = (...messages: readonly string[]) =>
+    sign.read!({ ...signing, items: messages.map(item) }, alice());
+  assert.equal((await read(...Array(4).fill(permit))).length, 4);
+  await assert.rejects(read(...Array(5).fill(permit), '{}'), {
+    code: 'USAGE',
+    message: /more than 1000 calls/,
+  });
+});
+
 /** Its numbers are no presignature: these sessions end before a share is made. */
 const presignature = (change: Partial<PresignatureBinding> = {}): Presignature =>
   new Presignature(curve, { keyId, shid, quorum: PAIR, sid: new Uint8Array(32), ...change }, curve.G, {

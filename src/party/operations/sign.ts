@@ -252,16 +252,17 @@ async function readItems(
   cluster: ClusterConfig,
 ): Promise<readonly ReadMessage[]> {
   const readings: ReadMessage[] = [];
+  let calls = 0;
   for (const item of items) {
     // Some messages take a second to read. Let other requests be served in between.
     if (readings.length > 0) await new Promise((resolve) => setImmediate(resolve));
     readings.push(await readItem(item, sharing, cluster));
+    calls += readings.at(-1)!.calls?.length ?? 0;
+    if (calls > MAX_CALLS)
+      throw new MpcError('USAGE', `the messages have more than ${MAX_CALLS} calls inside`, {
+        hint: 'divide the messages among several requests',
+      });
   }
-  const calls = readings.reduce((sum, { calls = [] }) => sum + calls.length, 0);
-  if (calls > MAX_CALLS)
-    throw new MpcError('USAGE', `the messages have ${calls} calls inside, and ${MAX_CALLS} are allowed`, {
-      hint: 'divide the messages among several requests',
-    });
   const count = readings.flatMap(({ digests }) => digests).length;
   if (count <= MAX_ITEMS) return readings;
   throw new MpcError('USAGE', `${count} signatures in one request, and ${MAX_ITEMS} are allowed`, {

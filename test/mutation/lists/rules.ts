@@ -110,12 +110,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'recipients are not judged',
     file: 'approvals/condition',
-    edits: [
-      [
-        'mustAllBe(title, facts[fact], wanted,',
-        "mustAllBe(title, facts[fact], fact === 'to' ? undefined : wanted,",
-      ],
-    ],
+    edits: [['wanted === undefined', "wanted === undefined || fact === 'to'"]],
     test: 'approvals/rules',
     named: 'every condition must hold',
   },
