@@ -141,8 +141,13 @@ test('signing: the message with the 1,001st inner call is the last that is read'
     kind: 'ethereum-typed-data' as const,
     message: Buffer.from(json),
   });
+  const made = await runParties(PARTIES, (party) => keygenAt(party, curveByName('secp256k1'), policy));
+  const share = valueAt(made, 'alice');
+  const store = Keystore.inMemory('alice');
+  store.addSharing(share, 'keygen', undefined, DEFAULT_TERMS);
+  store.confirmSharing(share.sharing.keyId, share.sharing.shid);
   const read = (...messages: readonly string[]) =>
-    sign.read!({ ...signing, items: messages.map(item) }, alice());
+    sign.read!({ ...signing, key: share.sharing.keyId, items: messages.map(item) }, { ...alice(), store });
   assert.equal((await read(...Array(4).fill(permit))).length, 4);
   await assert.rejects(read(...Array(5).fill(permit), '{}'), {
     code: 'USAGE',

@@ -95,8 +95,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'bare digests need no naming',
-    file: 'approvals/conditions',
-    edits: [["kind === 'digest' &&", 'false &&']],
+    file: 'approvals/kind-condition',
+    edits: [["(kind === 'digest')", '(false)']],
     test: 'approvals/rules',
     named: 'a bare digest is signed only',
   },
