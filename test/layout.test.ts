@@ -135,6 +135,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'network/hello.ts',
     // Programs made for another service send fields that mean nothing here.
     'doors/http/kms/input.ts',
+    'cli/cosign/call.ts',
     'service/clients/clients.ts',
     // The package may meet a later daemon.
     'library/https.ts',

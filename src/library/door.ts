@@ -2,6 +2,8 @@
 
 export interface Door {
   publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts>;
+  /** One page of the keys whose ids come after `after`. */
+  keys(after: string): Promise<{ readonly keys: readonly { keyId: string; kinds: readonly string[] }[] }>;
   sign(order: SignOrder, signal: AbortSignal | undefined): Promise<Signed>;
   /** Makes a lasting request, and does not wait for its end. */
   detach(order: SignOrder, signal: AbortSignal | undefined): Promise<DetachedRequest>;

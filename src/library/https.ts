@@ -47,6 +47,7 @@ const keyFacts = z.looseObject({
   descriptors: z.looseObject({ receive: text, change: text, wallet: text, address: z.string() }).optional(),
   keyExpression: text,
 });
+const keyList = z.object({ keys: z.array(z.object({ keyId: z.string(), kinds: z.array(z.string()) })) });
 const signatures = z.array(z.looseObject({ r: scalar, s: scalar, recovery: z.int().min(0).max(3) })).min(1);
 const requestId = z.string().regex(/^[\w-]{1,100}$/);
 const state = z.enum(REQUEST_STATES);
@@ -127,6 +128,10 @@ export class HttpsDoor implements Door {
 
   publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts> {
     return this.#ask(keyFacts, { method: 'POST', path: '/v1/public-key', body: { key, path } });
+  }
+
+  keys(after: string): Promise<z.output<typeof keyList>> {
+    return this.#ask(keyList, { method: 'POST', path: '/v1/keys', body: { after } });
   }
 
   async sign(order: SignOrder, signal: AbortSignal | undefined): Promise<Signed> {

@@ -6,6 +6,7 @@ import { type Door, WAIT_AGAIN } from './door.js';
 
 export const socketDoor = (socket: string): Door => ({
   publicKey: (key, path) => runCommand({ socket }, 'public-key', { key, path }),
+  keys: (after) => runCommand({ socket }, 'keys', { after }),
   sign: ({ key, items, ...asking }, signal) =>
     requestOperation({ socket, signal }, 'sign', { key, items } as never, asking),
   detach: ({ key, items, ...asking }, signal) =>

@@ -19,9 +19,8 @@ const context = { key: keyOn('P-256', bytesToBigint(Buffer.from(d, 'base64url'))
 const read = (header: object) => readContent('jwt', signingInput(header), context);
 
 /** The DER of a certificate for `key`. The reader checks no signature of it. */
-function certificateFor(key: KeyObject): Buffer {
+function certificateFor(spki: Uint8Array): Buffer {
   const tbsCertificate = AsnConvert.parse(OTHERS['a certificate']!.message, x509.TBSCertificate);
-  const spki = key.export({ type: 'spki', format: 'der' });
   tbsCertificate.subjectPublicKeyInfo = AsnConvert.parse(spki, x509.SubjectPublicKeyInfo);
   const signatureAlgorithm = tbsCertificate.signature;
   const certificate = new x509.Certificate({
@@ -31,8 +30,10 @@ function certificateFor(key: KeyObject): Buffer {
   });
   return Buffer.from(AsnConvert.serialize(certificate));
 }
-const der = certificateFor(publicKey);
-const [own, other] = [der, certificateFor(pair().publicKey)].map((each) => each.toString('base64'));
+const spkiOf = (key: KeyObject): Buffer => key.export({ type: 'spki', format: 'der' });
+const INFINITY = Buffer.from('3019301306072a8648ce3d020106082a8648ce3d03010703020000', 'hex');
+const der = certificateFor(spkiOf(publicKey));
+const [own, other] = [der, certificateFor(spkiOf(pair().publicKey))].map((each) => each.toString('base64'));
 const thumbprint = (hash: string): string => createHash(hash).update(der).digest('base64url');
 
 test('the headers of real issuers are shown, and are not grave', async () => {
@@ -101,6 +102,7 @@ test('a header with another key, or one that changes how claims are read, is ref
     [{ x5c: [own], 'x5t#S256': thumbprint('sha1') }, /not the thumbprint/],
     [{ x5c: [own, 'AAAA'] }, /entry 2 .* not a certificate/],
     [{ x5c: [Buffer.concat([der, der]).toString('base64')] }, /entry 1 .* not a certificate/],
+    [{ x5c: [certificateFor(INFINITY).toString('base64')] }, /not for the key that signs/],
     [{ x5c: own }, /not a list/],
     [{ x5c: Array(11).fill(own) }, /1 to 10 certificates/],
     [{ cty: 'application/JWT' }, /token inside the token/],
@@ -111,7 +113,7 @@ test('a header with another key, or one that changes how claims are read, is ref
 });
 
 test('the kid of a key is its thumbprint, and the key can stand in a header', async () => {
-  const ours = jwkOf('P-256', publicKey.export({ type: 'spki', format: 'der' }).subarray(-65));
+  const ours = jwkOf('P-256', spkiOf(publicKey).subarray(-65));
   assert.ok(createPublicKey({ key: { ...ours }, format: 'jwk' }).equals(publicKey));
   assert.equal(ours.kid, await calculateJwkThumbprint(jwk));
   await read({ jwk: ours });

@@ -72,6 +72,13 @@ test('the package installs without scripts and network, and its demo leaves an e
   assert.match(stderr, /^ecdsa-mpc: this folder has no cluster\.json: four example parties run/);
   assert.deepEqual([readdirSync(cwd), readdirSync(TMPDIR)], [[], []]);
 
+  // The plug-in for cosign is installed beside the command.
+  const call = JSON.stringify({ initOptions: { keyResourceID: 'release' }, methodName: 'defaultAlgorithm' });
+  assert.match(
+    (await start(join(prefix, 'bin', 'sigstore-kms-mpc'), ['v1', call]).ended).stdout,
+    /ecdsa-p256/,
+  );
+
   // Nothing stands in for a file that the user has named.
   const named = await demo('--config=cluster.json');
   assert.deepEqual([named.status, named.stdout], [2, '']);

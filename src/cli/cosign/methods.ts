@@ -1,0 +1,127 @@
+/** The methods of the plug-in for cosign. */
+import { createHash } from 'node:crypto';
+import { startsLikeDsse } from '../../content/dsse.js';
+import { equalBytes } from '../../core/bytes.js';
+import { CollectedBytes } from '../../core/collected-bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { TOO_LARGE_HINT } from '../../core/large-files.js';
+import { quoted } from '../../core/untrusted.js';
+import { isSignature, publicKeyFromPem } from '../../crypto/curve/ecdsa.js';
+import { Key, type Message } from '../../library/connect.js';
+import type { Door } from '../../library/door.js';
+import type { Call } from './call.js';
+import { doorOf, type Environment, kindsOf } from './daemon.js';
+
+const ALGORITHM = 'ecdsa-p256-sha256';
+const MAX_MESSAGE_BYTES = 1024 * 1024;
+/** After so long, people are probably asked. */
+const QUIET_MILLIS = 3_000;
+
+export interface Surroundings {
+  readonly environment: Environment;
+  /** The message. */
+  readonly input: AsyncIterable<Uint8Array>;
+  readonly signal: AbortSignal;
+  /** Tells the user of cosign a line. */
+  readonly tell: (line: string) => void;
+}
+
+const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
+const base64 = (data: Uint8Array | string): string => Buffer.from(data).toString('base64');
+
+/** The result of a call. Throws the daemon's error, or `USAGE`. */
+export async function answer(call: Call, surroundings: Surroundings): Promise<object> {
+  const { method } = call;
+  if (method === 'defaultAlgorithm') return { defaultAlgorithm: ALGORITHM };
+  if (method === 'supportedAlgorithms') return { supportedAlgorithms: [ALGORITHM] };
+  if (!['publicKey', 'signMessage', 'verifySignature'].includes(method))
+    throw usage(
+      `the plug-in has no method ${quoted(method)}`,
+      'make a key with `ecdsa-mpc keygen --kinds dsse` or `--kinds text`, and sign with it',
+    );
+  const door = doorOf(surroundings.environment);
+  const key = new Key(door, await door.publicKey(call.key, call.path));
+  if (key.curve !== 'P-256')
+    throw usage(`the key ${call.key} is on ${key.curve}, which cosign does not know`, 'use a key on P-256');
+  if (method === 'publicKey') return { publicKeyPEM: base64(key.publicKey) };
+  const input = await readInput(call, surroundings.input);
+  const signature =
+    method === 'signMessage' ? await sign(door, key, call, input, surroundings) : call.signature;
+  const { curve, point } = publicKeyFromPem(key.publicKey);
+  if (signature === undefined || !isValid(() => isSignature(curve, point, input.digest, signature)))
+    throw usage(
+      `the signature is not one of the key ${call.key} on this message`,
+      'check the key and the file',
+    );
+  return method === 'signMessage' ? { signature: base64(signature) } : {};
+}
+
+/** A signature that is no DER is not valid either. */
+function isValid(verify: () => boolean): boolean {
+  try {
+    return verify();
+  } catch {
+    return false;
+  }
+}
+
+interface Input {
+  readonly digest: Uint8Array;
+  /** The message, or why there is none. */
+  readonly message: Uint8Array | 'too large' | 'not given';
+}
+
+/** Hashes a message of any size, and keeps one that a daemon takes. */
+async function readInput({ digest: given }: Call, chunks: AsyncIterable<Uint8Array>): Promise<Input> {
+  const [hash, kept] = [createHash('sha256'), new CollectedBytes()];
+  let length = 0;
+  for await (const chunk of chunks) {
+    hash.update(chunk);
+    length += chunk.length;
+    if (length <= MAX_MESSAGE_BYTES) kept.add(chunk);
+  }
+  const digest = hash.digest();
+  if (given === undefined || equalBytes(given, digest))
+    return { digest, message: length > MAX_MESSAGE_BYTES ? 'too large' : kept.take() };
+  if (length === 0) return { digest: given, message: 'not given' };
+  throw usage('the digest that cosign gives is not that of its message', 'sign the file again');
+}
+
+/** Asks once. A refusal is final: no other kind is tried. */
+async function sign(
+  door: Door,
+  key: Key,
+  call: Call,
+  input: Input,
+  { environment, signal, tell }: Surroundings,
+): Promise<Uint8Array> {
+  const message = messageFor(call.key, await kindsOf(door, key.id), input);
+  const waiting = setTimeout(() => tell(`waiting for the signers of the key ${call.key}`), QUIET_MILLIS);
+  try {
+    return (await key.sign(message, { note: environment.ECDSA_MPC_NOTE, signal })).der;
+  } finally {
+    clearTimeout(waiting);
+  }
+}
+
+/** The one way in which a key with these kinds signs the input. No key has two of the kinds that come in question. */
+function messageFor(name: string, kinds: readonly string[], { digest, message }: Input): Message {
+  if (kinds.join() === 'digest') return { kind: 'digest', message: digest };
+  if (message === 'too large')
+    throw usage(
+      'a daemon signs messages of at most 1 MiB, since every approver gets all of them',
+      TOO_LARGE_HINT,
+    );
+  if (message === 'not given')
+    throw usage(
+      `cosign gives only a digest, and the key ${name} signs only what can be read`,
+      'use `cosign sign-blob`, `attest-blob`, `sign` or `attest`, which give the whole message',
+    );
+  const readable = startsLikeDsse(message) ? 'dsse' : 'text';
+  const kind = [readable, 'bytes'].find((each) => kinds.includes(each));
+  if (kind !== undefined) return { kind, message };
+  throw usage(
+    `cosign gives ${readable === 'dsse' ? 'an attestation' : 'a file'}, and the key ${name} signs ${kinds.join(', ')}`,
+    `use a key that signs ${readable}: \`ecdsa-mpc keygen --kinds ${readable}\``,
+  );
+}

@@ -1,0 +1,75 @@
+/** Attestations, the headers of tokens, the JWKS, and the plug-in for cosign. */
+import type { Mutant } from '../mutant.js';
+
+const ofStatements = { file: 'content/in-toto', test: 'content/dsse', named: 'a statement that is faulty' };
+const ofEnvelopes = { file: 'content/dsse', test: 'content/dsse' };
+const ofHeaders = {
+  file: 'content/jwt-header',
+  test: 'content/jwt-header',
+  named: 'a header with another key',
+};
+const ofJobs = { test: 'jobs/releases' };
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a text may be an attestation',
+    ...ofEnvelopes,
+    edits: [['resembles: startsLikeDsse,', '']],
+    named: 'no text passes',
+  },
+  {
+    name: 'a payload may have any length',
+    ...ofEnvelopes,
+    edits: [['payload.length !== Number(length)', 'false']],
+    named: 'one encoding',
+  },
+  {
+    name: 'a payload type passes for that of a predicate',
+    ...ofEnvelopes,
+    edits: [["type.includes(':')", 'false']],
+    named: 'other payloads',
+  },
+  { name: 'a member may have a twin', ...ofStatements, edits: [['twin !== undefined', 'false']] },
+  {
+    name: 'a statement may have any payload type',
+    ...ofStatements,
+    edits: [['!PAYLOAD_TYPE.test(payloadType)', 'false']],
+  },
+  {
+    name: 'an artifact without a name is passed over',
+    ...ofStatements,
+    edits: [['names.length === artifacts.length', 'true']],
+    named: 'the names are not known',
+  },
+  {
+    name: 'a rule for certificates allows attestations',
+    file: 'approvals/kind-condition',
+    edits: [['isForOthers(judged.rule)', 'false']],
+    test: 'approvals/attestations',
+    named: 'unless it names the kind',
+  },
+  { name: 'jwk may be any key', ...ofHeaders, edits: [['!isSameKey({ kty, crv, x, y }, own)', 'false']] },
+  { name: 'jwk may have any member', ...ofHeaders, edits: [['other !== undefined', 'false']] },
+  { name: 'x5c may be of any key', ...ofHeaders, edits: [['!isSameKey(keyIn(first), own)', 'false']] },
+  { name: 'a header may have any field', ...ofHeaders, edits: [['!TEXTS.includes(name)', 'false']] },
+  {
+    name: 'jku is not grave',
+    ...ofHeaders,
+    edits: [['name in header', 'false']],
+    named: 'where to fetch a key',
+  },
+  {
+    name: 'anybody gets every JWKS',
+    ...ofJobs,
+    file: 'doors/http/jwks',
+    edits: [['published.includes(name)', 'true']],
+    named: 'only clients get other sets',
+  },
+  {
+    name: 'the plug-in verifies every signature',
+    ...ofJobs,
+    file: 'cli/cosign/methods',
+    edits: [['return verify();', 'return true;']],
+    named: 'sends a digest only',
+  },
+];
