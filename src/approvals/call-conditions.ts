@@ -148,19 +148,23 @@ const argumentName = textField(
   'write for example "receiver", or "order.receiver" for a member; a list has one name, without indices',
 );
 
-/** The values of each argument by its name. Other names have the values of all members of that name. */
-const byName = memoized((given: Arguments): ReadonlyMap<string, readonly string[]> => {
-  const members = new Map<string, (readonly string[])[]>();
-  for (const [name, all] of Object.entries(given)) {
-    const member = name.slice(name.lastIndexOf('.') + 1);
-    if (!members.has(member)) members.set(member, []);
-    members.get(member)!.push(all);
-  }
-  return new Map([
-    ...Array.from(members, ([name, all]) => [name, all.flat()] as const),
-    ...Object.entries(given),
-  ]);
+/** ABIs differ in the underscores before a name: `_threshold`. */
+const plainName = (name: string): string => name.replace(/(^|\.)_+/g, '$1');
+
+/** The values of all arguments by their plain names, and by those of their last members. */
+const byPlainName = memoized((given: Arguments): ReadonlyMap<string, readonly string[]> => {
+  const lists = new Map<string, (readonly string[])[]>();
+  for (const [name, all] of Object.entries(given))
+    for (const key of new Set([name, name.slice(name.lastIndexOf('.') + 1)].map(plainName))) {
+      if (!lists.has(key)) lists.set(key, []);
+      lists.get(key)!.push(all);
+    }
+  return new Map(Array.from(lists, ([key, all]) => [key, all.flat()]));
 });
+
+/** The values of the argument `name`, or else of all that the name can mean. */
+const valuesOf = (given: Arguments, name: string): readonly string[] =>
+  (Object.hasOwn(given, name) ? given[name] : byPlainName(given).get(plainName(name))) ?? [];
 
 /** The values that decide whether all lie in a range: one that is no integer, or else the least and the largest. */
 const extremesOf = memoized((all: readonly string[]): readonly string[] => {
@@ -177,7 +181,7 @@ function* mustMeet(
   { lists }: Judged,
 ): Generator<string> {
   const title = `argument ${name}`;
-  const given = (facts.arguments && byName(facts.arguments).get(name)) ?? [];
+  const given = facts.arguments === undefined ? [] : valuesOf(facts.arguments, name);
   if (Array.isArray(allowed)) return yield* mustAllBe(title, given, allowed, lists, asValue, own);
   if (given.length === 0) return yield `there is no ${title}`;
   const { min, max } = allowed;

@@ -288,6 +288,10 @@ test('arguments must have one of the values of the rule, or lie in its range', (
   const plain = { fee: [500, '3000'], on: true, to: PAYEE.toLowerCase(), id: '0xAB', memo: '' };
   assert.equal(by(plain, { fee: ['500'], on: ['true'], to: [PAYEE], id: ['0xab'], memo: [''] }), 'approved');
   assert.equal(by({ memo: 'Rent' }, { memo: ['rent'] }), 'the argument memo rent is not Rent');
+  assert.equal(by({ _threshold: 2, to: KEY }, { threshold: ['2'], _to: [KEY] }), 'approved');
+  assert.equal(by({ 'setup._owners': KEY }, { 'setup.owners': [KEY] }), 'approved');
+  assert.equal(by({ to: KEY }, { to: [KEY], _to: [STRANGER] }), 'approved');
+  assert.match(by({ _to: KEY }, { to: [KEY], 'order._to': [STRANGER] }), /^the argument _to 0x66/);
   // Where a Safe pays, the key is somebody else.
   assert.equal(by({ receiver: '@own' }, { receiver: [SAFE] }, { account: SAFE }), 'approved');
   assert.match(by({ receiver: '@own' }, { receiver: [KEY] }, { account: SAFE }), /is not @own/);
