@@ -25,6 +25,7 @@ import { hoursSchema, keyName, oneOf, partyName, personName, purpose, text } fro
 import { messageKind } from './kind-condition.js';
 import { movesOnlyCoin } from './parts.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
+import { REVOCATION_KINDS, statuses } from './revocation-conditions.js';
 import { messageType, SSH_CONDITIONS } from './ssh-conditions.js';
 import { attachedCoin, dailySum, limitedSum } from './sum-conditions.js';
 
@@ -207,20 +208,24 @@ export const CONTENT_CONDITIONS = {
         .int()
         .min(0)
         .optional()
-        .describe('for how many days a certificate or token may be valid, and in how many days it must end'),
+        .describe(
+          'for how many days a certificate, token, CRL or OCSP answer may be valid, and in how many days it must end',
+        ),
       refusals: (most, judged) =>
-        ofEach(judged, function* ({ facts }) {
+        ofEach(judged, function* ({ kind, facts }) {
           if (most === undefined) return;
+          const subject = REVOCATION_KINDS.get(kind ?? '') ?? 'certificate or token';
           const days = daysOf(facts, judged.now);
           if (days === undefined) yield 'the lifetime is not known';
           else if (days > most)
-            yield `the certificate or token is valid for ${days} days${days === (facts.days ?? days) ? '' : ' from now'}, and ${most} are allowed`;
+            yield `the ${subject} is valid for ${days} days${days === (facts.days ?? days) ? '' : ' from now'}, and ${most} are allowed`;
         }),
       covers: (wide, narrow) => wide === undefined || (narrow !== undefined && narrow <= wide),
       isLimit: true,
       narrowsUse: true,
     }),
   },
+  statuses,
   user: { ...oneText('user', 'user', 'user of an SSH login'), narrowsUse: true },
   host: {
     ...oneText('host', 'server', 'server of an SSH login: its name or fingerprint'),

@@ -26,6 +26,8 @@ export const KIND_NAMES = Object.keys({
   dsse: true,
   certificate: true,
   'certificate-request': true,
+  crl: true,
+  ocsp: true,
   ssh: true,
   'ssh-certificate': true,
   ethereum: true,

@@ -1,7 +1,7 @@
 /** Gives signatures to the user of `sign` and `requests --wait`: on the terminal, as JSON, or in files. */
 import type { OperationResult } from '../service/schemas.js';
 import { checkNewFile, PUBLIC, writeNewFile } from '../storage/files/files.js';
-import type { Format, Writer } from './signing.js';
+import type { Format, Output, Writer } from './signing.js';
 import { tellResult } from './ui.js';
 
 export interface OutputOptions {
@@ -55,13 +55,15 @@ export async function tellSignatures(
     return { signature: text, recovery, out: file };
   });
   tell({ ...(made.length === 1 ? made[0] : undefined), signatures: made }, lines);
-  if (isPiped(options)) printData(outputs.map(({ text }) => `${text.trimEnd()}\n`).join(''));
+  if (isPiped(options)) printData(outputs);
   if (failure !== undefined) throw failure;
 }
 
 /** Prints to standard error what standard output does not take: a signature must not get lost. */
-function printData(text: string): void {
-  process.stdout.write(text, (error) => {
+function printData(outputs: readonly Output[]): void {
+  const text = outputs.map((each) => `${each.text.trimEnd()}\n`).join('');
+  const isBinary = !process.stdout.isTTY && outputs.some((each) => each.isBinary);
+  process.stdout.write(isBinary ? Buffer.concat(outputs.map(({ bytes }) => bytes)) : text, (error) => {
     if (error) process.stderr.write(text);
   });
 }

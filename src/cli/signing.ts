@@ -1,7 +1,7 @@
 /** What the options of `sign` ask for, and the signatures in the format that the options name. */
 
 import { type KindName, plainMessage } from '../content/content.js';
-import { finisherOf } from '../content/signed.js';
+import { finisherOf, isSignedInBinary } from '../content/signed.js';
 import { fromHex } from '../core/bytes.js';
 import { invariant } from '../core/errors.js';
 import { Signature } from '../crypto/curve/ecdsa.js';
@@ -34,6 +34,8 @@ export interface Output {
   readonly text: string;
   /** For a file. */
   readonly bytes: Uint8Array;
+  /** Whether a pipe gets the bytes, too. */
+  readonly isBinary?: boolean;
   /** Of a signature alone. */
   readonly recovery?: number;
 }
@@ -52,12 +54,13 @@ export const signatureWriter =
 /** `publicKey` is the signer's, SEC 1 uncompressed, hex. Throws `USAGE` if the messages have no signed form. */
 export function signedWriter(kind: KindName, messages: readonly Uint8Array[], publicKey: string): Writer {
   const finish = finisherOf(kind, messages);
+  const isBinary = isSignedInBinary(kind);
   return async (signatures) => {
     const texts = await finish(
       signatures.map(({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery)),
       compressed(fromHex(publicKey)!),
     );
-    return texts.map((text) => ({ text, bytes: new TextEncoder().encode(text) }));
+    return texts.map((text) => ({ text, bytes: Buffer.from(text, isBinary ? 'base64' : 'utf8'), isBinary }));
   };
 }
 

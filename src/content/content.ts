@@ -31,6 +31,8 @@ import { ssh } from './ssh.js';
 import { text } from './text.js';
 import { certificate } from './x509/certificate.js';
 import { certificateRequest } from './x509/certificate-request.js';
+import { crl } from './x509/crl.js';
+import { ocsp } from './x509/ocsp.js';
 
 export type { Token } from './catalog.js';
 export type { Context, Digest, Facts, Field, Kind, Reading, SigningKey } from './kind.js';
@@ -42,6 +44,8 @@ export const KINDS = {
   dsse,
   certificate,
   'certificate-request': certificateRequest,
+  crl,
+  ocsp,
   ssh,
   'ssh-certificate': sshCertificate,
   ethereum,

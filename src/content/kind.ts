@@ -72,12 +72,14 @@ export interface Facts {
   readonly type?: string | undefined;
   /** Every name that a certificate gives its holder, wherever it stands. */
   readonly names?: readonly string[] | undefined;
-  /** For how many days a certificate is valid, rounded up. */
+  /** For how many days a certificate is valid, or a revocation list or OCSP answer until its next update, rounded up. */
   readonly days?: number | undefined;
   /** Whether the holder of a certificate may issue others. */
   readonly ca?: boolean | undefined;
   /** What the holder of a certificate may use it for, or asks for: the names of purposes.ts, else object identifiers. */
   readonly purposes?: readonly string[] | undefined;
+  /** What a revocation list or an OCSP answer says of certificates: the names of x509/statuses.ts. */
+  readonly statuses?: readonly string[] | undefined;
   /** Of an SSH login. */
   readonly user?: string | undefined;
   /** Of an SSH login: the server's name in the list of known hosts, else its fingerprint. */
@@ -175,6 +177,8 @@ export interface Signer {
 export interface SignedForm {
   /** What the message is called, if it is one of its kind without a signed form. */
   readonly lackedBy?: (message: Uint8Array) => string | undefined;
+  /** Whether the next tool takes bytes only. `write` then gives their base64. */
+  readonly isBinary?: true;
   /** The reader has accepted `message`. */
   readonly write: (message: Uint8Array, signer: Signer) => string | Promise<string>;
 }

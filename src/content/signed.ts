@@ -30,3 +30,6 @@ export function finisherOf(name: KindName, messages: readonly Uint8Array[]): Fin
     return texts;
   };
 }
+
+/** Whether the finished texts are the base64 of what the next tool takes. */
+export const isSignedInBinary = (name: KindName): boolean => (KINDS[name] as Kind).signed?.isBinary === true;

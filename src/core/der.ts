@@ -1,4 +1,4 @@
-/** As much DER (X.690) as is needed to find and to wrap the signed part of a certificate or request. */
+/** As much DER (X.690) as is needed to find and to wrap the signed part of a certificate, a request or a revocation list. */
 import { concatBytes } from './bytes.js';
 
 export interface DerElement {
@@ -32,7 +32,7 @@ export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Arra
 }
 
 /** The element at the beginning of `der`, of definite, shortest length and less than 16 MiB. */
-function firstElement(der: Uint8Array): DerElement | undefined {
+export function firstElement(der: Uint8Array): DerElement | undefined {
   const [tag, first] = der;
   if (tag === undefined || first === undefined) return undefined;
   let start = 2;

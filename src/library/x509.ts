@@ -1,8 +1,9 @@
 /**
- * A key pair and a Web Crypto for `@peculiar/x509`, which makes certificates and requests. Approvers read the whole
- * certificate.
+ * A key pair and a Web Crypto for `@peculiar/x509`, which makes certificates, requests and revocation lists. Approvers read
+ * each of them whole.
  */
 import { createPublicKey, webcrypto } from 'node:crypto';
+import { type Subject, subjectOf } from '../content/x509/forms.js';
 import { MpcError } from '../core/errors.js';
 import { checkArgument } from './arguments.js';
 import type { Key } from './connect.js';
@@ -49,16 +50,18 @@ const sign: webcrypto.SubtleCrypto['sign'] = async (algorithm, signingKey, data)
   return Uint8Array.from((await key.sign({ kind: kindOf(message), message })).compact).buffer;
 };
 
-/**
- * A TBSCertificate begins with its version in a tag of its own (RFC 5280 §4.1). A request begins with the integer 0
- * (RFC 2986 §4), a revocation list with the integer 1 (RFC 5280 §5.1).
- */
+const KINDS = {
+  certificate: 'certificate',
+  request: 'certificate-request',
+  'revocation list': 'crl',
+  'OCSP response': 'ocsp',
+} as const satisfies Record<Subject, string>;
+
 function kindOf(der: Uint8Array): string {
-  const header = der[1]! < 0x80 ? 2 : 2 + (der[1]! & 0x7f);
-  if (der[header] === 0xa0) return 'certificate';
-  if (der[header + 2] === 0) return 'certificate-request';
-  throw new MpcError('CONTENT', 'the message is neither a certificate nor a request for one', {
-    hint: 'sign revocation lists with another key: approvers cannot read them',
+  const subject = subjectOf(der);
+  if (subject !== undefined) return KINDS[subject];
+  throw new MpcError('CONTENT', 'the message is no certificate, request, revocation list or OCSP answer', {
+    hint: 'sign other messages with key.sign, and name their kind',
   });
 }
 

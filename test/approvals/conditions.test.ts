@@ -30,6 +30,7 @@ test('every condition refuses a request whose fact is not known', () => {
       'jwt',
       'permit',
       'codeSigning',
+      'revoked',
       HOURS,
       `0x${'ab'.repeat(32)}`,
       { to: '1' },

@@ -58,6 +58,8 @@ const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]
     'a certificate for code',
     'only "auto" allows more than TLS by itself',
   ],
+  'a revocation list': ['a text', 'a new kind; no rule for names or days allows it'],
+  'an OCSP answer': ['a text', 'a new kind; no rule for names or days allows it'],
   'a message for Bitcoin': ['a personal message', 'a new kind, which a key signs only if its terms name it'],
 };
 

@@ -32,6 +32,17 @@ import { sequenceOf } from '#src/core/der.js';
 import { pae, statement } from '../support/input/attestations.js';
 import { keyOn, utf8 } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';
+import {
+  because,
+  crlOf,
+  entry,
+  extension,
+  hex,
+  ocspOf,
+  revoked,
+  sequence,
+  single,
+} from '../support/input/revocation.js';
 import { certificateContent } from '../support/programs/ssh.js';
 
 const isRefusal = refusalWith('CONTENT');
@@ -150,6 +161,12 @@ test('certificates and requests, beside OpenSSL', async () => {
 /** An IPv6 address in its one short form; any other text as it is. */
 const address = (text: string): string =>
   isIPv6(text) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : text;
+
+test('revocation lists and OCSP answers', async () => {
+  const scope = extension('2.5.29.28', sequence(hex('8101ff83020560')), true);
+  await fuzz('crl', p256, [crlOf({ entries: [entry('1001', [because(1)])], extensions: [scope] })]);
+  await fuzz('ocsp', p256, [ocspOf({ answers: [single(), single({ status: revoked(1) })] })]);
+});
 
 test('SSH logins and signatures', async () => {
   const string = (text: string) => concatBytes(Uint8Array.of(0, 0, 0, text.length), utf8(text));

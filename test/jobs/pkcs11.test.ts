@@ -10,17 +10,13 @@ import type { KindName } from '#src/content/content.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { lacks } from '../support/input/content.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { MODULE, missing, NO_PROVIDER, PROVIDER } from '../support/programs/pkcs11.js';
 import { until } from '../support/until.js';
 
-/** Where `.ci/run` puts what Debian 12 has too old, or only among its backports. */
-const MODULE = process.env.P11_KIT_CLIENT ?? '/opt/p11-kit/lib/pkcs11/p11-kit-client.so';
-const PROVIDER = process.env.PKCS11_PROVIDER ?? '/opt/pkcs11-provider/pkcs11.so';
-
-const missing = (path: string): string | false => !existsSync(path) && `there is no ${path} here`;
 const needs = (...programs: readonly string[]) => ({
   skip: missing(MODULE) || (programs.map(lacks).find(Boolean) ?? false),
 });
-const withProvider = { skip: needs('openssl').skip || missing(PROVIDER) };
+const withProvider = { skip: NO_PROVIDER };
 
 const PARTIES = ['alice', 'bob'];
 const AUTHORITY: KindName[] = ['certificate', 'certificate-request'];

@@ -161,7 +161,7 @@ test('bitcoinjs-lib gets each signature under the key that made it, also twice',
   assert.equal(psbt.finalizeAllInputs().extractTransaction().ins.length, 3);
 });
 
-test('@peculiar/x509 gets a refusal for another hash, a revocation list, and another curve', async () => {
+test('@peculiar/x509 gets a refusal for another hash, another kind, and another curve', async () => {
   const { keys, crypto } = await certificateKeysOf(await keyNamed('authority'));
   const name = 'CN=www.example';
   await assert.rejects(
@@ -174,8 +174,12 @@ test('@peculiar/x509 gets a refusal for another hash, a revocation list, and ano
   const signingAlgorithm = { name: 'ECDSA', hash: 'SHA-256' };
   await assert.rejects(
     x509.X509CrlGenerator.create({ issuer: name, signingKey: keys.privateKey, signingAlgorithm }, crypto),
-    { code: 'CONTENT', hint: /revocation lists/ },
+    { message: /crl/ },
   );
+  await assert.rejects(crypto.subtle.sign(signingAlgorithm, keys.privateKey, Buffer.from('hello')), {
+    code: 'CONTENT',
+    message: /is no certificate/,
+  });
   await assert.rejects(certificateKeysOf(await keyNamed('coins')), { code: 'USAGE' });
 });
 

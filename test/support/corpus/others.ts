@@ -4,6 +4,7 @@ import { Attributes, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
 import { pae, SHA256, signingInput, statement } from '../input/attestations.js';
+import { because, crlOf, entry, ocspOf } from '../input/revocation.js';
 import { certificateContent, FOR_HOST, keyBlob, loginContent, principals } from '../programs/ssh.js';
 import { keyFor, type Message } from './message.js';
 
@@ -155,6 +156,8 @@ export const OTHERS: Readonly<Record<string, Message>> = {
   'a certificate of version 1': certificate({ isVersion1: true }),
   'a certificate of a proxy': certificate({ more: { '1.3.6.1.5.5.7.1.14': '300c300a06082b06010505071501' } }),
   'a certificate with an unknown extension': certificate({ more: { '1.2.3.4': '0500' } }),
+  'a revocation list': { kind: 'crl', message: crlOf({ entries: [entry('1001', [because(1)])] }) },
+  'an OCSP answer': { kind: 'ocsp', message: ocspOf() },
   'a request for a certificate': {
     kind: 'certificate-request',
     message: new Uint8Array(AsnConvert.serialize(asked)),

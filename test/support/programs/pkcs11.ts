@@ -1,6 +1,16 @@
 /** A client of p11-kit's RPC protocol that also sends what `p11-kit-client.so` never does. It shares no code with the door. */
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
+import { lacks } from '../input/content.js';
+
+/** Where `.ci/run` puts what Debian 12 has too old, or only among its backports. */
+export const MODULE = process.env.P11_KIT_CLIENT ?? '/opt/p11-kit/lib/pkcs11/p11-kit-client.so';
+export const PROVIDER = process.env.PKCS11_PROVIDER ?? '/opt/pkcs11-provider/pkcs11.so';
+
+export const missing = (path: string): string | false => !existsSync(path) && `there is no ${path} here`;
+/** Why OpenSSL cannot use the door here. */
+export const NO_PROVIDER = missing(MODULE) || lacks('openssl') || missing(PROVIDER);
 
 export const [ECDSA, ECDSA_SHA256] = [0x1041, 0x1044];
 export const [CLASS, LABEL, VALUE, SUBJECT, ID] = [0x0, 0x3, 0x11, 0x101, 0x102];

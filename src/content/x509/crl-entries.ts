@@ -1,0 +1,121 @@
+/** The entries of a revocation list (RFC 5280 §5.1.2.6, §5.3), and how an approver reads few or very many of them. */
+import { toHex } from '../../core/bytes.js';
+import { countOf, type Field, refusal, timeText } from '../kind.js';
+import { type Asn1, exactly, MAX_BYTES } from './asn1.js';
+import { Cursor, secondsOf, TIMES } from './cursor.js';
+import { type Readers, saying } from './extension.js';
+import { generalNameText } from './names.js';
+import {
+  ENTRY_EXTENSIONS,
+  extensionsIn,
+  fieldsOf,
+  hasOther,
+  isPostdated,
+  type Period,
+  POSTDATED,
+  REASON_CODE,
+  reasonIn,
+} from './revocation.js';
+import { REMOVAL } from './statuses.js';
+import { TAGS } from './values.js';
+
+const CERTIFICATE_ISSUER = '2.5.29.29';
+
+export interface Entry {
+  readonly serial: string;
+  readonly at: number;
+  readonly reason: string | undefined;
+  readonly isPostdated: boolean;
+  /** All of the entry, on one line. */
+  readonly text: string;
+}
+
+export interface Entries {
+  /** Those that leave a certificate good come first, then the latest. */
+  readonly entries: readonly Entry[];
+  /** The other issuers that entries name by a number. */
+  readonly issuers: readonly Field[];
+  readonly hasExtensions: boolean;
+  readonly isOther: boolean;
+}
+
+/** Numbers the issuers of an indirect list. Each is read once, because the library is slow. */
+class Issuers {
+  readonly fields: Field[] = [];
+  readonly #titles = new Map<string, string>();
+  #bytes = 0;
+
+  constructor(private readonly asn1: Asn1) {}
+
+  titleOf(der: Uint8Array): string {
+    const hex = toHex(der);
+    const known = this.#titles.get(hex);
+    if (known !== undefined) return known;
+    this.#bytes += der.length;
+    if (this.#bytes > MAX_BYTES)
+      throw refusal(`the names of other issuers have more than ${MAX_BYTES} bytes`, 'divide the list');
+    const names = exactly(this.asn1, der, this.asn1.GeneralNames, 'the issuer of an entry');
+    const name = `other issuer ${this.fields.length + 1}`;
+    this.fields.push({ name, value: Array.from(names, generalNameText).join('; ') || 'no name' });
+    this.#titles.set(hex, name);
+    return name;
+  }
+}
+
+/** `list` is the content of `revokedCertificates`. */
+export function readEntries(asn1: Asn1, list: Uint8Array, period: Period): Entries {
+  const issuers = new Issuers(asn1);
+  /** An issuer holds for the entries after it, too. */
+  let issuer: string | undefined;
+  const readers: Readers = {
+    ...ENTRY_EXTENSIONS,
+    [CERTIFICATE_ISSUER]: ['issued by', (given) => saying(given, issuers.titleOf(given.der))],
+  };
+  const entries: Entry[] = [];
+  let [hasExtensions, isOther] = [false, false];
+  for (const members = new Cursor(list, 'the list of revoked certificates'); !members.isAtEnd; ) {
+    const member = members.enter(TAGS.sequence, `entry ${entries.length + 1} of the revocation list`);
+    const serial = member.serial();
+    const at = secondsOf(member.take(...TIMES), member.what);
+    const extensions = extensionsIn(asn1, member.last(member.optional(TAGS.sequence))?.whole, readers);
+    const code = extensions.find(({ id }) => id === REASON_CODE);
+    const named = extensions.find(({ id }) => id === CERTIFICATE_ISSUER);
+    if (named !== undefined) issuer = issuers.titleOf(named.der);
+    const isLater = isPostdated(at, period);
+    const words = [
+      `${serial} on ${timeText(at)}`,
+      ...(isLater ? [POSTDATED] : []),
+      ...fieldsOf(extensions).map(({ name, value }) => (name === 'reason' ? value : `${name} ${value}`)),
+      ...(issuer !== undefined && named === undefined ? [`issued by ${issuer}`] : []),
+    ];
+    const text = words.join(', ');
+    entries.push({ serial, at, reason: code && reasonIn(code.der), isPostdated: isLater, text });
+    hasExtensions ||= extensions.length > 0;
+    isOther ||= hasOther(extensions);
+  }
+  const rank = ({ reason, isPostdated }: Entry): number => (reason === REMOVAL ? 2 : Number(isPostdated));
+  entries.sort((one, other) => rank(other) - rank(one) || other.at - one.at);
+  return { entries, issuers: issuers.fields, hasExtensions, isOther };
+}
+
+/** So many entries get a field each. The rest share one, so that a console has no field for each of thousands. */
+const SINGLE_FIELDS = 20;
+
+/** The first entries, each under `name`, and the rest. */
+export function entryFields(name: string, entries: readonly Entry[]): { first: Field[]; rest: Field[] } {
+  const first = entries.slice(0, SINGLE_FIELDS).map(({ text }) => ({ name, value: text }));
+  const others = entries.slice(SINGLE_FIELDS).map(({ text }) => text);
+  if (others.length === 0) return { first, rest: [] };
+  return {
+    first: [...first, { name, value: `${others.length} more, which are listed at the end` }],
+    rest: [{ name: `also ${name}`, value: others.join('\n') }],
+  };
+}
+
+/** How many certificates the entries name, and for which reasons. */
+export function countsText(entries: readonly Entry[]): string {
+  const counts = new Map<string, number>();
+  for (const { reason = 'without a reason' } of entries) counts.set(reason, (counts.get(reason) ?? 0) + 1);
+  const each = Array.from(counts, ([reason, count]) => `${count} ${reason}`);
+  return entries.length === 0 ? 'none' : `${countOf(entries.length, 'certificate')}: ${each.join(', ')}`;
+}

@@ -1,0 +1,63 @@
+/** The extensions of a whole revocation list that are known here (RFC 5280 §5.2, and Microsoft's). */
+import { bytesToBigint } from '../../core/bytes.js';
+import { element } from '../../core/der.js';
+import { visible } from '../../core/untrusted.js';
+import { exactly } from './asn1.js';
+import { Cursor, tagged } from './cursor.js';
+import { asType, asValue, type Given, jsonOf, type Reader, type Readers, saying } from './extension.js';
+import { asTime, NEXT_PUBLICATION } from './revocation.js';
+import { elementOf, flagsIn, isShortest, notDer, TAGS } from './values.js';
+
+export const DELTA = '2.5.29.27';
+export const SCOPE = '2.5.29.28';
+
+/** RFC 5280 §5.2.3 allows 20 bytes. */
+const MAX_NUMBER_BYTES = 64;
+
+function numberIn({ der, what }: Given): bigint {
+  const { content } = elementOf(der, what, TAGS.integer);
+  if (!isShortest(content) || content[0]! >= 0x80 || content.length > MAX_NUMBER_BYTES) throw notDer(what);
+  return bytesToBigint(content);
+}
+
+/** By their bits (RFC 5280 §4.2.1.13). */
+const REASON_FLAGS = [
+  ...['unused', 'keyCompromise', 'cACompromise', 'affiliationChanged', 'superseded'],
+  ...['cessationOfOperation', 'certificateHold', 'privilegeWithdrawn', 'aACompromise'],
+];
+
+/** The issuing distribution point says for which certificates and reasons the list speaks (RFC 5280 §5.2.5). */
+const scope: Reader = (given) => {
+  const { asn1, der, title, what } = given;
+  const members = Cursor.of(der, what);
+  const point = members.optional(tagged(0));
+  const words = [
+    point && `at ${jsonOf(given, exactly(asn1, point.content, asn1.DistributionPointName, what))}`,
+    members.flag(0x81) && 'only certificates that are no CA',
+    members.flag(0x82) && 'only certificates of CAs',
+  ];
+  const reasons = members.optional(0x83);
+  words.push(
+    reasons && `only for ${flagsIn(element(TAGS.bits, reasons.content), REASON_FLAGS, what).join(', ')}`,
+    members.flag(0x84) && 'also certificates of other issuers (indirect)',
+    members.flag(0x85) && 'only attribute certificates',
+  );
+  const value = members.last(words.filter(Boolean).join('; ') || 'no restriction');
+  return { fields: [{ name: title, value: visible(value) }] };
+};
+
+const places = asType((asn1) => asn1.CRLDistributionPoints);
+
+export const LIST_EXTENSIONS: Readers = {
+  '2.5.29.18': ['issuer alternative names', asType((asn1) => asn1.IssueAlternativeName)],
+  '2.5.29.20': ['CRL number', (given) => saying(given, `${numberIn(given)}`)],
+  [DELTA]: ['delta', (given) => saying(given, `the changes since the CRL number ${numberIn(given)}`)],
+  [SCOPE]: ['issuing distribution point', scope],
+  '2.5.29.35': ['issuer key identifier', asType((asn1) => asn1.AuthorityKeyIdentifier)],
+  '2.5.29.46': ['delta revocation lists', places],
+  '2.5.29.60': ['keeps expired ones since', asTime],
+  '1.3.6.1.5.5.7.1.1': ['about the issuer', asType((asn1) => asn1.AuthorityInfoAccessSyntax)],
+  '1.3.6.1.4.1.311.21.1': ['CA version', asValue(TAGS.integer)],
+  '1.3.6.1.4.1.311.21.14': ['published at', places],
+  ...NEXT_PUBLICATION,
+};

@@ -1,0 +1,227 @@
+/** `ocsp`: the ResponseData (RFC 6960 §4.2.1) in which a CA or its responder says whether certificates are revoked. */
+import { createHash, ECDH } from 'node:crypto';
+import { toHex } from '../../core/bytes.js';
+import { type Context, type Field, type Kind, one, publicKeyOf, refusal, sha256, timeText } from '../kind.js';
+import { type Asn1, exactly, loadAsn1, MAX_BYTES } from './asn1.js';
+import { Cursor, GENERALIZED_TIME, secondsOf, tagged } from './cursor.js';
+import { asOther, asValue, type Reader, type Readers, saying } from './extension.js';
+import { checkUnsigned, formsOf, signedAnswer } from './forms.js';
+import { hashField } from './holder.js';
+import { nameFields } from './names.js';
+import {
+  asTime,
+  ENTRY_EXTENSIONS,
+  extensionsIn,
+  fieldsOf,
+  hasOther,
+  isPostdated,
+  lifetimeOf,
+  NEXT_PUBLICATION,
+  type Period,
+  POSTDATED,
+  periodFields,
+  periodOf,
+  REASON_CODE,
+  reasonIn,
+  serialsText,
+  summaryOf,
+} from './revocation.js';
+import { REMOVAL, STATUSES, type Status } from './statuses.js';
+import { timestamps } from './timestamps.js';
+import { derText, elementOf, identifierOf, notDer, TAGS } from './values.js';
+
+const WHAT = 'the OCSP answer';
+
+export const ocsp: Kind = {
+  about: 'an OCSP answer without its signature: the DER of a ResponseData',
+  hash: 'SHA-256',
+  forms: formsOf('OCSP response'),
+  signed: signedAnswer,
+  read: async (message, context) => {
+    if (message.length > MAX_BYTES)
+      throw refusal(`${WHAT} has more than ${MAX_BYTES} bytes`, 'answer about fewer certificates at once');
+    checkUnsigned(message, 'OCSP response');
+    const asn1 = await loadAsn1();
+    const isOwn = ownKeyHashes(context);
+    const members = Cursor.of(message, WHAT);
+    // DER leaves version 1 out, but older versions of Go write it.
+    const version = members.optional(tagged(0));
+    if (version !== undefined && toHex(version.content) !== '020100')
+      throw refusal(`${WHAT} names another version than 1`, 'leave the version out');
+    const responder = responderFields(asn1, members, isOwn);
+    const producedAt = secondsOf(members.take(GENERALIZED_TIME), WHAT);
+    const answers: Answer[] = [];
+    for (const list = members.enter(TAGS.sequence); !list.isAtEnd; )
+      answers.push(readAnswer(asn1, list.enter(TAGS.sequence), isOwn));
+    if (answers.length === 0) throw refusal(`${WHAT} is about no certificate`, 'add a SingleResponse');
+    const extensions = extensionsIn(asn1, members.last(members.optional(tagged(1)))?.content, OF_RESPONSE);
+    const periods = answers.map(({ period }) => period);
+    return {
+      summary: summaryOf('an OCSP answer', claimOf(answers), periods),
+      fields: [
+        ...answers.flatMap(({ fields }) => fields),
+        ...responder,
+        { name: 'produced at', value: timeText(producedAt) },
+        ...fieldsOf(extensions),
+        hashField(message),
+      ],
+      facts: {
+        statuses: STATUSES.filter((status) => answers.some(({ statuses }) => statuses.includes(status))),
+        ...lifetimeOf(periods),
+      },
+      grave: hasOther([...answers, ...extensions]) ? ['other-extensions'] : [],
+      digests: one(sha256(message), context),
+    };
+  },
+};
+
+/** RFC 9654 allows 128 bytes, to which most programs add the head of an OCTET STRING. */
+const MAX_NONCE_BYTES = 131;
+
+const nonce: Reader = (given) =>
+  given.der.length > MAX_NONCE_BYTES ? asOther(given) : saying(given, toHex(given.der) || 'empty');
+
+const extendedRevoke: Reader = (given) => {
+  derText(given.der, given.what, TAGS.null);
+  return saying(given, 'certificates that were never issued are called revoked');
+};
+
+/** Responders differ in where they put these. */
+const ANYWHERE: Readers = {
+  '1.3.6.1.5.5.7.48.1.3': ['from the CRL', asValue(TAGS.sequence)],
+  '1.3.6.1.5.5.7.48.1.6': ['archive cutoff', asTime],
+  ...NEXT_PUBLICATION,
+};
+
+const OF_RESPONSE: Readers = {
+  ...ANYWHERE,
+  '1.3.6.1.5.5.7.48.1.2': ['nonce', nonce],
+  '1.3.6.1.5.5.7.48.1.9': ['extended revoke', extendedRevoke],
+};
+
+const OF_ANSWER: Readers = {
+  ...ANYWHERE,
+  ...ENTRY_EXTENSIONS,
+  '1.3.6.1.4.1.11129.2.4.5': ['log timestamp (SCT)', timestamps],
+};
+
+/** The hashes that name a CA, by their object identifiers, and their lengths. */
+const HASHES: Readonly<Record<string, readonly [name: string, bytes: number]>> = {
+  '1.3.14.3.2.26': ['SHA-1', 20],
+  '2.16.840.1.101.3.4.2.4': ['SHA-224', 28],
+  '2.16.840.1.101.3.4.2.1': ['SHA-256', 32],
+  '2.16.840.1.101.3.4.2.2': ['SHA-384', 48],
+  '2.16.840.1.101.3.4.2.3': ['SHA-512', 64],
+};
+
+/** Whether `hash`, by the function `name`, is that of the key that signs. */
+type IsOwn = (name: string, hash: Uint8Array) => boolean;
+
+/** A certificate may have the key in either form of SEC 1. */
+function ownKeyHashes(context: Context): IsOwn {
+  const compressed = publicKeyOf(context);
+  const curve = context.key.curve === 'P-256' ? 'prime256v1' : context.key.curve;
+  const forms = [compressed, ECDH.convertKey(compressed, curve, undefined, undefined, 'uncompressed')];
+  return (name, hash) =>
+    forms.some((key) => createHash(name.replace('-', '')).update(key).digest().equals(hash));
+}
+
+const keyHashText = (name: string, hash: Uint8Array, isOwn: IsOwn): string =>
+  `${isOwn(name, hash) ? 'the key that signs' : 'another key than the one that signs'}, ${name} ${toHex(hash)}`;
+
+function responderFields(asn1: Asn1, members: Cursor, isOwn: IsOwn): readonly Field[] {
+  const { tag, content } = members.take(tagged(1), tagged(2));
+  if (tag === tagged(1)) return nameFields('responder', exactly(asn1, content, asn1.Name, 'the responder'));
+  const hash = elementOf(content, 'the responder', TAGS.octets).content;
+  return [{ name: 'responder', value: keyHashText('SHA-1', hash, isOwn) }];
+}
+
+/** What the summary calls a certificate, the most important first. */
+const CLAIMS = [
+  'good',
+  'revoked only in the future',
+  `good again (${REMOVAL})`,
+  'revoked',
+  'unknown',
+] as const;
+
+/** One SingleResponse. */
+interface Answer {
+  readonly serial: string;
+  readonly claim: (typeof CLAIMS)[number];
+  /** All that some program may take it for. */
+  readonly statuses: readonly Status[];
+  readonly period: Period;
+  readonly fields: readonly Field[];
+  readonly isOther: boolean;
+}
+
+const [GOOD, REVOKED, UNKNOWN] = [0x80, tagged(1), 0x82];
+
+function readAnswer(asn1: Asn1, members: Cursor, isOwn: IsOwn): Answer {
+  const { serial, issuer } = certificateOf(members.enter(TAGS.sequence), isOwn);
+  const status = members.take(GOOD, REVOKED, UNKNOWN);
+  const from = secondsOf(members.take(GENERALIZED_TIME), WHAT);
+  const next = members.optional(tagged(0));
+  const period = periodOf(from, next && secondsOf(elementOf(next.content, WHAT, GENERALIZED_TIME), WHAT));
+  const extensions = extensionsIn(asn1, members.last(members.optional(tagged(1)))?.content, OF_ANSWER);
+  if (status.tag !== REVOKED && status.content.length > 0) throw notDer(WHAT);
+  const name = status.tag === GOOD ? 'good' : status.tag === REVOKED ? 'revoked' : 'unknown';
+  const { at, reason } = name === 'revoked' ? revocationIn(status.content) : {};
+  const isLater = at !== undefined && isPostdated(at, period);
+  const isRemoved =
+    reason === REMOVAL || extensions.some(({ id, der }) => id === REASON_CODE && reasonIn(der) === REMOVAL);
+  const words = [
+    `serial number ${serial}`,
+    at !== undefined && `on ${timeText(at)}`,
+    isLater && POSTDATED,
+    reason,
+  ];
+  return {
+    serial,
+    claim: isRemoved ? `good again (${REMOVAL})` : isLater ? 'revoked only in the future' : name,
+    statuses: [name, ...(isLater ? ['good' as const] : []), ...(isRemoved ? ([REMOVAL] as const) : [])],
+    period,
+    fields: [
+      { name, value: words.filter(Boolean).join(', ') },
+      ...periodFields(period),
+      ...issuer,
+      ...fieldsOf(extensions),
+    ],
+    isOther: hasOther(extensions),
+  };
+}
+
+/** Time and reason in the content of a RevokedInfo. */
+function revocationIn(content: Uint8Array): { readonly at?: number; readonly reason?: string | undefined } {
+  const members = new Cursor(content, WHAT);
+  const at = secondsOf(members.take(GENERALIZED_TIME), WHAT);
+  const reason = members.last(members.optional(tagged(0)));
+  return { at, reason: reason && reasonIn(reason.content) };
+}
+
+/** A CertID has only hashes of the CA's name and key. */
+function certificateOf(members: Cursor, isOwn: IsOwn): { serial: string; issuer: readonly Field[] } {
+  const algorithm = members.enter(TAGS.sequence);
+  const id = identifierOf(algorithm.take(TAGS.identifier), WHAT);
+  if (algorithm.last(algorithm.optional(TAGS.null))?.content.length) throw notDer(WHAT);
+  const [nameHash, keyHash] = [members.take(TAGS.octets).content, members.take(TAGS.octets).content];
+  const [name, bytes] = HASHES[id] ?? [];
+  if (name === undefined || nameHash.length !== bytes || keyHash.length !== bytes)
+    throw refusal(`${WHAT} names a CA by a hash that cannot be read`, 'use SHA-1 or SHA-2');
+  return {
+    serial: members.last(members.serial()),
+    issuer: [
+      { name: 'key of its CA', value: keyHashText(name, keyHash, isOwn) },
+      { name: 'name of its CA', value: `${name} ${toHex(nameHash)}` },
+    ],
+  };
+}
+
+function claimOf(answers: readonly Answer[]): string {
+  const claims = CLAIMS.flatMap((words) => {
+    const some = answers.filter(({ claim }) => claim === words);
+    return some.length === 0 ? [] : [`${serialsText(some)} ${words}`];
+  });
+  return `calls ${claims.join(', and ')}`;
+}

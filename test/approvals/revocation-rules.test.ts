@@ -1,0 +1,98 @@
+/** What rules allow of revocation lists and OCSP answers, through their readers and the judge. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { judge } from '#src/approvals/rules.js';
+import { warningsOf } from '#src/approvals/warnings.js';
+import { readContent } from '#src/content/content.js';
+import { policyWith } from '../support/approvals/people.js';
+import { keyOn } from '../support/input/content.js';
+import {
+  because,
+  crlOf,
+  entry,
+  extension,
+  NOTHING,
+  ocspOf,
+  revoked,
+  single,
+  utcTime,
+} from '../support/input/revocation.js';
+
+const now = new Date('2026-03-02T09:00:00Z');
+
+const policyOf = (...rules: readonly object[]) =>
+  parseApprovalPolicy(
+    policyWith(
+      ...rules.map((rule, at) => ({ name: `rule ${at}`, operation: 'sign', approvals: 0, ...rule })),
+    ),
+    'it',
+  );
+
+/** `approved`, or why a rule with these conditions refuses. */
+async function said(rule: object, kind: 'crl' | 'ocsp' | 'text', message: Uint8Array): Promise<string> {
+  const reading = await readContent(kind, message, { key: keyOn('P-256') });
+  const request = { from: 'alice', operation: 'sign', messages: [{ kind, ...reading }] };
+  const { decision, verdicts } = judge(policyOf(rule), request, [], { now, spent: () => '0' });
+  return verdicts[0]!.reasons.join('; ') || decision;
+}
+
+test('days limits the lifetime and the time until the next update, and needs one', async () => {
+  const week = { kind: ['crl', 'ocsp'], days: 7 };
+  assert.equal(await said(week, 'crl', crlOf()), 'approved');
+  assert.equal(await said(week, 'ocsp', ocspOf()), 'approved');
+  assert.match(await said(week, 'crl', crlOf({ until: utcTime('260309090001Z') })), /valid for 8 days,/);
+  const later = crlOf({ from: utcTime('260401090000Z'), until: utcTime('260402090000Z') });
+  assert.match(await said(week, 'crl', later), /valid for 31 days from now/);
+  assert.equal(await said(week, 'crl', crlOf({ until: NOTHING })), 'the lifetime is not known');
+  for (const [until, why] of [
+    ['', /lifetime is not known/],
+    ['20270302090000Z', /365 days/],
+  ] as const)
+    assert.match(await said(week, 'ocsp', ocspOf({ answers: [single(), single({ until }), single()] })), why);
+});
+
+test('a rule for certificates or tokens allows neither', async () => {
+  for (const [kind, message] of [
+    ['crl', crlOf()],
+    ['ocsp', ocspOf()],
+  ] as const) {
+    assert.equal(await said({ days: 90 }, kind, message), `the rule does not name the kind ${kind}`);
+    for (const rule of [{ names: 'Example CA' }, { issuer: 'CN=Example CA' }, { kind: 'certificate' }])
+      assert.notEqual(await said(rule, kind, message), 'approved');
+    assert.equal(await said({}, kind, message), 'approved');
+  }
+});
+
+test('statuses limits what is said of certificates', async () => {
+  const rule = { statuses: ['revoked', 'unknown'], days: 7 };
+  const answer = (...statuses: Uint8Array[]) =>
+    ocspOf({ answers: statuses.map((status) => single({ status })) });
+  assert.equal(await said(rule, 'ocsp', answer(revoked(1))), 'approved');
+  const good = 'the status good is not revoked, unknown';
+  assert.equal(
+    await said(rule, 'ocsp', ocspOf({ answers: [single({ status: revoked() }), single()] })),
+    good,
+  );
+  assert.equal(await said(rule, 'ocsp', answer(revoked(1, '20300101000000Z'))), good);
+  assert.equal(await said(rule, 'crl', crlOf()), 'approved');
+  assert.match(
+    await said(rule, 'crl', crlOf({ entries: [entry('01', [because(8)])] })),
+    /status removeFromCRL/,
+  );
+  assert.equal(await said({ statuses: 'good' }, 'text', Buffer.from('hello')), 'the statuses are not known');
+});
+
+test('an unknown extension needs allow', async () => {
+  const message = crlOf({ extensions: [extension('1.2.3', NOTHING)] });
+  assert.match(await said({ kind: 'crl' }, 'crl', message), /other-extensions/);
+  assert.equal(await said({ kind: 'crl', allow: ['other-extensions'] }, 'crl', message), 'approved');
+});
+
+test('a rule for lists is of use beside a rule for certificates', () => {
+  const useless = (...rules: readonly object[]) =>
+    [...warningsOf(policyOf(...rules))].filter((warning) => warning.includes('of no use')).length;
+  assert.equal(useless({ days: 90 }, { kind: 'crl', days: 7 }), 0);
+  assert.equal(useless({ kind: 'crl', days: 90 }, { kind: 'crl', days: 7, statuses: 'revoked' }), 1);
+  assert.equal(useless({ kind: 'ocsp', statuses: 'revoked' }, { kind: 'ocsp', days: 7 }), 0);
+});

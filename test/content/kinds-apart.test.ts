@@ -1,0 +1,296 @@
+// No message is read as two kinds that share a key, and no lax verifier takes it for the other one. docs/content.md has the table.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { hashDomain, hashStruct, hexToBytes, keccak256 } from 'viem';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { checkKinds, KINDS, type KindName, type Reading, readContent } from '#src/content/content.js';
+import type { Kind } from '#src/content/kind.js';
+import { toHex } from '#src/core/bytes.js';
+import { element, sequenceOf } from '#src/core/der.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import { CATALOG, TOKENS } from '../support/corpus/ethereum.js';
+import { keyFor } from '../support/corpus/message.js';
+import { CORPUS } from '../support/corpus/verdicts.js';
+import { lacks, utf8 } from '../support/input/content.js';
+import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
+import {
+  crlOf,
+  ECDSA,
+  hex,
+  identifier,
+  integer,
+  NOTHING,
+  ocspOf,
+  octets,
+  sequence,
+} from '../support/input/revocation.js';
+import { REPOSITORY } from '../support/processes/command.js';
+import { strings } from '../support/programs/ssh.js';
+
+const ALL = Object.keys(KINDS) as KindName[];
+const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
+
+/** The tags of the first members of a SEQUENCE, in hex. As in BER, a length may be padded or open, and bytes may follow. */
+function tagsOf(bytes: Uint8Array): string {
+  const head = (at: number): readonly [start: number, length: number] => {
+    const first = bytes[at + 1] ?? 0;
+    if (first < 0x80) return [at + 2, first];
+    const start = at + 2 + first - 0x80;
+    return [start, bytes.subarray(at + 2, start).reduce((sum, byte) => sum * 256 + byte, 0)];
+  };
+  const tags: string[] = [];
+  for (let [at] = head(0); bytes[0] === 0x30 && at < bytes.length && tags.length < 4; ) {
+    tags.push(toHex(bytes.subarray(at, at + 1)));
+    at = head(at)[0] + head(at)[1];
+  }
+  return tags.join(' ');
+}
+
+/** What follows a string of SSH. */
+function afterString(bytes: Uint8Array | undefined): Uint8Array | undefined {
+  if (bytes === undefined || bytes.length < 4) return undefined;
+  const end = 4 + Buffer.from(bytes).readUInt32BE();
+  return end <= bytes.length ? bytes.subarray(end) : undefined;
+}
+
+type Mark = (hashed: Uint8Array) => boolean;
+const begins =
+  (pattern: RegExp): Mark =>
+  (hashed) =>
+    pattern.test(toHex(hashed.subarray(0, 32)));
+const hasTags =
+  (pattern: RegExp): Mark =>
+  (hashed) =>
+    pattern.test(tagsOf(hashed));
+
+/** Node.js skips what is no base64, as many receivers do. */
+const isToken: Mark = (hashed) => {
+  const [header = '', claims] = latin1(hashed).split('.');
+  return claims !== undefined && /^\s*\{\s*["}]/.test(latin1(Buffer.from(header, 'base64')));
+};
+const isAttestation = begins(new RegExp(`^${toHex(utf8('DSSEv1 '))}`));
+
+/** The least by which a lax verifier knows each kind in the bytes that are hashed. `null`: they can be anything. */
+const MARKS: Readonly<Record<KindName, Mark | null>> = {
+  bytes: null,
+  text: (hashed) =>
+    hashed.every((byte) => byte >= 0x20 || byte === 9 || byte === 10) &&
+    !isToken(hashed) &&
+    !isAttestation(hashed),
+  jwt: isToken,
+  dsse: isAttestation,
+  certificate: hasTags(/^(a0 02|02 30 30 30)/),
+  'certificate-request': hasTags(/^02 30 30($| a0)/),
+  crl: hasTags(/^(02 )?30 30 1[78]/),
+  ocsp: hasTags(/^(a0 )?a[12] 18/),
+  ssh: (hashed) =>
+    (latin1(hashed).startsWith('SSHSIG') && afterString(hashed.subarray(6)) !== undefined) ||
+    afterString(hashed)?.[0] === 50,
+  'ssh-certificate': (hashed) => afterString(afterString(hashed)) !== undefined,
+  ethereum: begins(/^(0[1-4]|[c-f])/),
+  'ethereum-message': begins(/^1945/),
+  'ethereum-typed-data': begins(/^1901/),
+  'ethereum-authorization': begins(/^05/),
+  bitcoin: (hashed) => latin1(hashed).endsWith('\0\0\0'),
+  'bitcoin-message': (hashed) => latin1(hashed).startsWith('\x18Bitcoin Signed Message:\n'),
+  digest: null,
+};
+
+function canShare(one: KindName, other: KindName): boolean {
+  return (['P-256', 'secp256k1'] as const).some((curve) => {
+    try {
+      checkKinds([one, other], curve);
+      return true;
+    } catch {
+      return false;
+    }
+  });
+}
+
+/** The kinds that hash as `kind` does. They count even where one key cannot have both: it may have one after the other. */
+const rivalsOf = (kind: KindName): KindName[] =>
+  ALL.filter((other) => other !== kind && KINDS[other].hash === KINDS[kind].hash && MARKS[other] !== null);
+
+const catalog = parseApprovalPolicy(
+  JSON.stringify({ ...policyFile(), tokens: TOKENS, ...CATALOG }),
+  'catalog',
+);
+
+const read = (kind: KindName, message: Uint8Array): Promise<Reading | undefined> =>
+  readContent(kind, message, { ...catalog, key: keyFor(kind) }).catch((error: unknown) => {
+    if (!refusalWith('CONTENT')(error)) throw error;
+    return undefined;
+  });
+
+const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest();
+
+function assertMarked(kind: KindName, hashed: Uint8Array): void {
+  const marked = [kind, ...rivalsOf(kind)].filter((each) => MARKS[each]!(hashed));
+  assert.deepEqual(marked, [kind], toHex(hashed));
+}
+
+const OF_SHA256 = ALL.filter((kind) => KINDS[kind].hash === 'SHA-256' && MARKS[kind] !== null);
+
+/** The kinds with SHA-256 whose readers accept `message`: at most one, whose mark it has. */
+async function readersOf(message: Uint8Array): Promise<KindName[]> {
+  const readers: KindName[] = [];
+  for (const kind of OF_SHA256) {
+    const reading = await read(kind, message);
+    if (reading === undefined) continue;
+    assert.equal(toHex(reading.digests[0]!.digest), toHex(sha256(message)));
+    assertMarked(kind, message);
+    readers.push(kind);
+  }
+  return readers;
+}
+
+const samplesOf = (kind: KindName): Uint8Array[] =>
+  Object.values(CORPUS).flatMap((each) => (each.kind === kind ? [each.message] : []));
+
+test('the table in docs/content.md has a row for every kind, with its hash', () => {
+  const page = readFileSync(join(REPOSITORY, 'docs/content.md'), 'utf8');
+  const section = /^## Which kinds one key can sign$.*?^## /ms.exec(page)![0];
+  const rows = Array.from(section.matchAll(/^\| ([^|]+) \| `([a-z-]+)` \| (.+) \|$/gm), (row) => [
+    row[2],
+    row[1],
+    row[3]!.startsWith('anything'),
+  ]);
+  assert.deepEqual(rows.sort(), ALL.map((kind) => [kind, KINDS[kind].hash, MARKS[kind] === null]).sort());
+});
+
+test('a kind without a mark shares no key with a kind that it can hold, nor does dsse with text', () => {
+  for (const kind of ALL) {
+    const { hash, anything }: Kind = KINDS[kind];
+    assert.equal(anything === true, MARKS[kind] === null, kind);
+    for (const other of anything ? ALL : [])
+      if (hash === 'none' || hash === KINDS[other].hash)
+        assert.ok(!canShare(kind, other), `${kind}, ${other}`);
+  }
+  assert.ok(!canShare('dsse', 'text'));
+  checkKinds(['certificate', 'certificate-request', 'crl', 'ocsp'], 'P-256');
+});
+
+test('with SHA-256, a message of each kind has one reader and one mark', async () => {
+  for (const kind of OF_SHA256) {
+    const readers = await Promise.all(samplesOf(kind).map(readersOf));
+    assert.deepEqual(new Set(readers.flat()), new Set([kind]));
+  }
+});
+
+test('so has what is spoiled, or put together of two kinds', async () => {
+  const honest = fc.oneof(...OF_SHA256.map((kind) => fc.constantFrom(...samplesOf(kind))));
+  const spliced = fc
+    .tuple(honest, honest, fc.nat(60), fc.nat(60))
+    .map(([one, other, end, start]) => Buffer.concat([one.subarray(0, end), other.subarray(start)]));
+  const members = OF_SHA256.flatMap(samplesOf).flatMap((each) => sequenceOf(each) ?? []);
+  const mixed = fc
+    .array(fc.constantFrom(...members.map(({ whole }) => whole)), { maxLength: 8 })
+    .map((parts) => sequence(...parts));
+  const property = fc.asyncProperty(fc.oneof(spoiled(honest), spliced, mixed), async (message) => {
+    await readersOf(message);
+  });
+  await fc.assert(property, cases(100));
+});
+
+const [certificate = NOTHING] = samplesOf('certificate');
+const [, ...withoutVersion] = sequenceOf(certificate)!.map(({ whole }) => whole);
+/** It begins as a list of version 2 does: the integer 1, an algorithm, a name. */
+const FIRST_VERSION = sequence(integer('01'), ...withoutVersion.slice(1, 6));
+
+test('a message that is made to pass for another kind does not', async () => {
+  const token = latin1(samplesOf('jwt')[0]!);
+  const [login = NOTHING] = samplesOf('ssh').filter((each) => each[0] === 0);
+  for (const message of [
+    ocspOf({ version: element(0xa0, integer('02')) }),
+    crlOf({ version: integer('00') }),
+    utf8(`\n ${token}`),
+    utf8(`${token.split('.')[0]}.pay the rent`),
+    utf8('DSSEv1 10 text/plain 9 hello'),
+  ])
+    assert.deepEqual(await readersOf(message), [], latin1(message));
+  assert.deepEqual(await readersOf(FIRST_VERSION), ['certificate']);
+  assert.deepEqual(await readersOf(ocspOf({ version: element(0xa0, integer('00')) })), ['ocsp']);
+  // The id of a session can be the first string of an SSH certificate.
+  const named = Buffer.concat([strings('ssh-ed25519-cert-v01@openssh.com'), afterString(login)!]);
+  assert.ok(!(await readersOf(named)).includes('ssh-certificate'));
+});
+
+test('OpenSSL takes each kind in DER for that kind alone', { skip: lacks('openssl') }, () => {
+  const signed = (content: Uint8Array) => sequence(content, ECDSA, hex('03020000'));
+  const basic = (content: Uint8Array) =>
+    sequence(identifier('1.3.6.1.5.5.7.48.1.1'), octets(signed(content)));
+  const takes = (command: string, input: Uint8Array): boolean => {
+    try {
+      execFileSync('openssl', command.split(' '), { input, stdio: 'pipe' });
+      return true;
+    } catch {
+      return false;
+    }
+  };
+  const takersOf = (content: Uint8Array): string[] => [
+    ...['x509', 'req', 'crl'].filter((name) => takes(`${name} -inform DER -noout`, signed(content))),
+    ...(takes('ocsp -respin - -noverify', sequence(hex('0a0100'), element(0xa0, basic(content))))
+      ? ['ocsp']
+      : []),
+  ];
+  assert.deepEqual(
+    [
+      certificate,
+      FIRST_VERSION,
+      samplesOf('certificate-request')[0]!,
+      crlOf(),
+      crlOf({ version: NOTHING }),
+      ocspOf(),
+    ].map(takersOf),
+    [['x509'], ['x509'], ['req'], ['crl'], ['crl'], ['ocsp']],
+  );
+});
+
+test('with the other hashes, what a message of each kind hashes has one mark', async () => {
+  const text = utf8('\n');
+  const types = {
+    EIP712Domain: [{ name: 'name', type: 'string' }],
+    Note: [{ name: 'text', type: 'string' }],
+  } as const;
+  const [domain, message] = [{ name: 'Notes' }, { text: 'hello' }];
+  const typed = [hashDomain({ domain, types }), hashStruct({ data: message, primaryType: 'Note', types })];
+  const itself = (kind: KindName) => samplesOf(kind).map((each) => [each, each] as const);
+  /** Messages, each with the bytes that are hashed. The next test has `bitcoin`. */
+  const hashed: Partial<Record<KindName, readonly (readonly [Uint8Array, Uint8Array])[]>> = {
+    ethereum: itself('ethereum'),
+    'ethereum-authorization': itself('ethereum-authorization'),
+    'ethereum-message': [[text, utf8('\x19Ethereum Signed Message:\n1\n')]],
+    'ethereum-typed-data': [
+      [
+        utf8(JSON.stringify({ types, primaryType: 'Note', domain, message })),
+        Buffer.concat([hex('1901'), ...typed.map((each) => hexToBytes(each))]),
+      ],
+    ],
+    'bitcoin-message': [[text, utf8('\x18Bitcoin Signed Message:\n\x01\n')]],
+  };
+  for (const kind of ALL.filter((each) => MARKS[each] && !OF_SHA256.includes(each) && each !== 'bitcoin')) {
+    let count = 0;
+    for (const [given, bytes] of hashed[kind] ?? []) {
+      const reading = await read(kind, given);
+      if (reading === undefined) continue;
+      const digest = KINDS[kind].hash === 'Keccak-256' ? keccak256(bytes, 'bytes') : sha256(sha256(bytes));
+      assert.equal(toHex(reading.digests[0]!.digest), toHex(digest));
+      assertMarked(kind, bytes);
+      count += 1;
+    }
+    assert.ok(count > 0, kind);
+  }
+});
+
+test('no message for Bitcoin ends as a payment does, and none with SHA-256 is its first hash', async () => {
+  assert.equal(await read('bitcoin-message', utf8('pay\t\0\0\0')), undefined);
+  for (const kind of ALL.filter((each) => KINDS[each].hash === 'SHA-256'))
+    await assert.rejects(readContent(kind, utf8('x'.repeat(32)), { key: keyFor('bitcoin') }), {
+      message: /32 bytes|no key on secp256k1/,
+    });
+});

@@ -1,0 +1,77 @@
+/** Revocation lists and OCSP answers at their limits, and spoiled: the ASN.1 library finds the same entries in what is read. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { AsnConvert } from '@peculiar/asn1-schema';
+import { TBSCertList } from '@peculiar/asn1-x509';
+import fc from 'fast-check';
+import { describe, readContent } from '#src/content/content.js';
+import { element } from '#src/core/der.js';
+import { keyOn, refused } from '../support/input/content.js';
+import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
+import {
+  because,
+  crlOf,
+  entry,
+  extension,
+  hex,
+  nameOf,
+  ocspOf,
+  sequence,
+  single,
+} from '../support/input/revocation.js';
+
+const context = { key: keyOn('P-256') };
+const serialOf = (index: number): string => `7f${index.toString(16).padStart(38, '0')}`;
+
+test('100,000 entries are all shown, in few fields, and the one that is taken back comes first', async () => {
+  const entries = Array.from({ length: 100_000 }, (_, at) =>
+    entry(serialOf(at), [because(at === 77_777 ? 8 : 1)]),
+  );
+  const reading = await readContent('crl', crlOf({ entries }), context);
+  assert.match(
+    reading.summary,
+    new RegExp(`^a CRL that makes ${serialOf(77_777)} good again.* and 99998 more`),
+  );
+  assert.ok(reading.fields.length < 40);
+  const shown = reading.fields.flatMap(({ value }) => value.match(/^7f\w{38}(?= on )/gm) ?? []);
+  assert.equal(new Set(shown).size, 100_000);
+  assert.ok(describe(reading).length > 100_000);
+});
+
+test('what passes a limit is refused', async () => {
+  const many = (count: number, make: (at: number) => Uint8Array) =>
+    Array.from({ length: count }, (_, at) => make(at));
+  const large = crlOf({ extensions: [extension('1.2.3', Buffer.alloc(6 * 1024 * 1024))] });
+  await refused('crl', large, context, /more than 6291456 bytes/);
+  const extensions = many(101, (at) => extension(`1.2.${at}`, hex('')));
+  await refused('crl', crlOf({ extensions }), context, /more than 100 extensions/);
+  const by = (at: number) => extension('2.5.29.29', sequence(element(0xa4, nameOf(`${at}`.repeat(50_000)))));
+  const entries = many(3, (at) => entry('01', [by(at)]));
+  await refused('crl', crlOf({ entries }), context, /other issuers have more than 131072 bytes/);
+  await refused('ocsp', ocspOf({ answers: many(1400, () => single()) }), context, /more than 131072 bytes/);
+  await readContent('ocsp', ocspOf({ answers: many(1000, () => single()) }), context);
+  for (const kind of ['crl', 'ocsp'] as const)
+    await refused(kind, sequence(Buffer.alloc(100_000, hex('3000'))), context, /not encoded in DER/);
+});
+
+test('a spoiled list is refused, or has the entries that the library finds', async () => {
+  const honest = crlOf({
+    entries: [entry('1001', [because(1)]), entry('1002'), entry('00ff', [because(8)])],
+  });
+  const agrees = async (message: Uint8Array): Promise<void> => {
+    const reading = await readContent('crl', message, context).catch((error: unknown) => {
+      if (!refusalWith('CONTENT')(error)) throw error;
+    });
+    if (reading === undefined) return;
+    const shown = reading.fields.filter(({ name }) => ['revoked', 'good again'].includes(name));
+    const { revokedCertificates = [] } = AsnConvert.parse(message, TBSCertList);
+    assert.deepEqual(
+      shown.map(({ value }) => value.split(' ')[0]).sort(),
+      Array.from(revokedCertificates, ({ userCertificate }) =>
+        Buffer.from(userCertificate).toString('hex'),
+      ).sort(),
+    );
+  };
+  await agrees(honest);
+  await fc.assert(fc.asyncProperty(spoiled(fc.constant(honest)), agrees), cases(2000));
+});

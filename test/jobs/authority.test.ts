@@ -1,0 +1,62 @@
+// The commands of docs/authority.md run in one bash, in their order, while two people approve in a browser. Only ports and the paths
+// of the modules differ.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { NO_BROWSER } from '../support/programs/browser.js';
+import { assertShows, blocksOf, enrol, Shell } from '../support/programs/guide.js';
+import { MODULE, NO_PROVIDER, PROVIDER } from '../support/programs/pkcs11.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
+
+const { folder, remove } = temporaryFolder();
+after(remove);
+
+test('docs/authority.md leads from nothing to a certificate that is revoked', {
+  skip: NO_BROWSER || NO_PROVIDER,
+}, async (context) => {
+  const { blocks, next } = await blocksOf('authority.md');
+  const shell = new Shell(folder);
+  context.after(() => shell.end());
+
+  // Other tests are running the build.
+  const start = next('make build\n').replace('make build\n', '');
+  await shell.run(start.replace(/^MODULE=.*\nPROVIDER=.*/m, `MODULE=${MODULE} PROVIDER=${PROVIDER}`));
+  for (const words of ['keygen', 'first.json']) await shell.run(next(words));
+  const faults: string[] = [];
+  const [ann, bea] = await enrol(shell, next('ecdsa-mpc console'), faults);
+  for (const words of ['second.json', 'ca.cnf']) await shell.run(next(words));
+
+  /** The block after the commands has a line for each request. `people` says how many approve each. */
+  const approve = async (words: string, people: readonly number[]): Promise<void> => {
+    const done = shell.run(next(words));
+    const shown = next().split('\n');
+    assert.equal(shown.length, people.length);
+    for (const [at, line] of shown.entries()) {
+      const title = new RegExp(line.split('…')[0]!);
+      const approvers = [ann, bea].slice(0, people[at]);
+      for (const { page } of approvers) {
+        const request = page
+          .getByRole('listitem')
+          .filter({ has: page.getByRole('heading', { name: title }) });
+        await Promise.race([
+          request.getByRole('button', { name: 'Approve' }).waitFor(),
+          done.then(assert.fail),
+        ]);
+        assertShows(await request.innerText(), line);
+      }
+      for (const person of approvers) await person.decide('Approve', title);
+    }
+    await done;
+  };
+
+  await approve('-out root.pem', [2, 1, 2, 2]);
+  await approve('-out www.pem', [1, 1]);
+  assertShows(await shell.run(next('-respin')), next());
+  await approve('-revoke', [1, 1]);
+  for (const words of ['-crl_check_all', '-crldays 365']) {
+    const refusal = await shell.type(next(words));
+    assert.match(refusal, /^failed: /m);
+    assertShows(refusal, next());
+  }
+  await shell.type(next('kill'));
+  assert.deepEqual([blocks, faults], [[], []]);
+});
