@@ -12,13 +12,14 @@ import { MpcError } from '#src/core/errors.js';
 import { Connections } from '#src/doors/ssh/connections.js';
 import { SshAgent } from '#src/doors/ssh-agent.js';
 import { inForce } from '#src/party/key-ring.js';
+import type { SignRequest } from '#src/party/operations/sign.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import type { OperationResult, Status } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/orders.js';
-import { toBeSigned } from '../support/programs/ssh.js';
+import { loginContent, toBeSigned } from '../support/programs/ssh.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -130,7 +131,7 @@ test('100 clients log in at once, and none is dropped', async () => {
     assert.equal((await ask(Buffer.of(11)))[0], IDENTITIES);
   }
   const answers = await Promise.all(logins.map(({ ask, login }) => ask(login())));
-  assert.deepEqual(new Set(answers.map(([type]) => type)), new Set([SIGNED]));
+  assert.deepEqual(new Set(answers.map(([type]) => type)), new Set([SIGNED]), notices.join('; '));
 });
 
 test('a full agent closes idle connections, then silent ones, and never an active one', () => {
@@ -195,6 +196,22 @@ test('a bound connection logs in to its own session only, and is not bound again
   assert.deepEqual(
     await answersTo(own.bind(), own.login(randomBytes(32)), other.bind(), other.login(), own.login()),
     [SUCCESS, FAILURE, FAILURE, FAILURE, SIGNED],
+  );
+});
+
+test('a login that names no server is for the bound session only, and only the agent adds its claim', async (context) => {
+  const { id, point, bind, signed } = session();
+  const plain = (session: Uint8Array) => loginContent(blob, undefined, { session: string(session) });
+  const proof = [strings('ssh-ed25519', point), strings('ssh-ed25519', signed(id))];
+  const claimed = strings('session-bind@openssh.com', ...proof, plain(id));
+  const asked = context.mock.method(commands.daemon, 'read', () =>
+    Promise.reject(new MpcError('REJECTED', 'no')),
+  );
+  await answersTo(toSign(claimed), bind(), toSign(plain(randomBytes(32))), toSign(plain(id)));
+  const messages = asked.mock.calls.map((call) => (call.arguments[0] as SignRequest).items[0]!.message);
+  assert.deepEqual(
+    messages.map((message) => Buffer.from(message)),
+    [claimed],
   );
 });
 
