@@ -24,7 +24,7 @@ import { nameOf } from '../storage/keystore/terms.js';
 import type { Notice } from './control/server.js';
 import { listenAlone } from './control/socket.js';
 import { Binding } from './ssh/binding.js';
-import { certificatesIn } from './ssh/certificates.js';
+import { CertificateFiles } from './ssh/certificates.js';
 import { Connections } from './ssh/connections.js';
 
 const FAILURE = 5;
@@ -59,11 +59,11 @@ export class SshAgent {
   readonly #connections: Connections;
   readonly #service: Service;
   readonly #notice: Notice;
-  readonly #certificateFiles: readonly string[];
+  readonly #certificates: CertificateFiles;
   #signingBytes = 0;
 
   private constructor({ certificates = [] }: SshAgentPlace, service: Service, notice: Notice) {
-    this.#certificateFiles = certificates;
+    this.#certificates = new CertificateFiles(certificates, (what) => notice(`ssh-agent: ${what}`));
     this.#service = service;
     this.#notice = notice;
     this.#connections = new Connections(service.context.clock);
@@ -126,14 +126,13 @@ export class SshAgent {
   #answerIdentities(): Uint8Array {
     const entries = this.#keys().map((key) => identityOf(blobOf(key), key));
     let room = MAX_BYTES - entries.reduce((sum, { length }) => sum + length, 5);
-    const complain = (what: string): void => this.#notice(`ssh-agent: ${what}`);
-    for (const blob of certificatesIn(this.#certificateFiles, complain)) {
+    for (const blob of this.#certificates.read()) {
       const key = this.#keyOf(blob);
       if (key === undefined) continue;
       const entry = identityOf(blob, key);
       room -= entry.length;
       if (room >= 0) entries.push(entry);
-      else complain('the list of identities has no room for a certificate');
+      else this.#notice('ssh-agent: the list of identities has no room for a certificate');
     }
     return answerOf(IDENTITIES_ANSWER, uint32(entries.length), ...entries);
   }

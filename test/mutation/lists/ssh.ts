@@ -10,7 +10,11 @@ export const mutants: readonly Mutant[] = [
   ...inFile(
     'content/ssh/certificate',
     'content/ssh-certificate',
-    ['an SSH certificate names any authority', '!equalBytes(authority, keyBlob(publicKeyOf(context)))', 'false'],
+    [
+      'an SSH certificate names any authority',
+      '!equalBytes(authority, keyBlob(publicKeyOf(context)))',
+      'false',
+    ],
     ['an SSH certificate needs no principal', 'principals.length === 0', 'false'],
     ['an SSH principal may have a comma', "name.includes(',')", 'false'],
   ),
