@@ -28,6 +28,7 @@ const SLOW = [
   'doors/console/approvals',
   'doors/console/page',
   'doors/ethereum/tools',
+  'doors/ssh-authority',
   'faults/',
   'fuzz/',
   'jobs/',

@@ -180,10 +180,13 @@ export class SshAgent {
     return this.#service.context.store;
   }
 
+  /** Authorities come last: some clients try the keys in turn, and give up at the first refusal. */
   #keys(): readonly StoredKey[] {
+    const rank = ({ terms }: ListedKey): number => Number(!terms.kinds.includes('ssh'));
     return this.#store
       .list()
       .filter(signsSsh)
+      .toSorted((a, b) => rank(a) - rank(b))
       .slice(0, MAX_IDENTITIES)
       .map(({ keyId }) => this.#store.key(keyId)!);
   }

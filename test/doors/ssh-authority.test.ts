@@ -55,13 +55,14 @@ const ssh = (to: number, alias: string, user: string, ...options: readonly strin
   );
 const toWeb = (...options: readonly string[]) => ssh(port, 'web.example.com', USER, ...options);
 
-/** Asserts that a program fails, and that the daemon's log has this reason. */
+/** Asserts that a program fails, and that the daemon's log or its history has this reason. */
 async function refused(attempt: () => Promise<string>, why: RegExp): Promise<void> {
-  const { stderr } = daemons.at('alice');
-  const { length } = stderr();
+  const told = async (): Promise<string> =>
+    daemons.at('alice').stderr() + JSON.stringify(await daemons.order('alice', 'history', {}));
+  assert.doesNotMatch(await told(), why);
   await assert.rejects(attempt());
-  await until(() => stderr().slice(length).includes('ssh-agent: '), 'the refusal');
-  assert.match(stderr().slice(length), why);
+  await daemons.atRest();
+  assert.match(await told(), why);
 }
 
 const CERTIFICATES = { operation: 'sign', kind: 'ssh-certificate', key: 'ssh-ca', approvals: 0 };
@@ -80,7 +81,7 @@ const RULES = [
   { ...CERTIFICATES, name: 'servers', type: 'host', names: '*.example.com', days: 90 },
   { ...LOGINS, name: 'web', key: 'certified', user: USER, host: 'web.example.com' },
   { ...LOGINS, name: 'forge', key: 'plain', allow: 'unbound-logins', user: 'git', claimedHost: 'forge' },
-  { ...LOGINS, name: 'libraries', key: 'plain', allow: 'unbound-logins', user: USER },
+  { ...LOGINS, name: 'libraries', allow: 'unbound-logins', user: USER },
 ];
 const FOR_USER = `-n ${USER} -V +1d -O clear -O permit-pty -O source-address=127.0.0.1`;
 
@@ -136,6 +137,7 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
       const lines = (await run('ssh-add', '-L')).split('\n');
       writeFileSync(at(`${name}.pub`), `${lines.find((line) => line.endsWith(` ${name}`))}\n`);
     }
+    assert.match(await run('ssh-add', '-L'), / ssh-ca\n$/);
     for (const name of ['web', 'forge', 'ann']) await newKey(name);
     writeFileSync(
       at('known_hosts'),
@@ -153,7 +155,7 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
       HostKey: at('web'),
       HostCertificate: at('web-cert.pub'),
       TrustedUserCAKeys: at('ssh-ca.pub'),
-      AuthorizedKeysFile: at('plain.pub'),
+      AuthorizedKeysFile: at('authorized_keys'),
       StrictModes: 'no',
       PermitRootLogin: 'yes',
       PasswordAuthentication: 'no',
@@ -186,6 +188,8 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
 
   test('near misses get no certificate', async () => {
     await newKey('dora');
+    const asUser = ['-s', 'plain.pub', '-U', '-I', 'dora', '-n', USER, 'dora.pub'];
+    await refused(() => run('ssh-keygen', ...asUser), /does not sign ssh-certificate/);
     for (const [args, why] of [
       [FOR_USER.replace(USER, `${USER},admin`), /the name admin is not/],
       [FOR_USER.replace('+1d', '+25h'), /valid for 2 days/],
@@ -199,8 +203,6 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
     ] as const)
       await refused(() => issue('dora', args), why);
     assert.ok(!existsSync(at('dora-cert.pub')));
-    const asUser = ['-s', 'plain.pub', '-U', '-I', 'dora', '-n', USER, 'dora.pub'];
-    await refused(() => run('ssh-keygen', ...asUser), /does not sign ssh-certificate/);
   });
 
   test('a key of the cluster logs in with its certificate, from a file or from the agent', async () => {
@@ -217,6 +219,7 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
     copyFileSync(at('ann-cert.pub'), at('offered'));
     assert.doesNotMatch(await run('ssh-add', '-L'), /-cert-v01/);
     rmSync(at('offered'));
+    assert.equal(daemons.at('alice').stderr().split('offered does not exist').length, 2);
   });
 
   test('ssh logs in to a server of asyncssh that a rule names, and to no other', {
@@ -228,6 +231,8 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
     assert.equal(await ssh(forge, 'forge', 'git'), 'git\n');
     await refused(() => ssh(forge, 'forge', 'admin'), /the user admin is not git/);
     await refused(() => ssh(other, 'web.example.com', 'git'), /claimed server web.example.com is not forge/);
+    const unbound = () => run(PYTHON, '-c', ASYNCSSH_CLIENT, String(forge), 'git');
+    await refused(unbound, /the claimed server is not known/);
   });
 
   for (const [name, skip, login] of [
@@ -239,16 +244,16 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
     ['paramiko', lacksModule('paramiko'), () => run(PYTHON, '-c', PARAMIKO_CLIENT, String(port), USER)],
     ['asyncssh', lacksModule('asyncssh'), () => run(PYTHON, '-c', ASYNCSSH_CLIENT, String(port), USER)],
   ] as const)
-    test(`the client of ${name} logs in where a rule allows it`, { skip }, async () =>
-      assert.equal(await login(), 'in\n'),
-    );
+    test(`the client of ${name} logs in where a rule allows it`, { skip }, async () => {
+      copyFileSync(at('plain.pub'), at('authorized_keys'));
+      assert.equal(await login(), 'in\n');
+    });
 
-  test('a client without session-bind meets no rule for a server', {
+  test('asyncssh logs in with a certificate that the agent offers', {
     skip: lacksModule('asyncssh'),
   }, async () => {
     copyFileSync(at('certified-cert.pub'), at('offered'));
-    const login = () => run(PYTHON, '-c', ASYNCSSH_CLIENT, String(port), USER, '-cert-');
-    await refused(login, /does not allow unbound-logins/);
+    assert.equal(await run(PYTHON, '-c', ASYNCSSH_CLIENT, String(port), USER, '-cert-'), 'in\n');
   });
 
   test('the history has the facts, and the logs are sound', async () => {
