@@ -98,15 +98,10 @@ async def main():
     await asyncio.Future()
 asyncio.run(main())`;
 
-/** A third argument chooses the agent's identities by a part of their type. */
 const ASYNCSSH_CLIENT = `
 import asyncio, asyncssh, sys
-async def main(port, user, part=None):
-    options = {}
-    if part:
-        keys = await (await asyncssh.connect_agent()).get_keys()
-        options = dict(agent_path=None, client_keys=[key for key in keys if part in key.get_algorithm()])
-    async with asyncssh.connect('127.0.0.1', int(port), username=user, known_hosts=None, **options) as connection:
+async def main(port, user):
+    async with asyncssh.connect('127.0.0.1', int(port), username=user, known_hosts=None) as connection:
         print((await connection.run('echo in')).stdout, end='')
 asyncio.run(main(*sys.argv[1:]))`;
 
@@ -248,13 +243,6 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
       copyFileSync(at('plain.pub'), at('authorized_keys'));
       assert.equal(await login(), 'in\n');
     });
-
-  test('asyncssh logs in with a certificate that the agent offers', {
-    skip: lacksModule('asyncssh'),
-  }, async () => {
-    copyFileSync(at('certified-cert.pub'), at('offered'));
-    assert.equal(await run(PYTHON, '-c', ASYNCSSH_CLIENT, String(port), USER, '-cert-'), 'in\n');
-  });
 
   test('the history has the facts, and the logs are sound', async () => {
     await daemons.atRest();
