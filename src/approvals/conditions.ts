@@ -111,7 +111,8 @@ export const CONTENT_CONDITIONS = {
       refusals: (wanted, judged) =>
         ofEach(judged, function* ({ facts }) {
           if (wanted === undefined) return;
-          if (!movesOnlyCoin(facts, judged.rule, judged)) yield* mustBeOne('asset', facts.asset, [wanted]);
+          if (facts.asset !== wanted && !movesOnlyCoin(facts, judged.rule, judged))
+            yield* mustBeOne('asset', facts.asset, [wanted]);
           // The token of an Ethereum-like chain could be called BTC.
           if (judged.rule.chain === undefined && facts.chain !== undefined)
             yield `the asset is on chain ${facts.chain}, and the rule names none`;
