@@ -171,7 +171,7 @@ test('only a critical poison makes a precertificate', { skip }, async () => {
 test('what is not known is shown, and is grave', { skip }, async () => {
   const uuid = '2.25.329800735698586629295641978511506172918';
   const plain = server();
-  const withId = withPart(plain, 7, Buffer.concat([hex('820200ab'), sequenceOf(plain)![7]!.whole]));
+  const withId = withPart(plain, 7, Buffer.concat([hex('820205a0'), sequenceOf(plain)![7]!.whole]));
   for (const [message, ...lines] of [
     [server('1.2.3.4=critical,DER:c0ffee'), 'extension 1.2.3.4: c0ffee', 'critical: extension 1.2.3.4'],
     [server(`${uuid}=DER:0500`), `extension ${uuid}: 0500`],
@@ -183,7 +183,7 @@ test('what is not known is shown, and is grave', { skip }, async () => {
     ],
     [server(timestampLine('01'))],
     [server(timestampLine('00', 'ff'))],
-    [withId, 'holder unique id: ab'],
+    [withId, 'holder unique id: 05a0'],
   ] as const) {
     const reading = await read(message);
     assert.deepEqual(reading.grave, ['other-extensions']);
@@ -194,6 +194,7 @@ test('what is not known is shown, and is grave', { skip }, async () => {
 test('a known extension that is damaged is refused', { skip }, async () => {
   for (const [id, value, why] of [
     ['2.5.29.15', '030100', /key usage is empty/],
+    ['2.5.29.17', '3004a3023000', /name of X\.400 or EDI/],
     ['2.5.29.30', '3003', /"name constraints" is not encoded/],
     ['2.5.29.32', '30023000', /"policies" is not encoded/],
     ['2.5.29.36', '3006810100800100', /"policy constraints" is not encoded/],
@@ -204,6 +205,13 @@ test('a known extension that is damaged is refused', { skip }, async () => {
     ['1.3.6.1.4.1.11129.2.4.2', '040400020005', /no list of timestamps/],
   ] as const)
     await refused('certificate', issued('/CN=a', [raw(id, hex(value))]), context, why);
+  const unset = element(0x18, Buffer.from('00010101000000Z'));
+  await refused(
+    'certificate',
+    withPart(server(), 4, element(0x30, unset, unset)),
+    context,
+    /before the year 100/,
+  );
   const notCritical = element(0xa3, element(0x30, element(0x30, hex('06022a03010100'), hex('0400'))));
   await refused(
     'certificate',

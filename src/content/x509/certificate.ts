@@ -1,7 +1,7 @@
 /** `certificate`: the TBSCertificate (RFC 5280 §4.1) that a CA signs with ECDSA and SHA-256. */
 import type { TBSCertificate } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
-import { element } from '../../core/der.js';
+import { type DerElement, element, sequenceOf } from '../../core/der.js';
 import { type Kind, one, refusal, sha256, timeText } from '../kind.js';
 import { type Asn1, checkSize, ECDSA_WITH_SHA256, exactly, loadAsn1 } from './asn1.js';
 import { asOther, type Statement } from './extension.js';
@@ -17,6 +17,11 @@ const [V1, V3] = [0, 2];
 const [REGULAR_SERIAL_BYTES, MAX_SERIAL_BYTES] = [20, 64];
 /** The tag of the extensions, which stand last. */
 const EXTENSIONS = 0xa3;
+const UNIQUE_IDS = [
+  [0x82, 'holder unique id'],
+  [0x81, 'issuer unique id'],
+] as const;
+const GENERALIZED_TIME = 0x18;
 const DAY_MILLIS = 24 * 60 * 60 * 1000;
 
 export const certificate: Kind = {
@@ -27,15 +32,12 @@ export const certificate: Kind = {
   read: async (message, context) => {
     checkUnsigned(message, 'certificate');
     const asn1 = await loadAsn1();
-    const { content, extensions } = partsOf(asn1, message);
+    const { content, extensions, identifiers } = partsOf(asn1, message);
     const { signature, issuer, subject } = content;
     if (signature.algorithm !== ECDSA_WITH_SHA256 || signature.parameters !== undefined)
       throw refusal('the certificate is not to be signed with ECDSA and SHA-256', 'set ecdsa-with-SHA256');
     const serial = serialText(new Uint8Array(content.serialNumber));
-    const holder = holderOf(asn1, subject, extensions, [
-      versionOf(content, extensions),
-      ...identifiersOf(content),
-    ]);
+    const holder = holderOf(asn1, subject, extensions, [versionOf(content, extensions), ...identifiers]);
     const { names, ca, grave } = holder;
     const from = content.validity.notBefore.getTime().getTime();
     const until = content.validity.notAfter.getTime().getTime();
@@ -67,15 +69,18 @@ export const certificate: Kind = {
   },
 };
 
-/** The DER of the extensions, and all else as the library reads it. */
+/** The DER of the extensions, the unique identifiers, and all else as the library reads it. */
 function partsOf(asn1: Asn1, message: Uint8Array) {
   const what = 'the certificate';
   checkSize(message, what);
   const parts = [...membersOf(elementOf(message, what), what)];
   const extensions = parts.at(-1)?.tag === EXTENSIONS ? parts.pop()?.content : undefined;
-  if (parts.length > 9 || parts.some(({ tag }) => tag === EXTENSIONS)) throw notDer(what);
+  const identifiers = takeIdentifiers(parts);
+  if (parts.length > 7 || parts.at(-1)?.tag !== TAGS.sequence) throw notDer(what);
+  if (parts.some(({ whole }) => sequenceOf(whole)?.some(isAncient)))
+    throw refusal('the certificate has a date before the year 100', 'set its beginning and its end');
   const rest = element(TAGS.sequence, ...parts.map(({ whole }) => whole));
-  return { content: exactly(asn1, rest, asn1.TBSCertificate, what), extensions };
+  return { content: exactly(asn1, rest, asn1.TBSCertificate, what), extensions, identifiers };
 }
 
 /** Before version 3, a certificate has no extension that could say that its holder is no CA. */
@@ -89,11 +94,16 @@ function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefin
   return { fields: [{ name: 'version', value: String(version + 1) }], caBy: `its version ${version + 1}` };
 }
 
-/** The unique identifiers beside the names, which no standard gives a meaning. */
-const identifiersOf = ({ issuerUniqueID, subjectUniqueID }: TBSCertificate): readonly Statement[] =>
-  Object.entries({ 'issuer unique id': issuerUniqueID, 'holder unique id': subjectUniqueID }).flatMap(
-    ([title, id]) => (id === undefined ? [] : asOther({ title, der: new Uint8Array(id) })),
+/** Takes the unique identifiers from the end of `parts`. No standard gives them a meaning. */
+function takeIdentifiers(parts: DerElement[]): readonly Statement[] {
+  return UNIQUE_IDS.flatMap(([tag, title]) =>
+    parts.at(-1)?.tag === tag ? asOther({ title, der: parts.pop()!.content }) : [],
   );
+}
+
+/** Whether a date is before the year 100, which the library cannot read. Go writes the year 1 for a date that is not set. */
+const isAncient = ({ tag, content }: DerElement): boolean =>
+  tag === GENERALIZED_TIME && Buffer.from(content).toString('latin1').startsWith('00');
 
 function serialText(serial: Uint8Array): string {
   if (!isShortest(serial)) throw notDer('the serial number');

@@ -25,7 +25,12 @@ export const ALTERNATIVE_NAMES = '2.5.29.17';
 export const POISON = '1.3.6.1.4.1.11129.2.4.3';
 export const BY_CONSTRAINTS = 'the basic constraints';
 
+/** The tags of x400Address and ediPartyName, which the library cannot read. */
+const UNREAD_FORMS = [0xa3, 0xa5];
+
 const alternativeNames: Reader = (given) => {
+  if (membersOf(elementOf(given.der, given.what), given.what).some(({ tag }) => UNREAD_FORMS.includes(tag)))
+    throw refusal('an alternative name of X.400 or EDI cannot be read', 'leave the name out');
   const names = Array.from(parsed(given, given.asn1.SubjectAlternativeName), alternativeOf);
   if (names.length === 0) return saying(given, 'none');
   return {
