@@ -94,7 +94,10 @@ export class Initiator {
     const asked = describeRequest(self, content);
     if (asked.bytes > MAX_REQUEST_BYTES) throw tooLong();
     const party = audit.unfinished().has(asked.id) ? { ...this.#context, isOpen: true } : this.#context;
-    return await validateRequest(party, asked, policyApprovals.decides(content.operation));
+    const { catalog } = policyApprovals;
+    const request = await validateRequest(party, asked, policyApprovals.decides(content.operation));
+    // With the lists of another approval policy, the facts may be others.
+    return catalog === policyApprovals.catalog ? request : await this.read(content);
   }
 
   /** Records the request, and asks the participants for approval. The caller must pass the result to {@link run}. */

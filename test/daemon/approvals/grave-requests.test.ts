@@ -78,6 +78,22 @@ test('the wallets of the approval policy are read, and their payments need other
   await assertAgreement(pair.daemons);
 });
 
+test('a party judges its own request by the lists that are in force when the reading ends', async (t) => {
+  const pair = await start();
+  const rules = [{ name: 'dollars', operation: 'sign', chain: 1, asset: 'USDC', amount: '8', approvals: 0 }];
+  await restart(pair, { tokens: TOKENS, rules });
+  const { daemon, context } = pair.alice;
+  const read = daemon.initiator.read.bind(daemon.initiator);
+  const tokens = [{ ...TOKENS[0], decimals: 2 }];
+  t.mock.method(daemon.initiator, 'read').mock.mockImplementationOnce((content) => {
+    const reading = read(content);
+    context.policyApprovals.install(JSON.stringify({ ...policyFile(), tokens, rules }));
+    return reading;
+  });
+  const payment = transaction({ to: USDC, data: callOf('transfer', PAYEE, 5_000_000n) });
+  await assert.rejects(sign(pair, payment), /alice does not take part: .*50000 is above 8/);
+});
+
 test('fees and the amounts of several rules stay counted at each daemon after a restart', async () => {
   const pair = await start();
   const any = { operation: 'sign', chain: 1, approvals: 0 };
