@@ -9,6 +9,12 @@ type Parts = Pick<ServiceParts, 'context' | 'daemon'>;
 /** The idempotency key of the request that takes the place of the request `id`. */
 export const successorKey = (id: string): string => `in-place-of-${id}`;
 
+/** The id of the request that has taken the place of the request `id`. */
+export function successorOf({ daemon: { lasting } }: Parts, id: string): string | undefined {
+  const owner = lasting.entry(id)?.owner;
+  return owner === undefined ? undefined : lasting.repeated(owner, { idempotencyKey: successorKey(id) })?.id;
+}
+
 /** Lets one at a time cancel or replace a client's lasting request, so that no cancellation falls between it and its successor. */
 export const turnToEnd = ({ context, daemon }: Parts, owner: string, id: string): Promise<Disposable> =>
   daemon.lasting.turnOf(owner, { order: `end ${id}` }, context.signal);
@@ -23,7 +29,6 @@ export async function cancelWithSuccessors(
   const owner = lasting.entry(id)?.owner;
   using _turn = owner === undefined ? undefined : await turnToEnd(parts, owner, id);
   await lasting.cancel(id, reason);
-  const next =
-    owner === undefined ? undefined : lasting.repeated(owner, { idempotencyKey: successorKey(id) });
-  if (next !== undefined) await cancelWithSuccessors(parts, next.id, reason);
+  const next = successorOf(parts, id);
+  if (next !== undefined) await cancelWithSuccessors(parts, next, reason);
 }

@@ -419,7 +419,7 @@ async function cancel(call: Call, request: ClientRequest): Promise<Response> {
     return call.json(await call.get('session').run('cancel', { id: request.id }));
   } catch (error) {
     if (asMpcError(error).code !== 'USAGE') throw error;
-    const { id, state } = request;
+    const { id, state } = call.get('session').latest(request);
     const message = `it is too late to cancel the request: its state is ${state}`;
     const hint = `get its result: GET /v1/requests/${id}?wait=30`;
     return call.json({ code: 'USAGE', message, hint, culprits: [], request: id, state }, 409);

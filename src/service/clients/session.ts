@@ -20,6 +20,7 @@ import { parse } from '../parse.js';
 import type { Asked, Asker, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
 import type { Service } from '../service.js';
+import { successorOf } from '../successors.js';
 import { withoutOtherKeys } from './client-errors.js';
 import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clients.js';
 import { dryRun } from './dry-run.js';
@@ -178,6 +179,12 @@ export class ClientSession {
     return service.daemon.lasting.entry(id)?.owner === accessKeyId
       ? this.#lasting(id)
       : requests.find(accessKeyId, id);
+  }
+
+  /** The request itself, or the last one that has taken its place. */
+  latest(request: ClientRequest): ClientRequest {
+    const next = successorOf(this.#context.service, request.id);
+    return next === undefined ? request : this.latest(this.#lasting(next));
   }
 
   /**

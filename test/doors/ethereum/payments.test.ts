@@ -304,6 +304,8 @@ test('the withdrawal of a moved payment that is signed is too late', async () =>
   door.decide(first, REJECTED);
   await Promise.all(calls);
   await assert.rejects(pair.run('cancel', { id: second }, nobody()), /too late: .* is done/);
+  const { status, text } = await door.post('', { withdraws: second });
+  assert.deepEqual([status, JSON.parse(text).state], [409, 'done']);
 });
 
 test('a payment goes on after a restart, with its nonce, and equal calls still join it', async () => {

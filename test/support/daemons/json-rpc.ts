@@ -33,6 +33,8 @@ export interface Answer {
 export interface Way {
   /** What follows `/v1/ethereum/`. */
   readonly at?: string | undefined;
+  /** The id of a request, for `DELETE /v1/requests/ID` in the place of a call. */
+  readonly withdraws?: string | undefined;
   readonly client?: Client;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
@@ -116,11 +118,14 @@ export class JsonRpcDoor {
 
   /** The answer, of which nothing is read yet. */
   begin(body: string, way: Way = {}): Promise<IncomingMessage> {
-    const { at = String(CHAIN), client = this.client, signal } = way;
-    const headers = { authorization: `Bearer ${secretText(client)}`, ...way.headers };
+    const { at = String(CHAIN), client = this.client, signal, withdraws } = way;
+    const [method, path] = withdraws
+      ? ['DELETE', `/v1/requests/${withdraws}`]
+      : ['POST', `/v1/ethereum/${at}`];
+    const headers = { authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`, ...way.headers };
     const place = { host: '127.0.0.1', port: this.port, servername: 'localhost', ca: this.authority.cert };
     return new Promise((resolve, reject) => {
-      request({ ...place, method: 'POST', path: `/v1/ethereum/${at}`, headers, signal }, resolve)
+      request({ ...place, method, path, headers, signal }, resolve)
         .on('error', reject)
         .end(body);
     });
