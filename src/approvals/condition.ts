@@ -33,6 +33,7 @@ export interface Neighbours extends Viewer {
   readonly kind?: readonly string[] | undefined;
   readonly type?: readonly string[] | undefined;
   readonly days?: number | undefined;
+  readonly minutes?: number | undefined;
   readonly names?: readonly string[] | undefined;
 }
 

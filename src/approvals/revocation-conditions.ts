@@ -12,8 +12,8 @@ export const REVOCATION_KINDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Whether a rule may have been written for certificates or tokens, by authors who have not thought of revocation. */
-const isForOthers = ({ kind, days }: Neighbours, wanted: readonly string[] | undefined): boolean =>
-  kind === undefined && wanted === undefined && days !== undefined;
+const isForOthers = ({ kind, days, minutes }: Neighbours, wanted: readonly string[] | undefined): boolean =>
+  kind === undefined && wanted === undefined && (days ?? minutes) !== undefined;
 
 const mayAllow = (rule: Neighbours, wanted: readonly string[] | undefined): boolean =>
   rule.kind?.some((kind) => REVOCATION_KINDS.has(kind)) ?? !isForOthers(rule, wanted);

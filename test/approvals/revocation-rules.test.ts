@@ -58,7 +58,12 @@ test('a rule for certificates or tokens allows neither', async () => {
     ['ocsp', ocspOf()],
   ] as const) {
     assert.equal(await said({ days: 90 }, kind, message), `the rule does not name the kind ${kind}`);
-    for (const rule of [{ names: 'Example CA' }, { issuer: 'CN=Example CA' }, { kind: 'certificate' }])
+    for (const rule of [
+      { minutes: 20_000 },
+      { names: 'Example CA' },
+      { issuer: 'CN=Example CA' },
+      { kind: 'certificate' },
+    ])
       assert.notEqual(await said(rule, kind, message), 'approved');
     assert.equal(await said({}, kind, message), 'approved');
   }

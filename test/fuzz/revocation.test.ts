@@ -33,6 +33,7 @@ test('100,000 entries are all shown, in few fields, and the one that is taken ba
     new RegExp(`^a CRL that makes ${serialOf(77_777)} good again.* and 99998 more`),
   );
   assert.ok(reading.fields.length < 40);
+  assert.equal(reading.fields.at(-1)?.value, reading.summary);
   const shown = reading.fields.flatMap(({ value }) => value.match(/^7f\w{38}(?= on )/gm) ?? []);
   assert.equal(new Set(shown).size, 100_000);
   assert.ok(describe(reading).length > 100_000);

@@ -57,6 +57,8 @@ test('docs/authority.md leads from nothing to a certificate that is revoked', {
     assert.match(refusal, /^failed: /m);
     assertShows(refusal, next());
   }
+  // The browsers complain once the consoles are gone.
+  assert.deepEqual(faults, []);
   await shell.type(next('kill'));
-  assert.deepEqual([blocks, faults], [[], []]);
+  assert.deepEqual(blocks, []);
 });

@@ -49,8 +49,12 @@ export const crl: Kind = {
       ['revoked', revoked],
       [REMOVAL, removed],
     ];
+    const summary = summaryOf(isDelta ? 'a delta CRL' : 'a CRL', claimOf(removed, postdated, revoked), [
+      period,
+    ]);
+    const rest = shown.flatMap((each) => each.rest);
     return {
-      summary: summaryOf(isDelta ? 'a delta CRL' : 'a CRL', claimOf(removed, postdated, revoked), [period]),
+      summary,
       fields: [
         ...nameFields('issuer', issuer),
         ...periodFields(period),
@@ -63,7 +67,9 @@ export const crl: Kind = {
         ...issuers,
         ...fieldsOf(extensions),
         hashField(message),
-        ...shown.flatMap(({ rest }) => rest),
+        ...rest,
+        // A terminal shows only the end of a long list.
+        ...(rest.length > 0 ? [{ name: 'in short', value: summary }] : []),
       ],
       facts: {
         statuses: said.flatMap(([status, some]) => (some.length > 0 ? [status] : [])),
