@@ -283,7 +283,7 @@ test('the reason of a rejection names no other key', async () => {
     announcements: new Announcements(systemClock),
   };
   const asked = { items: [{ message: 'aGk=' }] };
-  assert.match((await failure(order(commands, { do: 'sign', ...asked }))).message, /treasury.*vault/);
+  assert.match((await failure(order(commands, { do: 'sign', ...asked }))).message, /vault.*treasury/);
   const { code, message } = await failure(
     (await new ClientSession(context, client).ask('sign', asked)).outcome,
   );
