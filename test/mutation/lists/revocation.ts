@@ -6,41 +6,41 @@ const ofRules = { file: 'approvals/revocation-conditions', test: 'approvals/revo
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'revocation: members after the last are overlooked',
+    name: 'members after the last are overlooked',
     file: 'content/x509/cursor',
     test,
     edits: [['if (!this.isAtEnd)', 'if (false)']],
     named: 'read differently',
   },
   {
-    name: 'revocation: an extension may stand twice',
+    name: 'an extension may stand twice',
     file: 'content/x509/revocation',
     test,
     edits: [['other.id === id', 'false']],
     named: 'read differently',
   },
   {
-    name: 'revocation: a date in the future revokes',
+    name: 'a date in the future revokes',
     file: 'content/x509/revocation',
     test,
     edits: [['at > from + DAY_SECONDS', 'false']],
     named: 'leaves',
   },
   {
-    name: 'revocation: only the last entry can be grave',
+    name: 'only the last entry can be grave',
     file: 'content/x509/crl-entries',
     test,
     edits: [['isOther ||=', 'isOther =']],
     named: 'unknown extension',
   },
   {
-    name: 'revocation: a rule for certificates allows lists',
+    name: 'a rule for certificates allows lists',
     ...ofRules,
     edits: [['REVOCATION_KINDS.has(kind) && isForOthers', 'false && isForOthers']],
     named: 'allows neither',
   },
   {
-    name: 'revocation: a rule allows every status',
+    name: 'a rule allows every status',
     ...ofRules,
     edits: [['!isSubset([each], wanted)', 'false']],
     named: 'statuses limits',
