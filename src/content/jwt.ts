@@ -51,15 +51,18 @@ export const jwt: Kind = {
 
 /**
  * Whether a careless receiver could take `message` for the beginning of a token: many skip what is no base64, and some
- * leave the second part as it is (RFC 7797).
+ * leave the second part as it is (RFC 7797). The header must have a whole name, or be empty: the random session of one SSH login
+ * in 30,000 begins like `{"` or `{}`.
  */
-function startsLikeToken(message: Uint8Array): boolean {
+export function startsLikeToken(message: Uint8Array): boolean {
   const end = message.indexOf('.'.charCodeAt(0));
   if (end < 0) return false;
   const header = Buffer.from(message.subarray(0, end))
     .toString('latin1')
     .replace(/[^\w+/-]/g, '');
-  return /^(?:\xef\xbb\xbf)?\s*\{\s*["}]/.test(Buffer.from(header, 'base64').toString('latin1'));
+  return /^(?:\xef\xbb\xbf)?\s*\{\s*(?:".*?"\s*:|\}\s*$)/s.test(
+    Buffer.from(header, 'base64').toString('latin1'),
+  );
 }
 
 /** Header and claims. */

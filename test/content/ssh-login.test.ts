@@ -61,6 +61,19 @@ test('a claimed server is verified and shown, and the login stays grave', async 
     await refused('ssh', claimed(server.sign(SESSION), inner), context, /neither a login/);
 });
 
+test('a session that begins like a token by chance is signed, and a token as the session is not', async () => {
+  for (const start of ['eyI', 'e30', 'IHsi']) {
+    const session = string(Buffer.alloc(32, 9).fill(start, 0, start.length).fill('QUJD', 20));
+    await readContent('ssh', loginContent(blob, server.blob, { session }), context);
+  }
+  for (const header of ['{"alg":"ES256"}', '{}', '{ "a\\"" :1}']) {
+    const token = Buffer.from(`${Buffer.from(header).toString('base64url')}.eyJzdWIiOiJyb290In0=`);
+    const login = loginContent(blob, undefined, { session: string(token) });
+    for (const message of [login, claimed(server.sign(token), login)])
+      await refused('ssh', message, context, /could be taken for one of kind jwt/);
+  }
+});
+
 test('a login may be with a certificate of the key, and of no other key', async () => {
   const algorithm = string('ecdsa-sha2-nistp256-cert-v01@openssh.com');
   const own = { algorithm, key: strings('nistp256', point) };

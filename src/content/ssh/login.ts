@@ -7,6 +7,7 @@
  */
 import { concatBytes, equalBytes, toHex } from '../../core/bytes.js';
 import { quoted, visible } from '../../core/untrusted.js';
+import { startsLikeToken } from '../jwt.js';
 import {
   type Context,
   excerpt,
@@ -77,6 +78,9 @@ function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; reado
   const fields = new Fields(message.subarray(CLAIMED.length - 1));
   const [hostKey, signature, signed] = [fields.string(), fields.string(), fields.string()];
   fields.end();
+  // `readContent` has checked only the beginning of the claim.
+  if (startsLikeToken(signed))
+    throw refusal('the login could be taken for one of kind jwt', 'let ssh ask through the ssh-agent');
   return { signed, claim: { hostKey, signature } };
 }
 

@@ -45,6 +45,7 @@ export const mutants: readonly Mutant[] = [
       'false',
       'a claimed server is verified',
     ],
+    ['a claim hides a token', 'if (startsLikeToken(signed))', 'if (false)', 'a token as the session'],
     ['a claimed SSH server is the host', 'claimedHost: host', 'host', 'a claimed server is verified'],
   ),
   ...inFile(
