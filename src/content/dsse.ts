@@ -41,7 +41,6 @@ const ENVELOPE: TextForm = {
 export const dsse: Kind = {
   about: 'an attestation (DSSE, in-toto) without its signature: `DSSEv1 …`',
   hash: 'SHA-256',
-  resembles: startsLikeDsse,
   forms: { fits: startsLikeDsse, texts: [ENVELOPE, BASE64, HEX] },
   signed: {
     write: (message, { next }) => {

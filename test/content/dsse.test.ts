@@ -136,9 +136,9 @@ test('the signed form is the envelope', async () => {
   assert.ok(p256.verify(Buffer.from(signatures[0].sig, 'base64'), message, publicKey, { format: 'der' }));
 });
 
-test('no text passes for an attestation', async () => {
+test('an attestation is a text, too, so no key signs both kinds', async () => {
   for (const message of [pae(statement()), utf8('DSSEv1 and anything')])
-    await refused('text', message, context, /could be taken for one of kind dsse/);
+    assert.match((await readContent('text', message, context)).summary, /^the text "DSSEv1 /);
   for (const other of ['text', 'bytes', 'digest'] as const)
     assert.throws(() => checkKinds(['dsse', other], 'P-256'), { code: 'USAGE', message: /must not sign/ });
   checkKinds(['dsse', 'jwt'], 'P-256');

@@ -71,19 +71,15 @@ const hasTags =
 /** Node.js skips what is no base64, as many receivers do. */
 const isToken: Mark = (hashed) => {
   const [header = '', claims] = latin1(hashed).split('.');
-  return claims !== undefined && /^\s*\{\s*["}]/.test(latin1(Buffer.from(header, 'base64')));
+  return claims !== undefined && /^\s*\{\s*(".*"\s*:|\}\s*$)/s.test(latin1(Buffer.from(header, 'base64')));
 };
-const isAttestation = begins(new RegExp(`^${toHex(utf8('DSSEv1 '))}`));
 
 /** The least by which a lax verifier knows each kind in the bytes that are hashed. `null`: they can be anything. */
 const MARKS: Readonly<Record<KindName, Mark | null>> = {
   bytes: null,
-  text: (hashed) =>
-    hashed.every((byte) => byte >= 0x20 || byte === 9 || byte === 10) &&
-    !isToken(hashed) &&
-    !isAttestation(hashed),
+  text: (hashed) => hashed.every((byte) => byte >= 0x20 || byte === 9 || byte === 10) && !isToken(hashed),
   jwt: isToken,
-  dsse: isAttestation,
+  dsse: begins(new RegExp(`^${toHex(utf8('DSSEv1 '))}`)),
   certificate: hasTags(/^(a0 02|02 30 30 30)/),
   'certificate-request': hasTags(/^02 30 30($| a0)/),
   crl: hasTags(/^(02 )?30 30 1[78]/),
@@ -129,8 +125,14 @@ const read = (kind: KindName, message: Uint8Array): Promise<Reading | undefined>
 
 const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest();
 
+/** An attestation is a text, too. So no key signs both kinds. */
+const isTextOfAttestation = (kind: KindName, hashed: Uint8Array): boolean =>
+  kind === 'text' && MARKS.dsse!(hashed);
+
 function assertMarked(kind: KindName, hashed: Uint8Array): void {
-  const marked = [kind, ...rivalsOf(kind)].filter((each) => MARKS[each]!(hashed));
+  const marked = [kind, ...rivalsOf(kind)].filter(
+    (each) => MARKS[each]!(hashed) && !isTextOfAttestation(each, hashed),
+  );
   assert.deepEqual(marked, [kind], toHex(hashed));
 }
 
@@ -141,7 +143,7 @@ async function readersOf(message: Uint8Array): Promise<KindName[]> {
   const readers: KindName[] = [];
   for (const kind of OF_SHA256) {
     const reading = await read(kind, message);
-    if (reading === undefined) continue;
+    if (reading === undefined || isTextOfAttestation(kind, message)) continue;
     assert.equal(toHex(reading.digests[0]!.digest), toHex(sha256(message)));
     assertMarked(kind, message);
     readers.push(kind);

@@ -12,10 +12,11 @@ const ofJobs = { test: 'jobs/releases' };
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'a text may be an attestation',
+    name: 'a key may sign dsse and text',
     ...ofEnvelopes,
-    edits: [['resembles: startsLikeDsse,', '']],
-    named: 'no text passes',
+    file: 'content/content',
+    edits: [["names.includes('dsse') && names.includes('text')", 'false']],
+    named: 'no key signs both kinds',
   },
   {
     name: 'a payload may have any length',
