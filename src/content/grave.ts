@@ -13,7 +13,8 @@ export const GRAVE_READINGS = {
     'a Bitcoin transaction with more than single SegWit keys as inputs and addresses as outputs',
   'other-extensions':
     'a part of X.509 whose meaning is not known here: an extension in hex, or an irregular name',
-  'key-headers': 'a token that tells its receiver where to fetch the key: `jku` or `x5u`',
+  'key-headers':
+    'a token that tells its receiver where to fetch the key (`jku`, `x5u`), or a request of ACME (`url`)',
   'unbound-logins': 'an SSH login that does not name its server',
 } as const;
 

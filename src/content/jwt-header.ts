@@ -7,10 +7,13 @@ import { isObject, type Json, type JsonObject } from './json.js';
 import { ALGORITHMS, type Jwk, jwkOf } from './jwk.js';
 import { type Context, excerpt, type Field, publicKeyOf, refusal, sha256 } from './kind.js';
 
-/** The fields that tell a receiver where to fetch a key. Nobody here sees which key that is. */
-const KEY_URLS = ['jku', 'x5u'];
-/** `nonce` and `url` are ACME's (RFC 8555), `nonce` is also Coinbase's, and `id` is Apple's. */
-const TEXTS = ['alg', 'typ', 'cty', 'kid', 'x5t', 'x5t#S256', 'nonce', 'url', 'id', ...KEY_URLS];
+/**
+ * `jku` and `x5u` tell a receiver where to fetch a key, and nobody here sees which key that is. `url` makes a request of ACME
+ * (RFC 8555), whatever the claims say. Such a request can revoke every certificate of the key.
+ */
+const GRAVE = ['jku', 'x5u', 'url'];
+/** `nonce` is ACME's and Coinbase's, and `id` is Apple's. */
+const TEXTS = ['alg', 'typ', 'cty', 'kid', 'x5t', 'x5t#S256', 'nonce', 'id', ...GRAVE];
 const THUMBPRINTS = { x5t: 'sha1', 'x5t#S256': 'sha256' };
 /** What a key has beside its point. None of these is a secret, or another key. */
 const JWK_LABELS = ['kid', 'alg', 'use', 'key_ops', 'ext'];
@@ -39,7 +42,7 @@ export function readHeader(header: JsonObject, context: Context): Header {
     if (name === 'jwk') return keyField(value, own());
     return name === 'x5c' ? chainFields(value, header, own()) : textField(name, value);
   });
-  return { fields, grave: KEY_URLS.some((name) => name in header) ? ['key-headers'] : undefined };
+  return { fields, grave: GRAVE.some((name) => name in header) ? ['key-headers'] : undefined };
 }
 
 function textField(name: string, value: Json): Field {

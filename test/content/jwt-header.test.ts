@@ -44,7 +44,6 @@ test('the headers of real issuers are shown, and are not grave', async () => {
     { x5t: thumbprint('sha1'), 'x5t#S256': thumbprint('sha256') },
     { kid: '3J4F34EF89', id: 'DEF123GHIJ.com.example.weather' },
     { kid: 'organizations/1/apiKeys/2', nonce: '5f0e' },
-    { kid: 'https://ca.example/acct/1', nonce: '6S8I', url: 'https://ca.example/new-order' },
   ];
   for (const header of headers) {
     const { fields, grave } = await read(header);
@@ -60,8 +59,8 @@ test('a request of ACME may have an empty payload, and no other token', async ()
   await refused('jwt', signingInput({}, ''), context, /not valid JSON/);
 });
 
-test('a header that says where to fetch a key is grave', async () => {
-  for (const name of ['jku', 'x5u']) {
+test('a header that says where to fetch a key, or makes a request of ACME, is grave', async () => {
+  for (const name of ['jku', 'x5u', 'url']) {
     const { grave, fields } = await read({ [name]: 'https://keys.example' });
     assert.deepEqual([grave, fields.at(-1)?.value], [['key-headers'], 'https://keys.example']);
   }
