@@ -35,6 +35,10 @@ export interface Neighbours extends Viewer {
   readonly days?: number | undefined;
   readonly minutes?: number | undefined;
   readonly names?: readonly string[] | undefined;
+  readonly criticalOptions?: readonly string[] | undefined;
+  readonly forceCommand?: readonly string[] | undefined;
+  readonly sourceAddress?: readonly string[] | undefined;
+  readonly extensions?: readonly string[] | undefined;
 }
 
 /** The two sums that a rule can have over a day. */

@@ -29,6 +29,8 @@ function bitsOfVersion6(address: string): string | undefined {
   return start.padEnd(128 - end.length, '0') + end;
 }
 
+export const isNetwork = (text: string): boolean => prefixOf(text) !== undefined;
+
 /** Makes the test whether an address or network lies within one of `networks`. A text that is none lies nowhere, and holds nothing. */
 export function isInNetworks(networks: readonly string[]): (network: string) => boolean {
   const prefixes = new Set(networks.map(prefixOf));

@@ -22,6 +22,7 @@ import {
   testRequestSchema,
   testSchema,
 } from './policy.js';
+import { hintForSshWord } from './ssh-conditions.js';
 
 const words: FileWords = {
   fieldsAt: (path) => {
@@ -33,6 +34,8 @@ const words: FileWords = {
     if (part === 'arguments') return Object.keys(rangeSchema.shape);
     return catalogFieldsAt(path) ?? Object.keys((part === undefined ? ruleSchema : hoursSchema).shape);
   },
+  insteadOf: (path, field) =>
+    (path[0] === 'rules' && path.length === 2) || path[2] === 'request' ? hintForSshWord(field) : undefined,
   size: (field, issue) =>
     issue.code === 'too_small'
       ? { what: `${field} is empty`, hint: 'name something, or remove the field if it can be left out' }

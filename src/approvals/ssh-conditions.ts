@@ -1,16 +1,19 @@
 /** The conditions on SSH certificates, and on logins that name no server. */
 import { z } from 'zod';
+import { rule as fault } from '../config/json-file.js';
 import { USUAL_CRITICAL_OPTIONS, USUAL_EXTENSIONS } from '../content/ssh/options.js';
 import { type Comparison, isSubset, itemsOf, mustAllBe, shown, shownAll } from './comparisons.js';
 import { condition, coversTexts, type Neighbours, ofEach, oneText } from './condition.js';
 import { oneOf, text } from './fields.js';
-import { isInNetworks } from './networks.js';
+import { isInNetworks, isNetwork } from './networks.js';
 
 const KIND = 'ssh-certificate';
 
 /** Whether a rule may have been written for X.509, tokens or typed data, by authors who have not thought of SSH. */
-const isForOthers = ({ kind, names, days, type }: Neighbours): boolean =>
-  kind === undefined && (names ?? days ?? type) !== undefined;
+const isForOthers = (rule: Neighbours): boolean =>
+  (rule.names ?? rule.days ?? rule.type) !== undefined &&
+  (rule.kind ?? rule.criticalOptions ?? rule.forceCommand ?? rule.sourceAddress ?? rule.extensions) ===
+    undefined;
 
 const allowsSsh = (rule: Neighbours): boolean => rule.kind?.includes(KIND) ?? !isForOthers(rule);
 
@@ -49,6 +52,27 @@ const nameOf = (option: string): string => option.split('=', 1)[0]!;
 const options = z
   .preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(text).max(1000))
   .optional();
+
+const network = text.refine(
+  (each) => each.startsWith('@') || isNetwork(each),
+  fault(
+    'is not a network',
+    'write "10.0.0.0/8", with zeros after the prefix, or one address; put several into a JSON list',
+  ),
+);
+
+const USE_DAYS = 'limit the validity by days or minutes, such as "days": 1 or "minutes": 480';
+const USE_OPTIONS =
+  'name what a certificate must have in criticalOptions, forceCommand or sourceAddress, and what it may have in extensions';
+
+/** What to write in the place of fields that rules do not have, by the words of SSH. */
+export function hintForSshWord(field: string): string | undefined {
+  if (/^(principal|user|host(name)?)s$|^principal$/i.test(field))
+    return 'write the principals of a certificate as names; a login has user and host';
+  if (/valid|lifetime|ttl|^seconds$/i.test(field)) return USE_DAYS;
+  if (/^cert\w*type$/i.test(field)) return 'write "type": "user" or "type": "host"';
+  return /option|^force.command$|^source.address/i.test(field) ? USE_OPTIONS : undefined;
+}
 
 /** An SSH certificate has its end exactly. The rest allows for the clock of its author. */
 const CLOCK_MILLIS = 60_000;
@@ -99,7 +123,7 @@ export const SSH_CONDITIONS = {
     fact: 'sourceAddress' as const,
     example: oneOf(text).optional(),
     ...condition({
-      schema: oneOf(text)
+      schema: oneOf(network)
         .optional()
         .describe(
           'networks, such as `10.0.0.0/8`; an SSH certificate must have a `source-address` within them',

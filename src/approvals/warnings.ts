@@ -75,11 +75,31 @@ function* warningsOfRule(rule: Rule, policy: ApprovalPolicy, signers: Policy | u
   yield* warningsOfSsh(rule);
 }
 
-function* warningsOfSsh({ allow, host, kind, names, approvals }: Rule): Generator<string> {
+function* warningsOfSsh({
+  allow,
+  host,
+  user,
+  hours,
+  kind,
+  type,
+  names,
+  days,
+  minutes,
+  approvals,
+}: Rule): Generator<string> {
   if (allow?.includes('unbound-logins') && host !== undefined)
     yield 'allows no login that names no server: write claimedHost in the place of host';
-  if (kind?.includes('ssh-certificate') && names === undefined && approvals === 0)
+  if (!kind?.includes('ssh-certificate')) return;
+  if (names === undefined && approvals === 0)
     yield 'certifies every principal without a person, also root: add names';
+  if ((user ?? host) !== undefined)
+    yield 'allows no SSH certificate: user and host are about logins; write the principals as names';
+  if (type !== undefined && !type.some((each) => /^(user|host|@.*)$/.test(each)))
+    yield 'allows no SSH certificate: its type is user or host';
+  if (kind.length === 1 && names?.some((name) => name.includes(',')))
+    yield 'has a name with a comma, which no principal has: put several names into a JSON list';
+  if (hours !== undefined && (days ?? minutes) === undefined)
+    yield 'allows certificates that never end: hours says when to sign; add days or minutes';
 }
 
 function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<string> {

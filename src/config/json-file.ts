@@ -15,6 +15,8 @@ export interface Fault {
 export interface FileWords {
   /** The fields of the object at `path`. */
   readonly fieldsAt: (path: readonly PropertyKey[]) => readonly string[];
+  /** What to write in the place of an unknown field, where its meaning can be guessed. */
+  readonly insteadOf?: (path: readonly PropertyKey[], field: string) => string | undefined;
   /** For a list or text that is too short or too long. */
   readonly size: (field: string, issue: z.core.$ZodIssueTooSmall | z.core.$ZodIssueTooBig) => Fault;
   /** Where the file is described. */
@@ -46,7 +48,9 @@ function describeIssue(issue: z.core.$ZodIssue, words: FileWords): Fault {
     case 'unrecognized_keys':
       return {
         what: `${fieldName([...issue.path, issue.keys[0] ?? ''])} is not a known field`,
-        hint: `remove the field, or update ecdsa-mpc if a newer version wrote the file; the fields here are ${words.fieldsAt(issue.path).join(', ')}`,
+        hint:
+          words.insteadOf?.(issue.path, issue.keys[0] ?? '') ??
+          `remove the field, or update ecdsa-mpc if a newer version wrote the file; the fields here are ${words.fieldsAt(issue.path).join(', ')}`,
       };
     case 'invalid_type':
       return issue.input === undefined

@@ -63,6 +63,9 @@ test('a rule for names, days or a type allows no SSH certificate unless it names
     ]),
     [{ kind: undefined, user: 'deploy' }, {}, /the user is not known/],
     [{ kind: undefined }, {}, YES],
+    // Only a rule for SSH can have these fields.
+    [{ kind: undefined, names: 'deploy', extensions: 'permit-pty' }, {}, YES],
+    [{ kind: undefined, days: 1, forceCommand: 'x' }, { criticalOptions: options('force-command=x') }, YES],
   ));
 
 test('a host certificate needs a rule that names its type', () => {
@@ -202,4 +205,26 @@ test('a policy can test its rules for SSH, and check tells which are of no use',
   assert.doesNotMatch(warnings({ names: 'a' }, { kind, names: 'a' }), /of no use/);
   assert.match(warnings({ allow: 'unbound-logins', host: 'a' }), /write claimedHost/);
   assert.match(warnings({ kind, days: 1 }), /every principal/);
+  assert.match(warnings({ kind, user: 'deploy' }), /write the principals as names/);
+  assert.match(warnings({ kind, type: 'User' }), /its type is user or host/);
+  assert.match(warnings({ kind, names: 'ann,bea' }), /a name with a comma/);
+  assert.match(warnings({ kind, hours: { from: '08:00', to: '18:00', zone: 'UTC' } }), /never end/);
+  assert.doesNotMatch(warnings({ kind, type: 'host', names: 'a', days: 1 }), /"rule 0"/);
+});
+
+test('a rule in the words of SSH is told which fields to write', () => {
+  for (const [conditions, hint] of [
+    [{ principals: ['deploy'] }, /as names/],
+    [{ validity: '8h' }, /days or minutes/],
+    [{ certificateType: 'host' }, /"type": "host"/],
+    [{ options: ['permit-pty'] }, /in criticalOptions, .* in extensions/],
+    [{ 'force-command': 'backup' }, /forceCommand/],
+    [{ sourceAddress: '10.0.0.0/8,::1' }, /several into a JSON list/],
+    [{ sourceAddress: '10.0.0.1/8' }, /zeros after the prefix/],
+    [{ colour: 'red' }, /the fields here are/],
+  ] as const)
+    assert.throws(() => parseApprovalPolicy(policyWith(ruleWith({ kind, ...conditions })), 'it'), {
+      code: 'CONFIG',
+      hint,
+    });
 });
