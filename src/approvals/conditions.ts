@@ -61,11 +61,11 @@ export const REQUEST_CONDITIONS = {
 };
 
 /**
- * Every fact needs a row of its own name, with the schema by which a test of the policy writes the fact. Only `expires` has none:
- * `days` judges it. Some conditions are about no single fact.
+ * Every fact needs a row of its own name, with the schema by which a test of the policy writes the fact. Only two times have none:
+ * `days` judges `expires`, and `statuses` judges `revokedFrom`. Some conditions are about no single fact.
  */
 export type ContentConditions = {
-  readonly [K in Exclude<keyof Facts, 'expires'>]: Condition<unknown> & {
+  readonly [K in Exclude<keyof Facts, 'expires' | 'revokedFrom'>]: Condition<unknown> & {
     readonly fact: K;
     readonly example: z.ZodType<Facts[K]>;
   };

@@ -18,6 +18,9 @@ const isForOthers = ({ kind, days, minutes }: Neighbours, wanted: readonly strin
 const mayAllow = (rule: Neighbours, wanted: readonly string[] | undefined): boolean =>
   rule.kind?.some((kind) => REVOCATION_KINDS.has(kind)) ?? !isForOthers(rule, wanted);
 
+const isAhead = (seconds: number | undefined, now: Date | undefined): boolean =>
+  seconds !== undefined && (now === undefined || seconds * 1000 > now.getTime());
+
 const status = z.enum(STATUSES);
 
 export const statuses = {
@@ -37,6 +40,9 @@ export const statuses = {
         const other = facts.statuses?.find((each) => !isSubset([each], wanted));
         if (facts.statuses === undefined) yield 'the statuses are not known';
         else if (other !== undefined) yield `the status ${other} is not ${shownAll(wanted)}`;
+        // The author chooses every date in the message, so only the clock tells whether a revocation holds.
+        else if (!wanted.includes('good') && isAhead(facts.revokedFrom, judged.now))
+          yield 'a revocation is dated in the future, and some programs take the certificate for good until then';
       }),
     covers: (wide, narrow, rules) =>
       isSubset(narrow, wide) && (!mayAllow(rules.narrow, narrow) || mayAllow(rules.wide, wide)),

@@ -80,6 +80,8 @@ export interface Facts {
   readonly purposes?: readonly string[] | undefined;
   /** What a revocation list or an OCSP answer says of certificates: the names of x509/statuses.ts. */
   readonly statuses?: readonly string[] | undefined;
+  /** The latest time of a revocation there, in seconds since 1970. Until then, some programs take that certificate for good. */
+  readonly revokedFrom?: number | undefined;
   /** Of an SSH login. */
   readonly user?: string | undefined;
   /** Of an SSH login: the server's name in the list of known hosts, else its fingerprint. */

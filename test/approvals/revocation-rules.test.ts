@@ -88,6 +88,21 @@ test('statuses limits what is said of certificates', async () => {
   assert.equal(await said({ statuses: 'good' }, 'text', Buffer.from('hello')), 'the statuses are not known');
 });
 
+test('a rule without the status good allows no revocation that is still to come', async () => {
+  const rule = { statuses: 'revoked', days: 7 };
+  const answer = (at: string, from = '20260302090000Z') =>
+    ocspOf({ answers: [single({ status: revoked(1, at), from }), single({ status: revoked() })] });
+  const ahead = /a revocation is dated in the future/;
+  // For all of its lifetime, Java takes this answer for good.
+  assert.match(await said(rule, 'ocsp', answer('20260303090000Z')), ahead);
+  assert.match(await said(rule, 'ocsp', answer('20260302091000Z', '20260302091000Z')), ahead);
+  const list = crlOf({ entries: [entry('01'), entry('02', [], utcTime('260302090001Z'))] });
+  assert.match(await said(rule, 'crl', list), ahead);
+  assert.equal(await said({ statuses: ['revoked', 'good'] }, 'crl', list), 'approved');
+  // Authorities date their updates back.
+  assert.equal(await said(rule, 'ocsp', answer('20260302090000Z', '20260302080000Z')), 'approved');
+});
+
 test('an unknown extension needs allow', async () => {
   const message = crlOf({ extensions: [extension('1.2.3', NOTHING)] });
   assert.match(await said({ kind: 'crl' }, 'crl', message), /other-extensions/);

@@ -69,6 +69,7 @@ test('a list shows which serial numbers are revoked, when and why, the latest fi
   ]);
   assert.deepEqual(reading.facts, {
     statuses: ['revoked'],
+    revokedFrom: Date.UTC(2026, 2, 1, 12) / 1000,
     days: 7,
     expires: Date.UTC(2026, 2, 9, 9) / 1000,
   });
@@ -81,7 +82,7 @@ test('the summary of a list tells first what leaves a certificate good', async (
   assert.deepEqual((await crl({ after: sequence() })).facts.statuses, []);
   const endless = await crl({ version: NOTHING, until: NOTHING, entries: [entry('01')] });
   assert.equal(endless.summary, 'a CRL with no next update that revokes 01');
-  assert.deepEqual(endless.facts, { statuses: ['revoked'] });
+  assert.deepEqual(endless.facts, { statuses: ['revoked'], revokedFrom: Date.UTC(2026, 2, 1, 12) / 1000 });
   const entries = [entry('01'), entry('02', [], utcTime('300101000000Z')), entry('03', [because(8)])];
   const delta = await crl({ entries, extensions: [extension('2.5.29.27', integer('05'), true)] });
   assert.equal(
@@ -199,7 +200,13 @@ test('an answer shows each serial number with its status and its time', async ()
   );
   assert.match(lines(reading).join('\n'), /^archive cutoff: 2019-03-02 09:00:00/m);
   const expires = Date.UTC(2026, 2, 3, 9) / 1000;
-  assert.deepEqual(reading.facts, { statuses: ['good', 'revoked', 'unknown'], days: 11, expires });
+  const revokedFrom = Date.UTC(2026, 1, 19, 12) / 1000;
+  assert.deepEqual(reading.facts, {
+    statuses: ['good', 'revoked', 'unknown'],
+    revokedFrom,
+    days: 11,
+    expires,
+  });
   assert.deepEqual(reading.grave, []);
 });
 

@@ -15,6 +15,7 @@ import {
   lifetimeOf,
   periodFields,
   periodOf,
+  revokedFromOf,
   serialsText,
   summaryOf,
 } from './revocation.js';
@@ -73,6 +74,7 @@ export const crl: Kind = {
       ],
       facts: {
         statuses: said.flatMap(([status, some]) => (some.length > 0 ? [status] : [])),
+        ...revokedFromOf(revoked),
         ...lifetimeOf([period]),
       },
       grave: isOther || hasOther(extensions) ? ['other-extensions'] : [],

@@ -23,6 +23,7 @@ import {
   periodOf,
   REASON_CODE,
   reasonIn,
+  revokedFromOf,
   serialsText,
   summaryOf,
 } from './revocation.js';
@@ -67,6 +68,7 @@ export const ocsp: Kind = {
       ],
       facts: {
         statuses: STATUSES.filter((status) => answers.some(({ statuses }) => statuses.includes(status))),
+        ...revokedFromOf(answers),
         ...lifetimeOf(periods),
       },
       grave: hasOther([...answers, ...extensions]) ? ['other-extensions'] : [],
@@ -151,6 +153,8 @@ interface Answer {
   readonly claim: (typeof CLAIMS)[number];
   /** All that some program may take it for. */
   readonly statuses: readonly Status[];
+  /** The time of the revocation. */
+  readonly at: number | undefined;
   readonly period: Period;
   readonly fields: readonly Field[];
   readonly isOther: boolean;
@@ -181,6 +185,7 @@ function readAnswer(asn1: Asn1, members: Cursor, isOwn: IsOwn): Answer {
     serial,
     claim: isRemoved ? `good again (${REMOVAL})` : isLater ? 'revoked only in the future' : name,
     statuses: [name, ...(isLater ? ['good' as const] : []), ...(isRemoved ? ([REMOVAL] as const) : [])],
+    at,
     period,
     fields: [
       { name, value: words.filter(Boolean).join(', ') },

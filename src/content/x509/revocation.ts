@@ -121,6 +121,14 @@ export function summaryOf(subject: string, claim: string, periods: readonly Peri
  */
 export const isPostdated = (at: number, { from }: Period): boolean => at > from + DAY_SECONDS;
 
+/** The latest time of these revocations, if there is any. */
+export function revokedFromOf(
+  items: readonly { readonly at: number | undefined }[],
+): Pick<Facts, 'revokedFrom'> {
+  const latest = items.reduce((most, { at = most }) => Math.max(most, at), Number.NEGATIVE_INFINITY);
+  return Number.isFinite(latest) ? { revokedFrom: Math.ceil(latest) } : {};
+}
+
 export const POSTDATED = 'which is after this update: some programs take it for good until then';
 
 /** Room for one serial number of 20 bytes, or for several short ones. */

@@ -45,4 +45,10 @@ export const mutants: readonly Mutant[] = [
     edits: [['!isSubset([each], wanted)', 'false']],
     named: 'statuses limits',
   },
+  {
+    name: 'revocation: a future revocation passes for one',
+    ...ofRules,
+    edits: [['isAhead(facts.revokedFrom, judged.now)', 'false']],
+    named: 'still to come',
+  },
 ];
