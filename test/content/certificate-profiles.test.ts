@@ -94,7 +94,7 @@ test('names of every string type and level are read', { skip }, async () => {
   const rare = await read(withPart(server(), 5, subject));
   assert.deepEqual(rare.facts.names, ['1.2.3=x', '1.2.3;DER=5', 'O=ü', 'emptyLevel=']);
   shows(rare, 'holder postalAddress;DER: ("x")');
-  assert.equal((await read(issued('/C=CH', [SERVER]))).summary, 'a certificate for nobody, for 30 days');
+  assert.equal((await read(issued('/C=CH', [SERVER]))).summary, 'a certificate for no name, for 30 days');
 });
 
 test('no form of a name passes for another', { skip }, async () => {
@@ -116,6 +116,16 @@ test('no form of a name passes for another', { skip }, async () => {
   for (const [message, name] of cases) assert.deepEqual((await read(message)).facts.names, [name]);
   const upn = element(0xa0, hex('060a2b060104018237140203'), element(0xa0, hex('0c03610062')));
   await refused('certificate', server(raw('2.5.29.17', element(0x30, upn))), context, /"UPN" cannot be read/);
+});
+
+test('no name or template has a control character, wherever it stands', { skip }, async () => {
+  const cut = element(0x16, Buffer.from('a.example.com\0.other.example'));
+  for (const id of ['2.16.840.1.113730.1.12', '1.3.6.1.4.1.311.20.2'])
+    for (const text of [cut, hex('1e02d800')])
+      await refused('certificate', server(raw(id, text)), context, /name" cannot be read/);
+  const attribute = element(0x30, hex('06092a864886f70d010902'), element(0x31, cut));
+  const request = withPart(asked([]), 3, element(0xa0, attribute));
+  await refused('certificate-request', request, context, /"unstructured name" cannot be read/);
 });
 
 test('every part that makes a CA for some program makes the fact ca', { skip }, async () => {

@@ -3,7 +3,7 @@ import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import type { Field } from '../kind.js';
 import { type Asn1, exactly } from './asn1.js';
-import { plainName } from './names.js';
+import { nameIn, plainName } from './names.js';
 import { derText, textIn } from './values.js';
 
 /** What an extension, or an attribute of a request, says of the holder. */
@@ -71,7 +71,7 @@ export const asText: Reader = (given) => saying(given, textIn(given.der, given.w
 
 /** Shows a text that names the holder. */
 export const asName =
-  (prefix: string, textOf = ({ der, what }: Given) => textIn(der, what)): Reader =>
+  (prefix: string, textOf = ({ der, what }: Given) => nameIn(der, what)): Reader =>
   (given) => {
     const text = textOf(given);
     return { ...saying(given, text), names: [`${prefix}=${text}`] };

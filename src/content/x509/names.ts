@@ -98,15 +98,20 @@ const USUAL = {
 /** The beginning of every name with a prefix. An email address can begin so, too. */
 const PREFIXED = /^[\w.;]+=/;
 
+/** The one string that `der` is, as a name. Throws `CONTENT` for a text that programs read differently. */
+export function nameIn(der: Uint8Array, what: string): string {
+  const text = textIn(der, what);
+  if (STRANGE.test(text))
+    throw refusal(`${what} cannot be read`, 'write the name without control characters');
+  return text;
+}
+
 function otherNameOf({ typeId, value }: OtherName): Alternative {
   const prefix = OTHER_NAMES.get(typeId);
   const what = `the alternative name of type ${excerpt(prefix ?? typeId)}`;
   if (prefix === undefined)
     return { title: 'other name', prefix: 'otherName', value: `${typeId}:${derText(value, what)}` };
-  const text = textIn(new Uint8Array(value), what);
-  if (STRANGE.test(text))
-    throw refusal(`${what} cannot be read`, 'write the name without control characters');
-  return { title: prefix, prefix, value: text };
+  return { title: prefix, prefix, value: nameIn(new Uint8Array(value), what) };
 }
 
 /** Throws `CONTENT` for a name that cannot be read. */
@@ -137,7 +142,7 @@ export function generalNameText(name: GeneralName): string {
 
 /** The first names, for a summary; those that could be more than one, or hold other words, in quotes. */
 export function namesText(names: readonly string[]): string {
-  if (names.length === 0) return 'nobody';
+  if (names.length === 0) return 'no name';
   const shown = names.slice(0, 3).map((name) => (/^[-\w.*:@/=]{1,100}$/.test(name) ? name : excerpt(name)));
   return names.length > shown.length
     ? `${shown.join(', ')} and ${names.length - shown.length} more`

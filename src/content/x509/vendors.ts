@@ -9,19 +9,10 @@ import {
   type Readers,
   saying,
 } from './extension.js';
+import { nameIn } from './names.js';
 import { policiesOf } from './policies.js';
 import { ANY_PURPOSE, purposeName, purposeWords } from './purposes.js';
-import {
-  derText,
-  elementOf,
-  flagsIn,
-  identifierOf,
-  membersOf,
-  notDer,
-  TAGS,
-  textIn,
-  valueText,
-} from './values.js';
+import { derText, elementOf, flagsIn, identifierOf, membersOf, notDer, TAGS, valueText } from './values.js';
 
 /** The bits of Netscape's type, by OpenSSL's names, and the purposes that the first four stand for. */
 const TYPES = ['client', 'server', 'email', 'objsign', 'reserved', 'sslCA', 'emailCA', 'objCA'];
@@ -47,7 +38,7 @@ const applicationPolicies: Reader = (given) => {
 };
 
 const templateName: Reader = (given) => {
-  const template = textIn(given.der, given.what);
+  const template = nameIn(given.der, given.what);
   return { ...saying(given, template), template };
 };
 
