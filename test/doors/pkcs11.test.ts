@@ -2,7 +2,9 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash, generateKeyPairSync, randomBytes, verify, X509Certificate } from 'node:crypto';
-import { mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, afterEach, before, beforeEach, type TestContext, test } from 'node:test';
 import type { Pkcs11Place } from '#src/config/settings.js';
@@ -112,6 +114,17 @@ const TOKEN = `${base64url({ alg: 'ES256' })}.${base64url({ sub: 'build' })}`;
 
 test('only the user of the daemon can open the socket', () => {
   assert.equal(statSync(join(folder, 'p.sock')).mode & 0o777, 0o600);
+});
+
+test('the socket can be opened to a group', async (context) => {
+  const open = mkdtempSync(join(tmpdir(), 'pkcs11-'));
+  context.after(() => rmSync(open, { recursive: true }));
+  chmodSync(open, 0o755);
+  const [socket, group] = [join(open, 'p.sock'), process.getgid!()];
+  const forGroup = await listen({ socket, group: String(group) });
+  const { mode, gid } = statSync(socket);
+  await forGroup.close();
+  assert.deepEqual([mode & 0o777, gid], [0o660, group]);
 });
 
 test('a message is one request of its own kind, whole or in parts', async () => {
@@ -389,6 +402,20 @@ test('sessions and attributes have limits', async () => {
   const other = connect();
   assert.equal(await other.code(calls.close(session)), CKR.SESSION_HANDLE_INVALID);
   other.socket.destroy();
+});
+
+test('connections have a limit, at which only a silent one gives way', async (context) => {
+  const full = await listen({ socket: join(folder, 'q.sock') });
+  context.after(() => full.close());
+  const silent = connect('q.sock');
+  await once(silent.socket, 'data');
+  const first = connect('q.sock');
+  await first.session();
+  for (let count = 1; count < 1024; count += 1) await connect('q.sock').session();
+  assert.equal(await silent.code(calls.open()), HUNG_UP);
+  assert.equal(await connect('q.sock').code(calls.open()), HUNG_UP);
+  assert.deepEqual(notices, ['pkcs11: too many programs are active']);
+  await first.session();
 });
 
 test('unfinished messages have a limit in all, and the program with the most is closed', async () => {
