@@ -3,6 +3,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { ClusterConfig, ClusterParty } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import { soundKey } from '../core/sound-key.js';
 import { fingerprintOf, isWeak, judgeCertificate } from '../network/certificate.js';
 import { displayPath, readPem } from '../storage/files/files.js';
 import { closingHint, isOpenToOthers } from '../storage/files/private.js';
@@ -86,7 +87,8 @@ export function certificateIn(pem: string, shown: string, hint: string): X509Cer
 function decoded(certificate: X509Certificate): X509Certificate {
   const { publicKey, validFrom, validTo } = certificate;
   for (const date of [validFrom, validTo]) certificateDate(date);
-  return publicKey && certificate;
+  soundKey(publicKey);
+  return certificate;
 }
 
 /** Throws `CERTIFICATE` unless `now` is within the certificate's validity. */
@@ -168,7 +170,7 @@ export function readPrivateKey(
   const shown = displayPath(path);
   if (isOpenToOthers(path)) throw certificateError(`${shown} is open to other users`, closingHint(path));
   try {
-    return createPrivateKey(pem);
+    return soundKey(createPrivateKey(pem));
   } catch (error) {
     throw certificateError(`${shown} is not a PEM private key without passphrase`, hint, error);
   }

@@ -11,6 +11,7 @@ import { jsonSlip } from '../core/json-slips.js';
 import { passphraseForms } from '../core/saved-passphrase.js';
 import { savedPem } from '../core/saved-pem.js';
 import { forgetLastMatch, savedHex, savedText, unwrapped } from '../core/saved-text.js';
+import { soundKey } from '../core/sound-key.js';
 import { printable } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import { jsonIn, readBytes } from '../storage/files/files.js';
@@ -160,7 +161,7 @@ function openKey(
   let isEncrypted = false;
   for (const form of forms)
     try {
-      return createPrivateKey({ key, ...form, ...secret });
+      return soundKey(createPrivateKey({ key, ...form, ...secret }));
     } catch (error) {
       isEncrypted ||= NO_PASSPHRASE.includes((error as NodeJS.ErrnoException).code ?? '');
     }

@@ -1,6 +1,7 @@
 /** The header of a token. A receiver may act on any field, so only those pass that change nothing in what the claims say. */
 import { createHash, ECDH, X509Certificate } from 'node:crypto';
 import { toHex } from '../core/bytes.js';
+import { soundKey } from '../core/sound-key.js';
 import { visible } from '../core/untrusted.js';
 import type { GraveReading } from './grave.js';
 import { isObject, type Json, type JsonObject } from './json.js';
@@ -136,9 +137,7 @@ function readCertificate(text: Json, index: number): X509Certificate {
 /** Empty for a key that has no form as a JWK. */
 function keyIn(certificate: X509Certificate): Readonly<Record<string, unknown>> {
   try {
-    // This throws for the point at infinity, at which other exports end the process of Node.js 20.
-    certificate.publicKey.export({ type: 'spki', format: 'der' });
-    return certificate.publicKey.export({ format: 'jwk' });
+    return soundKey(certificate.publicKey).export({ format: 'jwk' });
   } catch {
     return {};
   }

@@ -2,6 +2,7 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import type { SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { equalBytes, toHex } from '../../core/bytes.js';
+import { soundKey } from '../../core/sound-key.js';
 import { type Context, publicKeyOf, refusal, sha256 } from '../kind.js';
 import type { Asn1 } from './asn1.js';
 
@@ -22,12 +23,9 @@ export interface HolderKey {
 const MAX_KEY_BYTES = 16 * 1024;
 
 /** The key of a SubjectPublicKeyInfo. */
-export function readKey(der: Uint8Array): KeyObject {
+function readKey(der: Uint8Array): KeyObject {
   try {
-    const key = createPublicKey({ key: Buffer.from(der), type: 'spki', format: 'der' });
-    // The export throws for the point at infinity. To ask for the details of that key would end the process.
-    key.export({ type: 'spki', format: 'der' });
-    return key;
+    return soundKey(createPublicKey({ key: Buffer.from(der), type: 'spki', format: 'der' }));
   } catch (error) {
     throw refusal("the holder's key cannot be read", 'make a key on P-256, or of RSA', error);
   }
@@ -71,7 +69,7 @@ function weaknessOf({ asymmetricKeyType: type, asymmetricKeyDetails = {} }: KeyO
 }
 
 /** Whether `key` is the one that is asked to sign. */
-export function isSigningKey(key: KeyObject, context: Context): boolean {
+function isSigningKey(key: KeyObject, context: Context): boolean {
   const names: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp256k1: 'secp256k1' };
   if (names[key.asymmetricKeyDetails?.namedCurve ?? ''] !== context.key.curve) return false;
   const { x = '', y = '' } = key.export({ format: 'jwk' });

@@ -11,6 +11,7 @@ import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { bigintToBytes, concatBytes, fromHex, Secret } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
+import { soundKey } from '../../core/sound-key.js';
 import { type Curve, curveByName, type Point, SCALAR_BYTES } from './curve.js';
 import { CURVE_NAMES } from './parameters.js';
 
@@ -94,10 +95,7 @@ export function publicKeyFromPem(pem: string): { curve: Curve; point: Point } {
 function readPublicKey(pem: string): JsonWebKey | undefined {
   if (!/^\s*-----BEGIN PUBLIC KEY-----/.test(pem)) return undefined;
   try {
-    const key = createPublicKey(pem);
-    // This export throws for the point at infinity, where the other one would end the process.
-    key.export({ type: 'spki', format: 'der' });
-    return key.export({ format: 'jwk' });
+    return soundKey(createPublicKey(pem)).export({ format: 'jwk' });
   } catch {
     return undefined;
   }
