@@ -81,10 +81,12 @@ export const calledFunction = {
   }),
 };
 
+const ANY_CODE = '*';
+
 const hash = textField(
-  (value) => /^0x[0-9a-fA-F]{64}$/.test(value),
+  (value) => value === ANY_CODE || /^0x[0-9a-fA-F]{64}$/.test(value),
   'is not a hash',
-  'write 0x and 64 hex digits, as the approver reads them',
+  `write 0x and 64 hex digits, as the approver reads them, or "${ANY_CODE}" for any new contract`,
 );
 
 export const codeHash = {
@@ -93,12 +95,16 @@ export const codeHash = {
   ...condition({
     schema: oneOf(hash)
       .optional()
-      .describe('Keccak-256 of the code that makes a new contract, with its arguments'),
+      .describe(
+        'Keccak-256 of the code that makes a new contract, with its arguments; `*`: any new contract',
+      ),
     refusals: (wanted, judged) =>
       ofEach(judged, ({ facts }) =>
-        mustBeOne('hash of the code', facts.codeHash, wanted, judged.lists, asValue),
+        facts.codeHash !== undefined && wanted?.includes(ANY_CODE)
+          ? []
+          : mustBeOne('hash of the code', facts.codeHash, wanted, judged.lists, asValue),
       ),
-    covers: coversTexts,
+    covers: (wide, narrow) => (wide?.includes(ANY_CODE) ? narrow !== undefined : coversTexts(wide, narrow)),
   }),
 };
 
@@ -151,11 +157,14 @@ const argumentName = textField(
 /** ABIs differ in the underscores before a name: `_threshold`. */
 const plainName = (name: string): string => name.replace(/(^|\.)_+/g, '$1');
 
+/** The plain name of the last member. */
+export const shortName = (name: string): string => plainName(name.slice(name.lastIndexOf('.') + 1));
+
 /** The values of all arguments by their plain names, and by those of their last members. */
 const byPlainName = memoized((given: Arguments): ReadonlyMap<string, readonly string[]> => {
   const lists = new Map<string, (readonly string[])[]>();
   for (const [name, all] of Object.entries(given))
-    for (const key of new Set([name, name.slice(name.lastIndexOf('.') + 1)].map(plainName))) {
+    for (const key of new Set([plainName(name), shortName(name)])) {
       if (!lists.has(key)) lists.set(key, []);
       lists.get(key)!.push(all);
     }

@@ -112,7 +112,9 @@ export const CONTENT_CONDITIONS = {
         ofEach(judged, function* ({ facts }) {
           if (wanted === undefined) return;
           if (facts.asset !== wanted && !movesOnlyCoin(facts, judged.rule, judged))
-            yield* mustBeOne('asset', facts.asset, [wanted]);
+            yield* facts.asset === undefined && facts.function !== undefined && facts.contract !== undefined
+              ? [`the asset is not known: the entry of ${shown(facts.function)} in contracts names none`]
+              : mustBeOne('asset', facts.asset, [wanted]);
           // The token of an Ethereum-like chain could be called BTC.
           if (judged.rule.chain === undefined && facts.chain !== undefined)
             yield `the asset is on chain ${facts.chain}, and the rule names none`;

@@ -38,8 +38,21 @@ const SUBJECT: ReadonlySet<Refusal['field']> = new Set([
   ...(['codeHash', 'domain', 'user', 'namespace', 'issuer'] as const),
 ]);
 
-const weightOf = (field: Refusal['field']): number =>
-  field === 'operation' ? Number.POSITIVE_INFINITY : SUBJECT.has(field) ? MAX_REASONS : 1;
+/** The sums of a rule for another asset say nothing. */
+const SUMS: ReadonlySet<Refusal['field']> = new Set([
+  'amount',
+  'perDay',
+  'fee',
+  'feesPerDay',
+  'value',
+] as const);
+
+/** `isAimed`: the rule names the contract of the request, so it is about the request even if the asset is not known. */
+function weightOf(field: Refusal['field'], isAimed: boolean): number {
+  if (field === 'operation') return Number.POSITIVE_INFINITY;
+  if (field === 'allow') return isAimed ? 1 : 5;
+  return SUBJECT.has(field) && !(isAimed && field === 'asset') ? MAX_REASONS : 1;
+}
 
 export interface Explanation {
   /** The first reasons, each once. */
@@ -47,12 +60,17 @@ export interface Explanation {
   readonly distance: number;
 }
 
-export function explain(refusals: Iterable<Refusal>): Explanation {
+export function explain({ contract }: Rule, refusals: Iterable<Refusal>): Explanation {
   const reasons = new Set<string>();
   const fields = new Set<Refusal['field']>();
   for (const { field, reason } of refusals) {
+    if (SUMS.has(field) && (fields.has('asset') || fields.has('chain'))) continue;
     fields.add(field);
     if (reasons.add(reason).size === MAX_REASONS) break;
   }
-  return { reasons: [...reasons], distance: [...fields].reduce((sum, field) => sum + weightOf(field), 0) };
+  const isAimed = contract !== undefined && !fields.has('contract');
+  return {
+    reasons: [...reasons],
+    distance: [...fields].reduce((sum, field) => sum + weightOf(field, isAimed), 0),
+  };
 }

@@ -169,7 +169,7 @@ function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
     const own = people.get(rule);
     if (own === undefined || verdict.state !== 'refuses') return verdict;
     if (left !== undefined) {
-      const { reasons, distance } = explain(left.reasons(rule));
+      const { reasons, distance } = explain(rule, left.reasons(rule));
       const told = (reasons.length > 0 ? reasons : own.reasons).map(
         (reason) => `${placeOf(left.part, asked)}: ${reason}`,
       );
@@ -231,7 +231,7 @@ function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
 }
 
 function judgeBy(rule: Rule, asked: Case): RuleJudgement {
-  const refused = explain(refusals(rule, asked));
+  const refused = explain(rule, refusals(rule, asked));
   if (refused.reasons.length > 0)
     return { state: 'refuses', ...(lackOfAllow(rule, asked) ?? refused), people: [] };
   const own = judgeApprovals(rule, asked);

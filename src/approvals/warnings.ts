@@ -2,11 +2,11 @@
 import { OPERATION_ROWS } from '../config/operations.js';
 import type { Policy, PolicyNode } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
+import { warningsOfCalls } from './call-warnings.js';
 import { approversOf, consolesOf, isForBitcoin, listedOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 import { freesOwnNames } from './key-names.js';
-import { hasCoin, isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
 /**
@@ -102,24 +102,6 @@ function* warningsOfSsh({
     yield 'allows certificates that never end: hours says when to sign; add days or minutes';
 }
 
-function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<string> {
-  const { allow, account, codeHash, contract, kind, asset, value, approvals } = rule;
-  const isOfOthers = account?.some((text) => !meansOwn(text, policy.lists));
-  if (allow === undefined && isOfOthers)
-    yield 'sees no calls of other accounts: add allow, which may be empty';
-  if (allow === undefined && contract !== undefined && kind?.join() === 'ethereum')
-    yield 'sees no contract of a transaction: add allow, which may be empty';
-  if (codeHash !== undefined && !allow?.includes('deployments'))
-    yield 'can never be met: add deployments to allow';
-  if (allow?.includes('delegations') && contract === undefined)
-    yield 'allows no delegation: add contract, with the delegates';
-  if (approvals > 0) return;
-  const takeover = allow?.find((name) => name === 'self-calls' || name === 'delegations');
-  if (takeover !== undefined) yield `allows ${takeover} without a person, which can give an account away`;
-  if (asset !== undefined && !isForCoin(rule, policy) && hasCoin({ value }))
-    yield `attaches coin without a person, as often as anybody asks: perDay counts ${asset} only`;
-}
-
 /** The size of the smallest quorum. Any key needs two parties. */
 function fewestOf(node: PolicyNode | undefined): number {
   if (node === undefined) return 2;
@@ -163,7 +145,8 @@ function mayMeet(some: ReadonlySet<string>, others: readonly string[]): boolean 
 
 /** Whether a rule says what may be signed. Recipients alone do not: they could be sent anything. */
 const hasContent = (rule: Rule): boolean =>
-  rule.kind !== undefined || listedOf(rule).some(([field]) => field !== 'to' && field !== 'account');
+  (rule.kind ?? rule.codeHash) !== undefined ||
+  listedOf(rule).some(([field]) => field !== 'to' && field !== 'account');
 
 /** Who can change the file can do everything else. */
 function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {

@@ -490,3 +490,58 @@ test('a rule asks for its sum of the day once, however many calls a request has'
     ],
   );
 });
+
+test('a refusal names the rule for the contract first, and says what its entry lacks', () => {
+  const limited = { chain: 1, asset: 'USDC', perDay: '1' };
+  const policy = policyOf([
+    { allow: ['deployments'] },
+    { ...CALLS, ...limited, contract: VAULT, to: '@payees' },
+  ]);
+  assert.match(
+    whyNot(judgeBy(policy, [call()])),
+    /^rule 1: the asset is not known: the entry of deposit in contracts names none, there is no recipient; rule 0/,
+  );
+  assert.equal(
+    said({ ...CALLS, ...limited }, call({ asset: 'ETH', amount: '5' })),
+    'the asset ETH is not USDC',
+  );
+});
+
+test('a rule can allow every new contract, and nothing else', () => {
+  const rule = { allow: ['deployments'], codeHash: '*' };
+  assert.equal(
+    said(rule, call({ codeHash: `0x${'ab'.repeat(32)}` }, { grave: ['deployments'] })),
+    'approved',
+  );
+  assert.equal(said(rule, call({ asset: 'USDC' }, { grave: [] })), 'the hash of the code is not known');
+  const warned = (fields: object): string => [...warningsOf(policyOf([fields]))].join('\n');
+  assert.doesNotMatch(warned(rule), /everything be signed|every payment/);
+  assert.match(warned({ allow: ['deployments'], approvals: 2 }), /allows every payment, too/);
+});
+
+test('check warns of conditions that no entry of a contract can meet', () => {
+  const functions = [
+    'function swap((uint256 amountIn, address _to)[] orders)',
+    { abi: 'function pay(uint256 sum, address payee)', asset: 'USDC', amount: 'sum', to: 'payee' },
+  ];
+  const contracts = [{ chain: 1, address: VAULT, name: 'Vault', functions }];
+  const warned = (rule: object): string =>
+    [...warningsOf(policyOf([{ ...CALLS, chain: 1, contract: VAULT, approvals: 2, ...rule }], { contracts }))]
+      .filter((each) => each.startsWith('"rule 0" names'))
+      .join('\n');
+  for (const sound of [
+    { function: 'pay', asset: 'USDC', to: '@payees', arguments: { sum: { min: 1 } } },
+    { function: 'swap', asset: 'ETH', arguments: { to: '@own', 'orders.amountIn': '1' } },
+    { function: ['swap', 'safeTransferFrom'], to: '@payees' },
+    { asset: 'USDC' },
+  ])
+    assert.equal(warned(sound), '', JSON.stringify(sound));
+  assert.match(warned({ function: 'Swap' }), /names the function Swap, which none of its contracts lists/);
+  assert.match(warned({ function: 'swap', contract: SAFE }), /names the function swap/);
+  assert.match(
+    warned({ function: 'swap', arguments: { recipient: '@own' } }),
+    /names the argument recipient/,
+  );
+  assert.match(warned({ function: 'swap', asset: 'USDC' }), /names an asset, and no entry/);
+  assert.match(warned({ function: 'swap', to: '@payees' }), /names recipients, and no entry/);
+});
