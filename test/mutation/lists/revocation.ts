@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
     named: 'statuses limits',
   },
   {
-    name: 'revocation: a future revocation passes for one',
+    name: 'a future revocation passes for one',
     ...ofRules,
     edits: [['isAhead(facts.revokedFrom, judged.now)', 'false']],
     named: 'still to come',
