@@ -17,6 +17,13 @@ const valueText = (value: unknown): string => (Array.isArray(value) ? value.join
 
 const indented = (text: string, indent = '  '): string[] => folded(text, indent, `${indent}  > `, WIDTH);
 
+/** Whether the amount is the largest number of a token, or in a permission that of Permit2. A point may stand anywhere in it. */
+function isAll({ amount, function: action }: Facts): boolean {
+  const digits = String(amount).replace('.', '').replace(/^0+/, '');
+  const widths = action === 'approve' || action === 'permit' ? [256n, 160n] : [256n];
+  return widths.some((bits) => digits === String(2n ** bits - 1n));
+}
+
 /** Facts by their names. Each argument has a name of its own. */
 const namedValues = (facts: Facts): (readonly [name: string, value: string])[] =>
   Object.entries(facts).flatMap(([name, value]) =>
@@ -24,7 +31,7 @@ const namedValues = (facts: Facts): (readonly [name: string, value: string])[] =
       ? Object.entries(Object(value)).map(
           ([each, values]) => [`argument ${each}`, valueText(values)] as const,
         )
-      : [[name, valueText(value)] as const],
+      : [[name, name === 'amount' && isAll(facts) ? 'all' : valueText(value)] as const],
   );
 
 const payeesOf = ({ to }: Facts = {}): string[] => (Array.isArray(to) ? to.map(String) : []);
@@ -42,7 +49,7 @@ function actionText(facts: Facts, payee: string | undefined): string | undefined
   const more = payees.length - first.length;
   const words = [
     action,
-    amount !== undefined && `of ${amount}${asset === undefined ? '' : ` ${asset}`}`,
+    amount !== undefined && `of ${isAll(facts) ? 'all' : amount}${asset === undefined ? '' : ` ${asset}`}`,
     first.length > 0 && `to ${first.join(', ')}${more > 0 ? ` and ${more} more` : ''}`,
     (amount === undefined || first.length === 0) && contract !== undefined && `at ${contract}`,
     value !== '0' && value !== amount && `with ${value} of the chain's coin`,

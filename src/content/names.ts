@@ -12,3 +12,7 @@ export function withName(address: string, context: Context): string {
     ? address
     : `${address} (${listedName(address, context) ?? 'not in any list'})`;
 }
+
+/** The file whose catalog counts, for texts that say what to list. */
+export const catalogFile = ({ names }: Context): string =>
+  names === undefined ? 'the cluster.json of each party' : 'the approval policy';

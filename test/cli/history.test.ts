@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
 import { before, test } from 'node:test';
 import { csvRows, numberCell, textCell } from '#src/cli/history-csv.js';
-import { listedLines } from '#src/cli/history-text.js';
+import { listedLines, wholeLines } from '#src/cli/history-text.js';
 import { Ends } from '#src/storage/history/ends.js';
 import { command, startCommand } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
@@ -200,4 +200,24 @@ test('an unfreeze names its key and its freeze', () => {
     '2026-06-02T10:00:00Z  9ab2e05800000000  done  unfreeze treasury, asked by alice',
     `  the freeze ${freeze} by ann`,
   ]);
+});
+
+test('the text calls a permission without a limit all', () => {
+  const textOf = (amount: string): string => {
+    const facts = { function: 'approve', asset: 'USDC', amount, to: ['0x35'] };
+    const messages = [{ kind: 'ethereum', bytes: 1, hash: ID, facts }];
+    const entry = {
+      time: '2026-06-02T10:00:00.000Z',
+      id: ID,
+      state: 'done',
+      operation: 'sign',
+      from: 'alice',
+      messages,
+    };
+    return [listedLines, wholeLines].flatMap((lines) => lines(entry as never)).join('\n');
+  };
+  const inUsdc = (units: bigint): string => String(units).replace(/\d{6}$/, '.$&');
+  for (const bits of [256n, 160n])
+    assert.match(textOf(inUsdc(2n ** bits - 1n)), /approve of all USDC to.*amount: all\n/s);
+  assert.match(textOf('1.5'), /approve of 1.5 USDC to.*amount: 1.5\n/s);
 });

@@ -201,3 +201,25 @@ test('a faulty descriptor is named with its cause, and no key is repeated', () =
   assert.deepEqual(faultsOf(...Array(101).fill(plain)), ['wallets has more than 100 items']);
   assert.throws(() => faultsOf({ name: 'two\nlines', descriptor: plain }));
 });
+
+test('a payment to a listed wallet names it, if the PSBT proves the address', async () => {
+  const readTo = (place: Place) => read(paying(single('m/0/5'), place));
+  const { script, bip32Derivation } = shared('m/0/7');
+  const { summary, fields } = await readTo({ script, bip32Derivation });
+  assert.ok(summary.includes(`${address.fromOutputScript(script)} (the wallet "Reserve", index 7)`), summary);
+  assert.match(fields[1]!.value, /BTC, the wallet "Reserve", index 7$/);
+  const foreign = shared('m/0/7', { roots: [own, ann, stranger] }).script;
+  for (const place of [
+    { script, bip32Derivation: [] },
+    { script: foreign, bip32Derivation },
+    shared('m/0/1000001'),
+  ])
+    assert.doesNotMatch((await readTo(place)).summary, /Reserve/);
+});
+
+test('a wallet that is not listed names the one file that counts', async () => {
+  await assert.rejects(read(usual, listing()), { hint: /wallet in the cluster.json of each party$/ });
+  await assert.rejects(read(usual, { ...listing(), names: new Map() }), {
+    hint: /wallet in the approval policy$/,
+  });
+});

@@ -265,6 +265,18 @@ test('the summary warns of a high fee and of change at a far index', async () =>
   const summaryOf = async (...outputs: Output[]) => (await read(psbtOf([coin], outputs))).summary;
   const usual = `a payment of 0.3 BTC to ${PAYEE}`;
   assert.equal(await summaryOf(payment), `a HIGH FEE for ${usual}, fee 0.7 BTC`);
+  for (const [paid, fee, isHigh] of [
+    [50_000_000n, 45_000_000n, true],
+    [90_000_000n, 1_000_001n, true],
+    [90_000_000n, 1_000_000n, false],
+    [1_999_999n, 100_000n, true],
+    [2_000_000n, 100_000n, false],
+    [1_000n, 99_999n, false],
+  ] as const) {
+    const back = { ...single('m/1/6'), value: 10n ** 8n - paid - fee };
+    const summary = await summaryOf({ address: PAYEE, value: paid }, back);
+    assert.equal(summary.startsWith('a HIGH FEE'), isHigh, summary);
+  }
   assert.equal(await summaryOf(payment, rest(single('m/1/105'))), `${usual}, fee 0.0001 BTC`);
   assert.equal(
     await summaryOf(payment, rest(single('m/1/106'))),

@@ -222,7 +222,7 @@ test('attached coin is always said, and is the amount of an entry for the coin',
       { value, data },
       vaultWith({ abi: 'submit(address referral)', asset: 'ETH', amount }),
     );
-    assert.equal(staked.summary, 'a call of submit at Vault: 32 ETH on Ethereum');
+    assert.equal(staked.summary, `a call of submit at Vault: 32 ETH (referral ${BOB}) on Ethereum`);
     assert.deepEqual([paid(staked), staked.facts.value], [{ asset: 'ETH', amount: '32' }, '32']);
   }
   const bare = await readSent({ value, data }, vaultWith('submit(address referral)'));

@@ -89,3 +89,15 @@ test('what only looks like a login has a warning and no facts', async () => {
     assert.deepEqual([fields.map(({ name }) => name), facts], [['warning', 'message'], {}]);
   }
 });
+
+test('a doubtful login names what an editor has added', async () => {
+  for (const [text, cause] of [
+    [`${full}\n`, 'a newline at its end'],
+    [`${full} `, 'a space at its start or end'],
+  ] as const) {
+    const { summary, facts } = await read(text);
+    assert.ok(summary.includes(`EIP-4361, as it has ${cause})`), summary);
+    assert.deepEqual(facts, {});
+  }
+  await assert.rejects(read(full.replaceAll('\n', '\r\n')), { hint: /not CRLF/ });
+});

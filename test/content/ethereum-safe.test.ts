@@ -183,7 +183,7 @@ test('an execTransaction that cannot be read is refused', async () => {
   for (const [sent, , , why] of UNREAD) await refused('ethereum', transaction(exec(sent)), CONTEXT, why);
   await assert.rejects(readSent(exec(usdc(1n)), without(SAFE)), {
     message: /is not in the list of contracts, so its execTransaction cannot be read/,
-    hint: `add { "chain": 1, "address": "${SAFE}", "name": "NAME" } to contracts`,
+    hint: `add { "chain": 1, "address": "${SAFE}", "name": "NAME" } to contracts in the cluster.json of each party`,
   });
 });
 

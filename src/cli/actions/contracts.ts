@@ -19,6 +19,9 @@ interface EntryOptions extends SharedOptions {
 /** An artifact may have the whole syntax tree of its source. */
 const MAX_ARTIFACT_MIB = 64;
 
+const LIMITS_NOTE =
+  'note: rules can limit what a function pays only if its entry has "asset", "amount" and "to"; see "Say what a function pays" in docs/ethereum.md';
+
 export function printEntry(file: string, { chain, address, name, json }: EntryOptions): void {
   checkFlags({ chain, address, name });
   const shown = displayPath(file);
@@ -26,6 +29,7 @@ export function printEntry(file: string, { chain, address, name, json }: EntryOp
   const text = savedText(readBytes(file, { hint }, MAX_ARTIFACT_MIB * 1024 * 1024));
   const { functions, remarks } = declarationsIn(parseJson(text, shown), shown);
   for (const remark of remarks) process.stderr.write(`${terminalSafe(`warning: ${remark}`)}\n`);
+  if (functions.length > 0) process.stderr.write(`${LIMITS_NOTE}\n`);
   const entry = { chain, address, name, functions };
   if (json) printJson(entry);
   else for (const line of JSON.stringify(entry, undefined, 2).split('\n')) printLine(line);

@@ -3,7 +3,8 @@ import type { Transaction } from '@scure/btc-signer';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import type { Wallet } from '../catalog.js';
-import { type Digest, refusal } from '../kind.js';
+import { type Context, type Digest, refusal } from '../kind.js';
+import { catalogFile } from '../names.js';
 import { Multisig } from './multisig.js';
 import { HARDENED, type OwnKeys } from './own-keys.js';
 import { isP2wsh, isTaproot, type Lock, lockOfKey } from './scripts.js';
@@ -29,11 +30,8 @@ export interface Input extends Holder, Digest {
 export const FINAL = 2 ** 32 - 1;
 
 /** All inputs. They spend coins of the key alone, or all of them coins of one of `wallets`. */
-export function inputsOf(
-  transaction: Transaction,
-  keys: OwnKeys,
-  wallets: readonly Wallet[],
-): readonly Input[] {
+export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Context): readonly Input[] {
+  const { wallets = [] } = context;
   const inputs: Input[] = [];
   for (let index = 0; index < transaction.inputsLength; index += 1) {
     const input = transaction.getInput(index);
@@ -51,7 +49,7 @@ export function inputsOf(
       (first && sharedHolder(input, coin, which, [first])) ??
       sharedHolder(input, coin, which, listed(wallets, keys));
     // Nobody can tell who owns a foreign input: the next PSBT might have it signed here.
-    if (holder === undefined) throw foreign(input, coin, which);
+    if (holder === undefined) throw foreign(input, coin, which, catalogFile(context));
     if (index > 0 && holder.wallet !== first)
       throw refusal(
         `${which} spends from another wallet than input 1`,
@@ -107,16 +105,21 @@ function sharedHolder(
 const stepText = (step: number): string => (step < HARDENED ? `${step}` : `${step - HARDENED}h`);
 
 /** Why an input that nobody here holds is refused. */
-function foreign({ bip32Derivation = [], witnessScript }: PsbtInput, { script }: Coin, which: string): Error {
+function foreign(
+  { bip32Derivation = [], witnessScript }: PsbtInput,
+  { script }: Coin,
+  which: string,
+  file: string,
+): Error {
   if (isP2wsh(script) || witnessScript !== undefined)
     return bip32Derivation.length === 0
       ? refusal(
           `${which} spends from a script, and names no paths of its keys`,
-          'add the BIP-32 paths (PSBT_IN_BIP32_DERIVATION), and list the descriptor of the wallet in `wallets`',
+          `add the BIP-32 paths (PSBT_IN_BIP32_DERIVATION), and list the descriptor of the wallet in \`wallets\`, in ${file}`,
         )
       : refusal(
           `${which} spends from a script of no wallet in the list \`wallets\``,
-          'list the descriptor of the multisig wallet, in the approval policy or else in cluster.json of each party',
+          `list the descriptor of the multisig wallet in ${file}`,
         );
   const path = bip32Derivation.find(([publicKey]) => lockOfKey(publicKey, script))?.[1].path;
   return path === undefined

@@ -1,15 +1,24 @@
 /** The outputs of a PSBT: payments, change, and data. */
 import { Address, OutScript, type Transaction } from '@scure/btc-signer';
 import { equalBytes } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
 import type { Path } from '../../crypto/curve/derivation.js';
-import { refusal } from '../kind.js';
-import type { Network } from '../networks.js';
+import { type Context, refusal } from '../kind.js';
+import { type Network, networkOf } from '../networks.js';
 import type { Input } from './inputs.js';
-import type { Derivations, OwnKeys } from './own-keys.js';
+import { Multisig } from './multisig.js';
+import { type Derivations, OwnKeys } from './own-keys.js';
 
 export interface Payment {
   readonly address: string;
   readonly amount: bigint;
+  /** The listed wallet that has the address, if the PSBT proves it. */
+  readonly home?: Home | undefined;
+}
+
+export interface Home {
+  readonly wallet: Multisig;
+  readonly index: number;
 }
 
 /** Where change returns. */
@@ -35,8 +44,10 @@ export function outputsOf(
   transaction: Transaction,
   inputs: readonly Input[],
   keys: OwnKeys,
-  network: Network,
+  context: Context,
 ): Outputs {
+  const network = networkOf(context.key);
+  const homeOf = homesIn(context);
   const [payments, change, data]: [Payment[], Change[], Uint8Array[]] = [[], [], []];
   for (let index = 0; index < transaction.outputsLength; index += 1) {
     const { script = new Uint8Array(), amount = 0n, bip32Derivation = [] } = transaction.getOutput(index);
@@ -51,7 +62,7 @@ export function outputsOf(
     if (address === undefined)
       throw refusal(`${which} has no address`, 'pay to an address: bare scripts cannot be read here');
     const place = placeOf(script, bip32Derivation, inputs, keys);
-    if (place === undefined) payments.push({ address, amount });
+    if (place === undefined) payments.push({ address, amount, home: homeOf(script, bip32Derivation) });
     else change.push({ address, amount, ...place });
   }
   return { payments, change, data };
@@ -70,6 +81,26 @@ function addressOn({ prefixes }: Network, script: Uint8Array): string | undefine
 
 /** Highest index at which a wallet that has lost its notes would still look. */
 const MAX_INDEX = 1_000_000;
+
+/** Finds the listed wallet of a payee. The search counts its steps apart, and gives up past their limit: a name is no reason to refuse. */
+function homesIn({
+  key,
+  wallets = [],
+}: Context): (script: Uint8Array, derivations: Derivations) => Home | undefined {
+  const keys = new OwnKeys(key);
+  const listed = wallets.map((wallet) => new Multisig(wallet, keys));
+  return (script, derivations) => {
+    try {
+      for (const wallet of listed) {
+        const index = wallet.find(script, derivations)?.index;
+        if (index !== undefined && index <= MAX_INDEX) return { wallet, index };
+      }
+    } catch (error) {
+      if (!(error instanceof MpcError && error.code === 'CONTENT')) throw error;
+    }
+    return undefined;
+  };
+}
 
 /** Where an output returns to the wallet of the inputs; `undefined` for a payment. */
 function placeOf(

@@ -32,11 +32,12 @@ export function readPsbt(psbt: Uint8Array, context: Context): Reading {
   };
 }
 
-function spendingOf(psbt: Uint8Array, { key, wallets = [] }: Context): Spending {
+function spendingOf(psbt: Uint8Array, context: Context): Spending {
+  const { key } = context;
   const transaction = transactionOf(psbt);
   const keys = new OwnKeys(key);
-  const inputs = inputsOf(transaction, keys, wallets);
-  const outputs = outputsOf(transaction, inputs, keys, networkOf(key));
+  const inputs = inputsOf(transaction, keys, context);
+  const outputs = outputsOf(transaction, inputs, keys, context);
   const fee = sum(inputs) - sum(outputs.payments) - sum(outputs.change);
   if (fee < 0n) throw refusal('the transaction pays more than it spends', 'correct its amounts');
   return { ...outputs, inputs, fee, lockTime: lockTimeOf(transaction) };

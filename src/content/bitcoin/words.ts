@@ -8,7 +8,7 @@ import { listedName, withName } from '../names.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
 import type { Input } from './inputs.js';
 import type { Multisig } from './multisig.js';
-import { isFindable, type Outputs, type Payment } from './outputs.js';
+import { type Home, isFindable, type Outputs, type Payment } from './outputs.js';
 
 /** A transaction that was read. */
 export interface Spending extends Outputs {
@@ -26,7 +26,9 @@ const keyText = (path: Path): string => (path.length === 0 ? 'this key' : `deriv
 const walletText = ({ name, descriptor }: Multisig): string =>
   name === undefined ? `#${descriptor.checksum}` : quoted(name);
 
-/** A fee is high if it is more than what is paid, and at least so many satoshi. */
+const homeText = ({ wallet, index }: Home): string => `the wallet ${walletText(wallet)}, index ${index}`;
+
+/** A fee is high from so many satoshi on, if it is more than a twentieth of what is paid. Above ten times as many it always is. */
 const HIGH_FEE = 100_000n;
 /** Change is far if its index is so much higher than those of the inputs. Wallets stop after 20 to 1,000 unused addresses. */
 const FAR = 100;
@@ -35,7 +37,8 @@ const TINY = 100n;
 
 export function summaryOf(spending: Spending, context: Context): string {
   const { payments, change, data, fee } = spending;
-  const isHigh = fee >= HIGH_FEE && fee > sum(payments.length > 0 ? payments : change);
+  const isHigh =
+    fee > 10n * HIGH_FEE || (fee >= HIGH_FEE && 20n * fee > sum(payments.length > 0 ? payments : change));
   return [
     `${isHigh ? 'a HIGH FEE for ' : ''}${paymentText(spending, context)}`,
     `fee ${coins(fee, context)}`,
@@ -60,7 +63,7 @@ function paymentText({ inputs, payments, change }: Spending, context: Context): 
   const payer = wallet === undefined ? 'the key' : `the wallet ${walletText(wallet)}`;
   const [largest, ...others] = byPayee(payments);
   if (largest === undefined) return `a payment from ${payer} to ${change.length > 0 ? 'itself' : 'nobody'}`;
-  const name = listedName(largest.address, context);
+  const name = listedName(largest.address, context) ?? (largest.home && homeText(largest.home));
   return [
     `a payment of ${coins(largest.amount, context)} to ${largest.address}`,
     ...(name === undefined ? [] : [`(${name})`]),
@@ -71,11 +74,12 @@ function paymentText({ inputs, payments, change }: Spending, context: Context): 
 
 /** The sum for each address, the largest first. Many small outputs can hide a large payment. */
 function byPayee(payments: readonly Payment[]): readonly Payment[] {
-  const sums = new Map<string, bigint>();
-  for (const { address, amount } of payments) sums.set(address, (sums.get(address) ?? 0n) + amount);
-  return Array.from(sums, ([address, amount]) => ({ address, amount })).sort((a, b) =>
-    Number(b.amount - a.amount),
-  );
+  const sums = new Map<string, Payment>();
+  for (const { address, amount, home } of payments) {
+    const before = sums.get(address);
+    sums.set(address, { address, amount: (before?.amount ?? 0n) + amount, home: home ?? before?.home });
+  }
+  return [...sums.values()].sort((a, b) => Number(b.amount - a.amount));
 }
 
 export function fieldsOf(
@@ -87,8 +91,8 @@ export function fieldsOf(
   const fields: Field[] = [];
   const add = (name: string, value: string) => fields.push({ name, value });
   const cosigners = wallet === undefined ? '' : ' with its cosigners';
-  for (const { address, amount } of payments)
-    add('to', `${withName(address, context)}: ${coins(amount, context)}`);
+  for (const { address, amount, home } of payments)
+    add('to', `${withName(address, context)}: ${coins(amount, context)}${home ? `, ${homeText(home)}` : ''}`);
   add('fee', coins(fee, context));
   for (const script of data) fields.push(...dataFields(script));
   if (network !== MAIN_NETWORK) add('network', network);

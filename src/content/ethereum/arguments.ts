@@ -4,7 +4,7 @@ import type { Decoded, Leaf, Tree, Value } from './abi.js';
 import type { Scene } from './action.js';
 import { tokens, type Unit, unitAt } from './assets.js';
 import type { Roles } from './entry.js';
-import { isLikelyTime, likelyAmounts } from './likely-units.js';
+import { isLargest, isLikelyTime, likelyAmounts } from './likely-units.js';
 import { partnersIn, selected } from './selection.js';
 import { addressInSummary, addressText, hexText, quotation } from './shown.js';
 import { plainTypesOf, type Signature } from './signature.js';
@@ -31,9 +31,13 @@ export function argumentFacts({ parameters }: Signature, { leaves }: Decoded): A
 export function argumentFields({ leaves, tree }: Decoded, roles: Roles, scene: Scene): readonly Field[] {
   const counted = countedTexts(tree, roles, scene);
   const likely = likelyAmounts(leaves, scene);
+  const guessed = (leaf: Leaf): string | undefined => {
+    const guess = likely.get(leaf);
+    return guess && `${leaf.value} (${guess.amount}, if it counts .${guess.source})`;
+  };
   return leaves.map((leaf) => ({
     name: `.${leaf.path}`,
-    value: counted.get(leaf) ?? likely.get(leaf) ?? valueText(leaf, scene),
+    value: counted.get(leaf) ?? guessed(leaf) ?? valueText(leaf, scene),
   }));
 }
 
@@ -81,6 +85,7 @@ function countedTexts(
 function valueText(leaf: Leaf, scene: Scene): string {
   if (leaf.type === undefined) return 'an empty list';
   if (leaf.type === 'address') return addressText(leaf.value as string, scene);
+  if (isLargest(leaf)) return `${leaf.value} (the largest number)`;
   if (isLikelyTime(leaf)) return secondsText(leaf.value as bigint);
   const text = textOf(leaf);
   return text === undefined ? plainText(leaf.value) : quotation(text);

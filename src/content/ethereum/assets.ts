@@ -75,7 +75,7 @@ export function unitNamed(symbol: string, chain: number, catalog: Partial<Catalo
 }
 
 /** Addresses that contracts take for the coin of the chain, where they expect a token (ERC-7528). */
-const COIN_ADDRESS = /^0x(0{40}|e{40})$/i;
+export const COIN_ADDRESS = /^0x(0{40}|e{40})$/i;
 
 /** The listed token or the coin that an address stands for. */
 export function unitAt(address: string, chain: number, catalog: Partial<Catalog>): Unit | undefined {
@@ -84,7 +84,7 @@ export function unitAt(address: string, chain: number, catalog: Partial<Catalog>
 }
 
 /** The largest amount that a contract can hold. As a permission it means: all, for ever. */
-const UNLIMITED = 2n ** 256n - 1n;
+export const UNLIMITED = 2n ** 256n - 1n;
 
 /** An amount of a token, given in its smallest unit. */
 export const tokens = ({ symbol, decimals }: Unit, value: bigint): string =>

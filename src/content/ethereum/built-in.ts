@@ -4,10 +4,10 @@ import { countOf } from '../kind.js';
 import type { Value } from './abi.js';
 import type { Call, Scene } from './action.js';
 import { amountText } from './arguments.js';
-import { COIN_DECIMALS, coinOf, coins, PERMIT2 } from './assets.js';
+import { COIN_DECIMALS, coinOf, coins, PERMIT2, UNLIMITED } from './assets.js';
 import { signatureOf } from './entry.js';
 import type { Meaning } from './listed-call.js';
-import { addressInSummary } from './shown.js';
+import { addressInSummary, withLoss } from './shown.js';
 
 export interface BuiltIn {
   /** Says the roles of its parameters by their places, because the contract's entry may give them other names. */
@@ -119,20 +119,23 @@ function collection({ name, functions }: Contract, scene: Scene): readonly Built
     roles: ([, to]) => ({ to }),
     meaning: {
       what: ([from, to, ...values]) =>
-        `a transfer of ${items(values)} of ${name} to ${who(to)}${from === scene.account ? '' : ` out of ${who(from)}`}`,
+        `a transfer of ${items(values)} of ${name} to ${withLoss(who(to))}${from === scene.account ? '' : ` out of ${who(from)}`}`,
       remark,
     },
   });
   const remark = isCollection
     ? undefined
     : `if ${name} is a token (ERC-20), the number is an amount in its smallest unit`;
-  const item = isCollection ? 'item' : 'the item or amount';
+  const item = (id: Value | undefined): string => {
+    if (isCollection) return `item ${id}`;
+    return id === UNLIMITED ? 'all (the largest number)' : `the item or amount ${id}`;
+  };
   const likeTokens: readonly BuiltIn[] = [
-    transfer(TRANSFER_ITEM, ([id]) => `${item} ${id}`, remark),
+    transfer(TRANSFER_ITEM, ([id]) => item(id), remark),
     {
       abi: APPROVE_ITEM,
       roles: ([to]) => ({ to }),
-      meaning: { what: ([to, id]) => `a permission for ${who(to)} to take ${item} ${id} of ${name}`, remark },
+      meaning: { what: ([to, id]) => `a permission for ${who(to)} to take ${item(id)} of ${name}`, remark },
     },
   ];
   return [

@@ -2,6 +2,7 @@
 import type { MpcError } from '../../core/errors.js';
 import type { ListedFunction } from '../catalog.js';
 import { countOf, refusal } from '../kind.js';
+import { catalogFile } from '../names.js';
 import { selectorOf } from './abi.js';
 import type { Action, Call, Scene } from './action.js';
 import { chainText, contractAt, contractName, tokenAt } from './assets.js';
@@ -65,8 +66,8 @@ function unlistedContract({ to, value, data }: Call, { chain, context }: Scene):
   const hints = [
     ...(elsewhere === undefined ? [] : [`the address is listed for chain ${elsewhere.chain} only`]),
     isLikeToken
-      ? `if it is a token, add { "chain": ${chain}, "address": "${to}", "symbol": …, "decimals": … } to tokens; add any other contract to contracts`
-      : `add it to contracts, with the function ${selector}: ${entryHint(chain, to)}`,
+      ? `if it is a token, add { "chain": ${chain}, "address": "${to}", "symbol": …, "decimals": … } to tokens in ${catalogFile(context)}; add any other contract to contracts`
+      : `add it to contracts in ${catalogFile(context)}, with the function ${selector}: ${entryHint(chain, to)}`,
     ...(value === 0n
       ? []
       : [`the reference of a payment is a text on one line, of at most ${MAX_REFERENCE} bytes`]),
@@ -91,7 +92,7 @@ function unlistedFunction(
   return refusal(
     `the function ${selectorOf(data)} of ${where} is not listed`,
     contract === undefined
-      ? `add ${name} to contracts too, with this function: ${entryHint(chain, to)}`
-      : `add the function to those of ${name} in contracts: ${entryHint(chain, to)}`,
+      ? `add ${name} to contracts too, in ${catalogFile(context)}, with this function: ${entryHint(chain, to)}`
+      : `add the function to those of ${name} in contracts, in ${catalogFile(context)}: ${entryHint(chain, to)}`,
   );
 }

@@ -1,5 +1,6 @@
 /** One delegation (EIP-7702), which is signed by itself or stands in a transaction of type 4. */
 import { refusal } from '../kind.js';
+import { catalogFile } from '../names.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
 import { chainText, contractAt } from './assets.js';
 import { addressText } from './shown.js';
@@ -20,7 +21,7 @@ export function readDelegation({ authority, delegate, nonce }: Delegation, scene
   if (!isEnd && listed?.delegate !== true)
     throw refusal(
       `the authorization hands the account ${authority} to the code of ${delegate} on ${chainText(chain, context)}, which is not listed as a delegate`,
-      'if you trust that code with all that the account has, list the contract in "contracts" with "delegate": true',
+      `if you trust that code with all that the account has, list the contract in "contracts" with "delegate": true, in ${catalogFile(context)}`,
     );
   const account = authority === signer ? "the key's account" : `the account ${authority}`;
   const code = `${delegate} (${listed?.name})`;

@@ -2,6 +2,7 @@
 import type { Contract } from '../catalog.js';
 import { graveOf } from '../grave.js';
 import { type Facts, refusal } from '../kind.js';
+import { catalogFile } from '../names.js';
 import { selectorOf } from './abi.js';
 import type { Action, Scene } from './action.js';
 import { contractAt, tokenAt } from './assets.js';
@@ -82,7 +83,7 @@ function readInitCode({ to, data, account }: Move, scene: Scene): Action {
   if (account === scene.signer && listed?.delegate !== true)
     throw refusal(
       `initCode gives the key's account the code of ${to}, which is not listed as a delegate`,
-      'put the address of the delegate in the place of 0x7702, and list it in "contracts" with "delegate": true',
+      `put the address of the delegate in the place of 0x7702, and list it in "contracts" with "delegate": true, in ${catalogFile(scene.context)}`,
     );
   const what = `a new account with code from ${addressInSummary(to, scene)}`;
   const fields = [{ name: 'code from', value: addressText(to, scene) }];

@@ -17,13 +17,23 @@ const PAIRS: readonly (readonly [numbers: RegExp, tokens: readonly string[], end
 export const isLikelyTime = ({ name, type }: Leaf): boolean =>
   type?.startsWith('uint') === true && /(^|\.)(deadline|expiry|expiration)$/.test(name);
 
+/** Whether a value is the largest number of a type that is wide enough for amounts. Contracts take it for "no limit". */
+export const isLargest = ({ type = '', value }: Leaf): boolean =>
+  /^uint(96|\d{3})$/.test(type) && value === 2n ** BigInt(type.slice('uint'.length)) - 1n;
+
 /** The path of the tuple that has a value, and the name of the member. */
 function placeOf({ path, name }: Leaf): readonly [owner: string, member: string] {
   return [path.slice(0, path.lastIndexOf('.') + 1), name.slice(name.lastIndexOf('.') + 1)];
 }
 
-/** For each number whose token is probably a listed one: the amount that it would be. */
-export function likelyAmounts(leaves: readonly Leaf[], { chain, context }: Scene): ReadonlyMap<Leaf, string> {
+/** The amount that a number would be, and the argument that has its token. */
+interface Guess {
+  readonly amount: string;
+  readonly source: string;
+}
+
+/** A guess for each number whose token is probably a listed one. */
+export function likelyAmounts(leaves: readonly Leaf[], { chain, context }: Scene): ReadonlyMap<Leaf, Guess> {
   const addresses = new Map<string, Leaf[]>();
   for (const leaf of leaves.filter(({ type }) => type === 'address')) {
     const key = placeOf(leaf).join('');
@@ -32,7 +42,7 @@ export function likelyAmounts(leaves: readonly Leaf[], { chain, context }: Scene
       .get(key)!
       .push(leaf);
   }
-  const texts = new Map<Leaf, string>();
+  const guesses = new Map<Leaf, Guess>();
   for (const leaf of leaves.filter(({ type }) => type?.startsWith('uint'))) {
     const [owner, member] = placeOf(leaf);
     const [, names = [], end] = PAIRS.find(([numbers]) => numbers.test(member)) ?? [];
@@ -40,7 +50,7 @@ export function likelyAmounts(leaves: readonly Leaf[], { chain, context }: Scene
     const source = found.length === 1 || end !== undefined ? found.at(end === 'last' ? -1 : 0) : undefined;
     const token = source && tokenAt(context.tokens, chain, source.value as string);
     if (source !== undefined && token !== undefined)
-      texts.set(leaf, `${leaf.value} (${tokens(token, leaf.value as bigint)}, if it counts .${source.path})`);
+      guesses.set(leaf, { amount: tokens(token, leaf.value as bigint), source: source.path });
   }
-  return texts;
+  return guesses;
 }

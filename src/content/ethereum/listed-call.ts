@@ -2,13 +2,15 @@
 import { decimal } from '../amount.js';
 import type { ListedFunction } from '../catalog.js';
 import { countOf, type Facts, type Field, refusal } from '../kind.js';
+import { catalogFile } from '../names.js';
 import { type Decoded, decodeCall, type Tree, type Value } from './abi.js';
-import type { Action, Call, Scene } from './action.js';
+import { type Action, type Call, NO_ADDRESS, type Scene } from './action.js';
 import { argumentFacts, argumentFields, isUnread, otherAmount } from './arguments.js';
 import { chainText, coinAmount, coinOf, coins, tokens, type Unit, unitAt } from './assets.js';
+import { chiefValues, strangeValues } from './chief-values.js';
 import { type Roles, rolesOf, signatureOf } from './entry.js';
 import { partnersIn, type Selection, selected } from './selection.js';
-import { addressInSummary, restFields } from './shown.js';
+import { addressInSummary, isStranger, restFields, withLoss } from './shown.js';
 
 /** What a call moves, as far as its entry says. */
 export interface Movement {
@@ -51,10 +53,14 @@ export function readListedCall(
   const attached = value === 0n ? undefined : coins(chain, value, context);
   const other = otherAmount(decoded, roles, scene);
   const details = movementText(movement, scene) + (other === undefined ? '' : `, ${other}`);
+  const values = (): string => {
+    if (details === '') return chiefValues(decoded.leaves, scene);
+    return roles.to === undefined ? strangeValues(decoded.leaves, scene) : '';
+  };
   const isSum = unit !== undefined && amounts !== undefined && roles.amount?.includes('all');
   return {
     what: [
-      meaning?.what(decoded.values, movement) ?? `a call of ${subject}${details || firstValues(decoded)}`,
+      meaning?.what(decoded.values, movement) ?? `a call of ${subject}${details}${values()}`,
       ...(attached === undefined || isCoinSaid ? [] : [`with ${attached} attached`]),
       ...(hasUnread ? ['with unread bytes'] : []),
     ].join(', '),
@@ -106,7 +112,7 @@ function movementOf(roles: Roles, { tree }: Decoded, value: bigint, scene: Scene
     if (unit !== undefined) return unit;
     throw refusal(
       `${subject} moves the token ${address} on ${chainText(chain, context)}, which is not in the list of tokens`,
-      `add { "chain": ${chain}, "address": "${address}", "symbol": …, "decimals": … } to tokens`,
+      `add { "chain": ${chain}, "address": "${address}", "symbol": …, "decimals": … } to tokens in ${catalogFile(context)}`,
     );
   };
   const unit =
@@ -143,30 +149,25 @@ function movementFacts({ unit, amounts, payees }: Movement): Facts {
   return Object.fromEntries(Object.entries(facts).filter(([, fact]) => fact !== undefined));
 }
 
-/** The amount and the payee, or the payee who gets most. */
+/** The amount and the payee, or the payee who gets most and those who are in no list. */
 function movementText({ unit, amounts, payees, shares }: Movement, scene: Scene): string {
   const amount = unit && (amounts === undefined ? unit.symbol : tokens(unit, sum(amounts)));
   const [payee] = payees;
   if (payee === undefined) return amount === undefined ? '' : `: ${amount}`;
   const begin = amount === undefined ? ' for' : `: ${amount} for`;
-  if (payees.length === 1) return `${begin} ${addressInSummary(payee, scene)}`;
+  if (payees.length === 1) return `${begin} ${withLoss(addressInSummary(payee, scene))}`;
   const all = `${begin} ${countOf(payees.length, 'payee')}`;
-  if (unit === undefined || shares.size === 0) return all;
-  const [first, most] = [...shares].reduce((best, share) => (share[1] > best[1] ? share : best));
-  return `${all}, most (${tokens(unit, most)}) for ${addressInSummary(first, scene)}`;
-}
-
-/** Most characters of the values in a summary. */
-const SUMMARY_VALUES = 80;
-
-/** The first arguments that fit a summary whole. Texts and bytes stand in the fields only. */
-function firstValues({ leaves }: Decoded): string {
-  const texts: string[] = [];
-  for (const { path, value } of leaves) {
-    if (typeof value === 'object' || [...texts, `${path} ${value}`].join(', ').length > SUMMARY_VALUES) break;
-    texts.push(`${path} ${value}`);
-  }
-  return texts.length === 0
-    ? ''
-    : ` (${[...texts, ...(texts.length < leaves.length ? ['...'] : [])].join(', ')})`;
+  const byShare = payees.toSorted((a, b) => Number((shares.get(b) ?? 0n) - (shares.get(a) ?? 0n)));
+  const first = byShare[0]!;
+  const share = shares.get(first);
+  const most =
+    unit === undefined || share === undefined
+      ? ''
+      : `, most (${tokens(unit, share)}) for ${withLoss(addressInSummary(first, scene))}`;
+  // Without lists of payees, only the zero address stands out.
+  const [stranger, ...others] = byShare
+    .filter((each) => each === NO_ADDRESS || (scene.context.names !== undefined && isStranger(each, scene)))
+    .toSorted((a, b) => Number(b === NO_ADDRESS) - Number(a === NO_ADDRESS));
+  if (stranger === undefined) return all + most;
+  return `${all}${most}, in no list: ${withLoss(stranger)}${others.length === 0 ? '' : ` and ${others.length} more`}`;
 }

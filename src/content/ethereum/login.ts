@@ -44,8 +44,8 @@ type Login = Pick<Reading, 'summary' | 'fields' | 'facts' | 'basicFacts'>;
 /** What `text` is as a login of the account `signer`. `undefined` for a text that does not look like a login. */
 export function readLogin(text: string, signer: string, context: Context): Login | undefined {
   if (!/wants\s+you\s+to\s+sign\s+in\s+with/i.test(text)) return undefined;
-  const parts = text.length > MAX_CHARACTERS ? undefined : (LOGIN.exec(text)?.groups as Parts | undefined);
-  if (parts === undefined || !isValid(parts)) return doubtful(text, 'does not have the form of EIP-4361');
+  const parts = partsOf(text);
+  if (parts === undefined) return doubtful(text, `does not have the form of EIP-4361${causeOf(text)}`);
   const { scheme = '', user, host, address, statement, uri, start, end } = parts;
   if (address.toLowerCase() !== signer.toLowerCase()) return doubtful(text, 'names another account');
   if (address !== signer) return doubtful(text, 'names the account without its checksum');
@@ -70,6 +70,17 @@ export function readLogin(text: string, signer: string, context: Context): Login
     facts: { domain, chain },
     basicFacts: { domain },
   };
+}
+
+function partsOf(text: string): Parts | undefined {
+  const parts = text.length > MAX_CHARACTERS ? undefined : (LOGIN.exec(text)?.groups as Parts | undefined);
+  return parts !== undefined && isValid(parts) ? parts : undefined;
+}
+
+/** What an editor or a shell has added to a login, and no eye sees. */
+function causeOf(text: string): string {
+  if (text.endsWith('\n')) return ', as it has a newline at its end';
+  return text === text.trim() ? '' : ', as it has a space at its start or end';
 }
 
 /** What the grammar above leaves open. */

@@ -5,6 +5,7 @@
 import { MpcError } from '../../core/errors.js';
 import { type GraveReading, graveOf } from '../grave.js';
 import { type Field, refusal } from '../kind.js';
+import { catalogFile } from '../names.js';
 import { decodeCall, selectorOf } from './abi.js';
 import type { Action, Scene } from './action.js';
 import { chainText, coins, contractAt } from './assets.js';
@@ -63,7 +64,7 @@ export class CallReader {
         `a delegatecall to ${move.to}, whose code can take over the account`,
         refusal(
           `the account ${move.account} makes a delegatecall to ${move.to} on ${chainText(chain, context)}, which is not listed as a delegate`,
-          'if you trust that code with all that the account has, list the contract in "contracts" with "delegate": true',
+          `if you trust that code with all that the account has, list the contract in "contracts" with "delegate": true, in ${catalogFile(context)}`,
         ),
       );
       return undefined;
@@ -252,8 +253,8 @@ function unlistedWrapper({ to, data }: Move, { chain, context, signer }: Scene):
   return refusal(
     `the contract ${to} on ${chainText(chain, context)} is not in the list of contracts, so its ${wrapper.signature.name} cannot be read`,
     to === signer
-      ? 'list the delegate of the key\'s account in contracts, with "delegate": true'
-      : `add { "chain": ${chain}, "address": "${to}", "name": "NAME" } to contracts`,
+      ? `list the delegate of the key's account in contracts, with "delegate": true, in ${catalogFile(context)}`
+      : `add { "chain": ${chain}, "address": "${to}", "name": "NAME" } to contracts in ${catalogFile(context)}`,
   );
 }
 

@@ -8,7 +8,7 @@ import type { Action, Call, Scene } from './action.js';
 import { argumentFacts } from './arguments.js';
 import { coinAmount, coinOf, coins, tokenAt, tokens } from './assets.js';
 import { signatureOf } from './entry.js';
-import { addressInSummary, addressText, quotation, referenceIn, restFields } from './shown.js';
+import { addressInSummary, addressText, quotation, referenceIn, restFields, withLoss } from './shown.js';
 
 /** A payment with more bytes is a call to whatever code receives them, even if they are a text. */
 const WITH_BYTES: readonly GraveReading[] = ['calls', 'unread-bytes'];
@@ -19,8 +19,9 @@ export function readCoinPayment({ to, value }: Call, reference: string | undefin
   const token = tokenAt(context.tokens, chain, to);
   const contract = token === undefined ? undefined : `${to}, the contract of ${token.symbol}`;
   const amount = coins(chain, value, context);
+  const payee = contract ?? addressInSummary(to, scene);
   return {
-    what: `a payment of ${amount} to ${contract ?? addressInSummary(to, scene)}${referenceText(reference)}`,
+    what: `a payment of ${amount} to ${value === 0n ? payee : withLoss(payee)}${referenceText(reference)}`,
     fields: [
       { name: 'to', value: contract ?? addressText(to, scene) },
       { name: 'amount', value: amount },
@@ -75,7 +76,7 @@ export function readTokenCall(call: Call, token: Token, entry: ListedFunction, s
   const receiver = addressInSummary(to, scene);
   const what = isPermission
     ? `a permission for ${receiver} to take ${sum}`
-    : `a payment of ${sum} to ${receiver}${owner === undefined ? '' : ` out of ${addressInSummary(owner, scene)}`}`;
+    : `a payment of ${sum} to ${withLoss(receiver)}${owner === undefined ? '' : ` out of ${addressInSummary(owner, scene)}`}`;
   return {
     what:
       what + (rest.length > 0 && reference === undefined ? ', with unread bytes' : referenceText(reference)),

@@ -2,6 +2,7 @@
 import { decimal } from '../amount.js';
 import type { Token } from '../catalog.js';
 import { tokenAt, tokens } from './assets.js';
+import { withLoss } from './shown.js';
 import {
   addressInLine,
   addressShown,
@@ -92,7 +93,7 @@ function payment(
   const sum = tokens(token, value);
   const amount = decimal(value, token.decimals);
   return {
-    summary: `a payment of ${sum} to ${addressInLine(to, scene)}${outOf} on ${scene.where}`,
+    summary: `a payment of ${sum} to ${withLoss(addressInLine(to, scene))}${outOf} on ${scene.where}`,
     fields: [
       ...fields,
       { name: 'to', value: addressShown(to, scene) },

@@ -3,7 +3,7 @@ import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import { type Field, utf8 } from '../kind.js';
 import { listedName, withName } from '../names.js';
-import type { Scene } from './action.js';
+import { NO_ADDRESS, type Scene } from './action.js';
 import { contractName, tokenAt } from './assets.js';
 
 /** What is needed to name an address. */
@@ -44,6 +44,14 @@ export function addressInSummary(address: string, place: Place): string {
     (address === place.signer ? 'this key' : undefined);
   return name === undefined ? address : `${address} (${name})`;
 }
+
+/** Whether an address is in no list, and is neither the key's nor that of the account that pays. */
+export const isStranger = (address: string, place: Place): boolean =>
+  address !== place.account && addressInSummary(address, place) === address;
+
+/** `shown`, which stands for somebody who gets something, with a warning if that is the zero address. */
+export const withLoss = (shown: string): string =>
+  shown.startsWith(NO_ADDRESS) ? `${NO_ADDRESS} (WARNING: the zero address, which nobody owns)` : shown;
 
 /** A text from a call. The quotes tell it from hex, and from the words of this program. */
 export const quotation = (text: string): string => `"${visible(text)}"`;

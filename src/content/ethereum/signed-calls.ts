@@ -2,6 +2,7 @@
 import type { Contract } from '../catalog.js';
 import { graveOf } from '../grave.js';
 import { type Facts, type Field, refusal } from '../kind.js';
+import { catalogFile } from '../names.js';
 import type { Scene } from './action.js';
 import { coinAmount, contractAt } from './assets.js';
 import type { Contents } from './move.js';
@@ -94,11 +95,11 @@ function succeeds(act: () => void): boolean {
   }
 }
 
-function listingField(what: string, address: string, { chain }: TypedScene): Field {
+function listingField(what: string, address: string, { chain, context }: TypedScene): Field {
   const entry = `{ "chain": ${chain ?? 'CHAIN'}, "address": "${address}", "name": "NAME" }`;
   return {
     name: 'not listed',
-    value: `rules cannot judge the calls; if this is your ${what}, add ${entry} to contracts`,
+    value: `rules cannot judge the calls; if this is your ${what}, add ${entry} to contracts in ${catalogFile(context)}`,
   };
 }
 

@@ -3,9 +3,9 @@ import type { MpcError } from '../../core/errors.js';
 import { DIGITS, decimal, larger, unitsOf } from '../amount.js';
 import type { GraveReading } from '../grave.js';
 import { countOf, type Facts, type InnerCall } from '../kind.js';
-import type { Scene } from './action.js';
-import { coinName, coinOf, coins } from './assets.js';
-import { addressInSummary } from './shown.js';
+import { NO_ADDRESS, type Scene } from './action.js';
+import { COIN_ADDRESS, coinName, coinOf, coins } from './assets.js';
+import { addressInSummary, isStranger } from './shown.js';
 
 /** One innermost call. Its facts lack what the whole message gives it: `chain`, `fee` and `type`. */
 export interface Step extends InnerCall {
@@ -41,28 +41,76 @@ export const gravityOf = ({ own }: Step): number => ORDER.findLastIndex((name) =
 const sizeOf = ({ facts: { amount = '0', value = '0' } }: Step): bigint =>
   larger(unitsOf(amount), unitsOf(value));
 
-/** Names the gravest call, the largest one, how many there are, what they pay in all, and how many others give a permission. */
-export function headline(steps: readonly Step[], scene: Scene): string {
+const isPermission = ({ facts }: Step): boolean =>
+  /^(approve|increaseAllowance|setApprovalForAll)$/.test(facts.function ?? '');
+
+const valuesOf = ({ facts }: Step): readonly string[] => Object.values(facts.arguments ?? {}).flat();
+
+/** From this number on, a permission has no limit that counts. Permit2 takes it for all. */
+const BOUNDLESS = 2n ** 160n - 1n;
+
+const permitsAll = (step: Step): boolean =>
+  isPermission(step) &&
+  valuesOf(step).some((value) => value === 'true' || (/^\d+$/.test(value) && BigInt(value) >= BOUNDLESS));
+
+/** Who gets something by a call, and is in no list. Where an entry names no payee, each address in the call may be one. */
+function strangersOf(step: Step, scene: Scene): readonly string[] {
+  const { function: name, to, amount, account = scene.signer } = step.facts;
+  const isRevocation =
+    isPermission(step) && (amount === '0' || (name === 'setApprovalForAll' && !permitsAll(step)));
+  if (isRevocation) return [];
+  const payees =
+    to ?? valuesOf(step).filter((value) => /^0x[\da-f]{40}$/i.test(value) && !COIN_ADDRESS.test(value));
+  return payees.filter((payee) => payee === NO_ADDRESS || isStranger(payee, { ...scene, account }));
+}
+
+/**
+ * The calls that a summary names, the most dangerous first. Each sort of danger has a place of its own, so that a call of
+ * another sort cannot push it out. Within a sort the largest call counts.
+ */
+function chiefSteps(steps: readonly Step[], isStrange: (step: Step) => boolean): readonly Step[] {
   const bySize = steps.toSorted((a, b) => Number(sizeOf(b) - sizeOf(a)));
-  const largest = bySize[0]!;
-  // An empty self-call is grave without a warning, and must not hide a call that has one.
-  const rank = (step: Step): number => gravityOf(step) + (step.what.startsWith(WARNING) ? ORDER.length : 0);
-  const gravest = bySize.toSorted((a, b) => rank(b) - rank(a))[0]!;
-  const named = gravest === largest || sizeOf(largest) === 0n ? [gravest] : [gravest, largest];
-  const isOnePayer = named.every(({ facts }) => facts.account === gravest.facts.account);
+  const byGravity = bySize.toSorted((a, b) => gravityOf(b) - gravityOf(a));
+  const strange = bySize.filter(isStrange);
+  const limited = strange.filter((step) => !permitsAll(step));
+  const dangers = [
+    byGravity.find(({ what }) => what.startsWith(WARNING)),
+    byGravity.find(({ own }) => own.includes('delegations')),
+    strange.find(permitsAll) ?? bySize.find(permitsAll),
+    // Items, and the proceeds of a swap, have no size here.
+    limited.find(({ facts }) => facts.amount === undefined),
+    limited.find((step) => step.facts.amount !== undefined && sizeOf(step) > 0n),
+  ].filter((step) => step !== undefined);
+  const gravest = byGravity[0]!;
+  const largest = bySize.find((step) => sizeOf(step) > 0n && !permitsAll(step));
+  const isMatched = dangers.some((step) => gravityOf(step) >= gravityOf(gravest));
+  return [
+    ...new Set([...dangers, ...(isMatched ? [] : [gravest]), ...(largest === undefined ? [] : [largest])]),
+  ];
+}
+
+/** Names the chief calls. Then it counts all calls, what they pay, their other permissions, and the addresses in no list. */
+export function headline(steps: readonly Step[], scene: Scene): string {
+  const strangers = new Map(steps.map((step) => [step, strangersOf(step, scene)]));
+  const named = chiefSteps(steps, (step) => strangers.get(step)!.length > 0);
+  const first = named[0]!;
+  const isOnePayer = named.every(({ facts }) => facts.account === first.facts.account);
   const by = ({ facts: { account } }: Step): string =>
     account === undefined ? '' : `, by ${addressInSummary(account, scene)}`;
   const text = isOnePayer
-    ? `${named.map(({ what }) => what).join(' and ')}${by(gravest)}`
+    ? `${named.map(({ what }) => what).join(' and ')}${by(first)}`
     : named.map((step) => `${step.what}${by(step)}`).join(', and ');
   if (steps.length === 1) return text;
   const others = steps.filter((step) => !named.includes(step));
   const permissions = others.filter(isPermission).length;
-  const more = permissions === 0 ? '' : `, with ${countOf(permissions, 'other permission')}`;
+  const unlisted = scene.context.names === undefined ? 0 : new Set([...strangers.values()].flat()).size;
+  const counts = [
+    ...(permissions === 0 ? [] : [countOf(permissions, 'other permission')]),
+    ...(unlisted === 0 ? [] : [`${unlisted} ${unlisted === 1 ? 'address' : 'addresses'} in no list`]),
+  ];
+  const more = counts.length === 0 ? '' : `, with ${counts.join(' and ')}`;
   return `${text} (in all ${steps.length} calls${totals(outflowsOf(steps, scene), named, scene)}${more})`;
 }
-
-const isPermission = ({ facts }: Step): boolean => /^(approve|setApprovalForAll)$/.test(facts.function ?? '');
 
 /** What one call takes out of its account, in the units of `unitsOf`. */
 interface Outflow {

@@ -113,6 +113,15 @@ test('an answer has the id of its call as it was written, and a batch an answer 
   assert.equal((await door.post(' '.repeat(1_500_001))).status, 413);
 });
 
+test('a switch succeeds to the chain of the URL, and else names that chain', async () => {
+  const method = 'wallet_switchEthereumChain';
+  assert.equal(await door.result(method, [{ chainId: '0xa' }], { at: '10' }), null);
+  const errorOf = async (...params: readonly unknown[]) =>
+    JSON.parse((await door.post(JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }))).text).error;
+  assert.match((await errorOf({ chainId: '0xa' })).message, /this URL is for chain \d+, not for chain 10/);
+  assert.equal((await errorOf()).code, -32602);
+});
+
 test('the URL names a chain, and nothing that has no effect', async () => {
   for (const at of ['10', '0xa', '10/', '10?wait=5'])
     assert.equal(await door.result('eth_chainId', [], { at }), '0xa');
@@ -319,7 +328,7 @@ test('an unknown or contradictory field is refused before anybody is asked', asy
 test('docs/json-rpc.md names exactly the methods that are served', () => {
   const page = readFileSync(join(REPOSITORY, 'docs/json-rpc.md'), 'utf8');
   const section = page.slice(page.indexOf('## Methods'), page.indexOf('No other method does'));
-  const named = section.match(/(?<=`)(eth|net|web3|personal|hardhat)_\w+/g);
+  const named = section.match(/(?<=`)(eth|wallet|net|web3|personal|hardhat)_\w+/g);
   assert.deepEqual(named?.toSorted(), [...OWN_METHODS, ...READING_METHODS].toSorted());
 });
 

@@ -7,7 +7,14 @@ import { signedBy, signingOrder } from '../../../service/ethereum/signing.js';
 import type { Caller, Transactions } from '../../../service/ethereum/transactions.js';
 import { CallError, NUMBERS } from './calls.js';
 import type { HttpNode, Reader } from './node.js';
-import { type Message, personalSignIn, signIn, transactionIn, typedDataIn } from './parameters.js';
+import {
+  checkSwitch,
+  type Message,
+  personalSignIn,
+  signIn,
+  transactionIn,
+  typedDataIn,
+} from './parameters.js';
 
 /** Who calls, at which URL, and what the daemon has for the call. */
 export interface Scene {
@@ -60,6 +67,7 @@ type Method = (params: readonly string[], scene: Scene) => unknown;
 const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
   ['eth_chainId', (_, { chain }) => hexOf(chain)],
   ['net_version', (_, { chain }) => String(chain)],
+  ['wallet_switchEthereumChain', (params, { chain }) => checkSwitch(params, chain)],
   ['eth_accounts', listAccounts],
   ['eth_requestAccounts', listAccounts],
   ['eth_sign', (params, scene) => sign('ethereum-message', signIn(params), scene)],

@@ -251,3 +251,15 @@ export function typedDataIn(params: readonly string[], chain: number): Message {
     checkChain('the typed data', isDecimal ? BigInt(chainId) : quantity(chainId, 'domain.chainId'), chain);
   return { from: address(from, 'the account'), message: encoded(text, 'the typed data') };
 }
+
+/** The result of `wallet_switchEthereumChain` (EIP-3326). A URL has one chain, so a switch to another one is refused. */
+export function checkSwitch([first = 'null']: readonly string[], chain: number): null {
+  const wanted = valueIn(first);
+  const id = quantity(isObject(wanted) ? wanted.chainId : undefined, 'chainId');
+  if (id !== BigInt(chain))
+    throw faulty(
+      `this URL is for chain ${chain}, not for chain ${id}`,
+      `use the URL of chain ${id}, or ask for chain ${chain}`,
+    );
+  return null;
+}

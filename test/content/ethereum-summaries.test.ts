@@ -1,0 +1,181 @@
+// What a summary must not leave out, and which file an error names.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type Address, getAddress, maxUint256, zeroAddress } from 'viem';
+import type { Context } from '#src/content/kind.js';
+import type { MpcError } from '#src/core/errors.js';
+import {
+  addOwner,
+  BOB,
+  CONTEXT,
+  CONTRACTS,
+  call,
+  ether,
+  exec,
+  fieldOf,
+  KEY,
+  multicall,
+  multiSend,
+  ROUTER,
+  readSent,
+  readTyped,
+  SAFE,
+  type Sent,
+  STRANGER,
+  safeTx,
+  swap,
+  TAKEOVER,
+  UNKNOWN,
+  USDC,
+  usdc,
+} from '../support/input/wrapped-calls.js';
+
+const at = (byte: string): Address => getAddress(`0x${byte.repeat(20)}`);
+const [VAULT, DEEDS, SHARES, OTHER, THIRD] = [at('71'), at('72'), at('73'), at('74'), at('75')];
+const SWAP =
+  'swapExact(uint256 amountIn, uint256 amountOutMin, address[] path, address to, uint256 deadline)';
+const APPROVE = 'approve(address spender, uint256 value)';
+const FOR_ALL = 'setApprovalForAll(address operator, bool approved)';
+const [DEPOSIT, DISPERSE] = [
+  'deposit(uint256 assets, address receiver)',
+  'pay(address[] all, uint256[] sums)',
+];
+
+const context: Context = {
+  ...CONTEXT,
+  names: new Map([[BOB, 'Acme']]),
+  contracts: [
+    ...CONTRACTS,
+    { chain: 1, address: DEEDS, name: 'Deeds', functions: [{ abi: FOR_ALL }] },
+    { chain: 1, address: SHARES, name: 'Shares', functions: [] },
+    {
+      chain: 1,
+      address: VAULT,
+      name: 'Vault',
+      functions: [
+        { abi: SWAP },
+        { abi: APPROVE },
+        { abi: DEPOSIT, asset: 'USDC', amount: 'assets' },
+        { abi: DISPERSE, asset: 'USDC', amount: 'sums', to: 'all' },
+      ],
+    },
+  ],
+};
+
+const alone = async (sent: Sent): Promise<string> => (await readSent(sent, context)).summary;
+const batch = async (...calls: readonly Sent[]): Promise<string> =>
+  (await readTyped(safeTx(multiSend(...calls)), context)).summary;
+const swapFor = (to: Address, ...between: readonly Address[]): Sent =>
+  call(VAULT, SWAP, 50_000_000_000n, 0n, [USDC, ...between, SHARES], to, 1_800_000_000n);
+
+test('no decoy pushes a dangerous call out of the summary of a batch', async () => {
+  const decoys = [
+    call(USDC, APPROVE, VAULT, 5_000_000_000n),
+    call(VAULT, DEPOSIT, 5_000_000_000n, SAFE),
+    { ...swap(), value: 1n },
+    { to: SAFE },
+    usdc(10n ** 9n),
+    call(DEEDS, FOR_ALL, OTHER, false),
+    call(USDC, APPROVE, OTHER, 0n),
+    usdc(0n, OTHER),
+  ];
+  const dangers = [
+    [call(DEEDS, FOR_ALL, STRANGER, true), `a permission for ${STRANGER} to take all items of Deeds`],
+    [call(DEEDS, FOR_ALL, BOB, true), `a permission for ${BOB} (Acme) to take all items of Deeds`],
+    [call(VAULT, APPROVE, BOB, maxUint256), 'a call of approve at Vault (value all'],
+    [ether(90n, STRANGER), `a payment of 90 ETH to ${STRANGER}`],
+    [swapFor(STRANGER), `a call of swapExact at Vault (to ${STRANGER}`],
+  ] as const;
+  for (const [danger, text] of dangers) {
+    const summary = await batch(...decoys, danger, ...decoys);
+    assert.ok(summary.startsWith(text), summary);
+    assert.match(summary, / a payment of 1000000000 USDC/);
+  }
+  const all = await batch(
+    call(USDC, APPROVE, VAULT, maxUint256),
+    ...dangers.map(([sent]) => sent),
+    addOwner(),
+  );
+  assert.match(all, /^WARNING: a self-call/);
+  for (const [, text] of [dangers[0], dangers[3], dangers[4]]) assert.ok(all.includes(text), all);
+});
+
+test('a summary counts the addresses in no list', async () => {
+  assert.equal(
+    await batch(usdc(1200n), ether(90n, STRANGER)),
+    `a payment of 90 ETH to ${STRANGER} and a payment of 1200 USDC to ${BOB} (Acme), by ${SAFE} (Treasury) (in all 2 calls, with 1 address in no list) on Ethereum`,
+  );
+  assert.match(
+    await batch(usdc(99n, OTHER), ether(90n, STRANGER)),
+    /90 ETH and 99 USDC, with 2 addresses in no list/,
+  );
+  assert.doesNotMatch(await batch(usdc(1n), swapFor(SAFE), call(USDC, APPROVE, OTHER, 0n)), /no list/);
+  assert.match(
+    await alone(call(VAULT, DISPERSE, [BOB, OTHER, STRANGER], [9n, 1n, 2n])),
+    new RegExp(`Acme\\), in no list: ${STRANGER} and 1 more`),
+  );
+});
+
+test('a call whose entry names no payee begins with the addresses in no list, and then has the amounts', async () => {
+  assert.equal(
+    await alone(swapFor(STRANGER)),
+    `a call of swapExact at Vault (to ${STRANGER}, amountIn probably 50000 USDC, amountOutMin 0, ...) on Ethereum`,
+  );
+  assert.match(await alone(swapFor(KEY)), /Vault \(amountIn probably 50000 USDC, amountOutMin 0/);
+  assert.match(
+    await alone(swapFor(STRANGER, OTHER, THIRD)),
+    new RegExp(`\\(to ${STRANGER}, .*, 1 more in no list, amountIn`),
+  );
+  assert.equal(
+    await alone(call(VAULT, DEPOSIT, 1_000_000n, STRANGER)),
+    `a call of deposit at Vault: 1 USDC (receiver ${STRANGER}) on Ethereum`,
+  );
+});
+
+test('the largest number is called so', async () => {
+  for (const contract of [VAULT, SHARES]) {
+    const { summary, fields } = await readSent(call(contract, APPROVE, STRANGER, maxUint256), context);
+    assert.match(summary, new RegExp(`${STRANGER}.* all \\(the largest number\\)`));
+    assert.ok(fields.some(({ value }) => value === `${maxUint256} (the largest number)`));
+  }
+});
+
+test('a summary warns of what goes to the zero address', async () => {
+  const losses = [
+    usdc(1n, zeroAddress),
+    swapFor(zeroAddress),
+    call(VAULT, DISPERSE, [zeroAddress], [1n]),
+    call(VAULT, DISPERSE, [STRANGER, zeroAddress], [2n, 1n]),
+    call(DEEDS, 'transferFrom(address,address,uint256)', KEY, zeroAddress, 1n),
+  ];
+  for (const sent of losses)
+    for (const summary of [await alone(sent), await batch(usdc(900n), sent)])
+      assert.match(summary, /WARNING: the zero address/);
+  assert.match(await alone(ether(1n, zeroAddress)), /WARNING: the zero address/);
+  assert.doesNotMatch(await alone(ether(0n, zeroAddress)), /WARNING/);
+});
+
+test('what is not listed names the one file that counts', async () => {
+  const unlisted = [
+    UNKNOWN,
+    { ...usdc(1n), to: STRANGER },
+    call(ROUTER, 'unknown()'),
+    call(USDC, 'unknown()'),
+    { ...multicall(swap()), to: STRANGER },
+    exec(TAKEOVER),
+  ];
+  for (const [by, file] of [
+    [CONTEXT, 'cluster.json'],
+    [context, 'approval policy'],
+  ] as const) {
+    const check = (text = ''): true => {
+      assert.deepEqual(text.match(/cluster\.json|approval policy/g), [file], text);
+      return true;
+    };
+    for (const sent of unlisted)
+      await assert.rejects(readSent(sent, by), ({ hint }: MpcError) => check(hint));
+    check(
+      fieldOf(await readTyped(safeTx(usdc(1n), { chainId: 1, verifyingContract: OTHER }), by), 'not listed'),
+    );
+  }
+});
