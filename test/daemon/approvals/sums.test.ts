@@ -155,5 +155,5 @@ test('no coin gets past the sums by being attached to a call', async () => {
   const { asset, amount } = (await read({})).facts;
   assert.deepEqual([asset, amount], ['ETH', '5']);
   const data = encodeFunctionData({ abi: erc20Abi, functionName: 'transfer', args: [PAYEE, 1n] });
-  await assert.rejects(read({ data }), /attaches 5 ETH to a call of USDC/);
+  await assert.rejects(read({ data }), /the call of USDC attaches 5 ETH/);
 });
