@@ -67,7 +67,9 @@ export class Chain {
     transaction: Transaction,
     account: viem.Account = this.stranger,
   ): Promise<viem.TransactionReceipt> {
-    return await this.mined(await this.walletOf(account).sendTransaction(transaction));
+    // An estimate is too low for a pool if the next block has a later second.
+    const gas = account === this.stranger ? 15_000_000n : undefined;
+    return await this.mined(await this.walletOf(account).sendTransaction({ gas, ...transaction }));
   }
 
   async deploy({ abi, bytecode }: Artifact, ...args: unknown[]): Promise<Contract> {
