@@ -2,7 +2,7 @@
  * `jwt`: the signing input of a JSON Web Token (RFC 7519) in its compact form, `base64url(header).base64url(claims)`;
  * signed with ES256 (RFC 7518 §3.4) or ES256K (RFC 8812).
  */
-import { visible } from '../core/untrusted.js';
+import { quoted, visible } from '../core/untrusted.js';
 import { matches, TOKEN } from './forms.js';
 import { type Json, type JsonObject, readObject } from './json.js';
 import { readHeader } from './jwt-header.js';
@@ -29,8 +29,13 @@ export const jwt: Kind = {
     const expires = timeClaim('exp', exp);
     const until = expires === undefined ? 'for ever' : `until ${timeText(expires)}`;
     const destination = typeof header.url === 'string' ? ` to ${excerpt(header.url)},` : '';
+    const proof = proofText(header, claims);
+    // A proof names nobody and has no end: its receiver judges its age. Whatever else it claims could serve as another token.
+    const isBareProof =
+      proof !== '' && [iss, sub, aud, exp, header.url].every((claim) => claim === undefined);
+    const terms = `${destination} of ${named(issuer)} for ${named(subject)}, valid ${until}`;
     return {
-      summary: `a token (JWT)${destination} of ${named(issuer)} for ${named(subject)}, valid ${until}`,
+      summary: `a token (JWT)${proof}${isBareProof ? '' : `${proof && ','}${terms}`}`,
       fields: [
         ...field('issuer', issuer),
         ...field('subject', subject),
@@ -63,6 +68,13 @@ export function startsLikeToken(message: Uint8Array): boolean {
   return /^(?:\xef\xbb\xbf)?\s*\{\s*(?:".*?"\s*:|\}\s*$)/s.test(
     Buffer.from(header, 'base64').toString('latin1'),
   );
+}
+
+/** The request that a DPoP proof (RFC 9449 §4.2) is for. Empty for any other token. */
+function proofText({ typ }: JsonObject, { htm, htu }: JsonObject): string {
+  const isProof = typeof typ === 'string' && /^(?:application\/)?dpop\+jwt$/i.test(typ);
+  if (!isProof || typeof htm !== 'string' || typeof htu !== 'string') return '';
+  return ` as a DPoP proof for ${/^[A-Z]{1,20}$/.test(htm) ? htm : excerpt(htm)} ${quoted(htu, 120)}`;
 }
 
 /** Header and claims. */

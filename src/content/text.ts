@@ -3,13 +3,16 @@ import { encodingOf, isSavedText } from '../core/saved-text.js';
 import { visible } from '../core/untrusted.js';
 import { countOf, excerpt, type Kind, one, refusal, sha256, utf8 } from './kind.js';
 
+const FOR_FILES =
+  'sign a list of checksums of binary files (docs/releases.md), or use a key that signs the kind bytes';
+
 export const text: Kind = {
   about: 'a text in UTF-8',
   hash: 'SHA-256',
   forms: undefined,
   signed: undefined,
   read: (message, context) => {
-    const content = readText(message);
+    const content = readText(message, FOR_FILES);
     return {
       summary: checksumSummary(content) ?? `the text ${excerpt(content)}`,
       fields: [{ name: 'text', value: visible(content) }],
@@ -35,8 +38,18 @@ function checksumSummary(content: string): string | undefined {
   return `the text with the checksums of ${countOf(count, 'file')}: ${names.join(', ')}${count > 2 ? ', ...' : ''}`;
 }
 
-/** The text that `message` is. Throws `CONTENT` unless it is UTF-8 without control characters but tab and newline. */
-export function readText(message: Uint8Array): string {
+/** Whether `message` has control characters that no text in an encoding of single bytes has. Bell to CR, and escape, occur in texts. */
+const isBinary = (message: Uint8Array): boolean =>
+  message.some((byte) => byte < 0x07 || (byte > 0x0d && byte < 0x1a));
+
+/**
+ * The text that `message` is. Throws `CONTENT` unless it is UTF-8 without control characters but tab and newline.
+ * `forBinary` is the hint for what is no text in any encoding.
+ */
+export function readText(
+  message: Uint8Array,
+  forBinary = 'give a text: this kind signs no binary data',
+): string {
   const content = utf8(message);
   if (
     (content === undefined || content.includes('\0')) &&
@@ -48,7 +61,13 @@ export function readText(message: Uint8Array): string {
       'save the text as UTF-8: a text is signed byte for byte',
     );
   if (content === undefined)
-    throw refusal('the message is not a text: it is not valid UTF-8', 'convert the text to UTF-8');
+    throw refusal(
+      'the message is not a text: it is not valid UTF-8',
+      isBinary(message) ? forBinary : 'convert the text to UTF-8',
+    );
+  // An archive of texts is valid UTF-8.
+  if (content.includes('\0\0'))
+    throw refusal('the message is not a text: it has the control character U+0000', forBinary);
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this is about
   const control = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/.exec(content)?.[0];
   if (control !== undefined)

@@ -52,7 +52,7 @@ test('what usual issuers write is read, and is not grave', { skip }, async () =>
     ['businessCategory=Private', 'organizationIdentifier=NTRCH-1', 'a.example.com'],
     'holder postalCode: 8001',
     'holder jurisdictionC: CH',
-    'issuer alternative names: [{"rfc822Name":"ca@example.com"}]',
+    'issuer alternative names: email address "ca@example.com"',
     'TLS features: status_request (OCSP must-staple)',
     'qualified statements: ((QcCompliance))',
     `policies: [{"policyIdentifier":"2.25.329800735698586629295641978511506172918"},{"policyIdentifier":"1.2.3","qualifiers":"((CPS, 'https://ca.example/cps'), (notice, ('No warranty')))"}]`,
@@ -65,8 +65,65 @@ test('what usual issuers write is read, and is not grave', { skip }, async () =>
     'policy mappings: ((1.2.3, 1.2.4))',
     'inhibit any policy: 0',
     'Netscape comment: made by hand',
-    'name constraints: {"permittedSubtrees":[{"base":{"iPAddress":"10.0.0.0/8"},"minimum":0},{"base":{"directoryName":"O=Example"},"minimum":0}]}',
+    'name constraints: permits IP address "10.0.0.0/8", directory name "O=Example"',
     'critical: basic constraints, name constraints',
+  );
+});
+
+test('a summary tells purposes beyond TLS, and the account before its domain', { skip }, async () => {
+  for (const [line, end] of [
+    ['extendedKeyUsage=serverAuth,clientAuth', ''],
+    ['extendedKeyUsage=codeSigning', ', to be used for signing programs'],
+    ['extendedKeyUsage=OCSPSigning', ', to be used for answers about revocation'],
+    ['extendedKeyUsage=clientAuth,1.3.6.1.4.1.311.20.2.2', ', to be used for login by smart card, TLS'],
+    [
+      'extendedKeyUsage=1.2.3,1.2.4,1.2.5,codeSigning',
+      ', to be used for signing programs, "1.2.3", "1.2.4" and 1 more',
+    ],
+    ['keyUsage=digitalSignature', ', to be used for any purpose'],
+  ] as const)
+    assert.equal((await read(issued('/CN=a', [line]))).summary, `a certificate for a, for 30 days${end}`);
+  const request = await readRequest(asked([], ['extendedKeyUsage=codeSigning']));
+  assert.match(request.summary, /a\.example\.com, to be used for signing programs$/);
+  assert.match(
+    (await read(profile('AD CS'))).summary,
+    /for UPN=ann@example.com, "Ann Lee", SID=S-1-5-21-1-2-3-500 and 2 more,/,
+  );
+  assert.match(
+    (await read(issued('/DC=a/DC=b/DC=c/O=d/CN=e', [SERVER]))).summary,
+    /for e, O=d, DC=a and 2 more,/,
+  );
+});
+
+test('a certificate tells its true lifetime, and a late start', { skip }, async (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: Date.UTC(2030, 0, 1) });
+  const time = (text: string) => element(0x17, Buffer.from(`${text}Z`));
+  for (const [from, until, words, days] of [
+    ['300101000000', '300101000500', '5 minutes', 1],
+    ['300101000000', '300102000100', '1 day 1 minute', 2],
+    ['300101000000', '300130235959', '30 days', 30],
+    ['300101000000', '300101000000', '0 seconds', 0],
+    ['300201000000', '300201080001', '8 hours 1 second from 2030-02-01 00:00:00 UTC', 1],
+  ] as const) {
+    const { summary, facts } = await read(withPart(server(), 4, element(0x30, time(from), time(until))));
+    assert.deepEqual([summary, facts.days], [`a certificate for a.example.com, for ${words}`, days]);
+  }
+});
+
+test('constraints and places are told in words', { skip }, async () => {
+  const reading = await read(
+    server(
+      'nameConstraints=permitted;DNS:.example.com,excluded;email:example.org',
+      'authorityInfoAccess=OCSP;URI:http://o.example,caIssuers;URI:http://c.example',
+      'crlDistributionPoints=URI:http://a.example,point',
+      ...['[point]', 'fullname=URI:http://b.example', 'reasons=keyCompromise', 'CRLissuer=DNS:c.example'],
+    ),
+  );
+  shows(
+    reading,
+    'name constraints: permits DNS name ".example.com"; excludes email address "example.org"',
+    'about the issuer: OCSP at URI "http://o.example"; certificate at URI "http://c.example"',
+    'revocation lists: at URI "http://a.example"; at URI "http://b.example", only for keyCompromise, signed by DNS name "c.example"',
   );
 });
 

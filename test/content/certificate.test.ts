@@ -93,7 +93,7 @@ test('a certificate is read whole, and with a signature on the digest openssl tr
   const reading = await readContent('certificate', bytes(content), leaf.context);
   assert.equal(
     reading.summary,
-    'a certificate for shop.example, *.shop.example, 10.0.0.1 and 2 more, for 30 days',
+    'a certificate for shop.example, *.shop.example, 10.0.0.1 and 2 more, for 30 days, to be used for "1.2.3.4", TLS',
   );
   assert.deepEqual(reading.facts, {
     names: ['shop.example', '*.shop.example', '10.0.0.1', '::1', 'O=Example'],
@@ -143,7 +143,7 @@ test('a certificate of a CA says so first, and shows its limits', { skip }, asyn
   assert.equal(shown.get('may issue'), 'certificates (levels of issuers below: 1)');
   assert.match(shown.get('revocation lists') ?? '', /http:\/\/ca\.example\/a\.crl/);
   assert.match(shown.get('about the issuer') ?? '', /http:\/\/ocsp\.example\//);
-  assert.match(shown.get('name constraints') ?? '', /permittedSubtrees.*\.example/);
+  assert.match(shown.get('name constraints') ?? '', /^permits DNS name .*\.example/);
   assert.equal(shown.get('purposes'), 'any: none is named');
   assert.equal(shown.get('policies'), '[{"policyIdentifier":"1.2.3.4"}]');
 });
@@ -239,7 +239,6 @@ test('a certificate has one encoding', { skip }, async () => {
   const version = 'a003020102';
   const cases: readonly Uint8Array[] = [
     new Uint8Array(),
-    leaf.der,
     der.subarray(1),
     der.subarray(0, -1),
     Uint8Array.of(...der, 0),
@@ -253,6 +252,7 @@ test('a certificate has one encoding', { skip }, async () => {
   for (const bits of ['030207c0', '03020680', '03020700'])
     await refused('certificate', replaced(der, '03020780', bits), leaf.context, /key usage is not encoded/);
   for (const message of cases) await refused('certificate', message, leaf.context, /not encoded in DER/);
+  await refused('certificate', leaf.der, leaf.context, /signed already/);
 });
 
 test('a request is for the key that signs it', { skip }, async () => {
@@ -269,7 +269,7 @@ test('a request is for the key that signs it', { skip }, async () => {
   assert.ok(p256.verify(new Uint8Array(signature), reading.digests[0]!.digest, point, options));
 
   await refused('certificate-request', bytes(content), { key: keyOn('P-256') }, /for another key/);
-  await refused('certificate-request', request.der, request.context, /not encoded in DER/);
+  await refused('certificate-request', request.der, request.context, /signed already/);
   const twice = new CertificationRequestInfo({
     ...content,
     attributes: new Attributes([...content.attributes, ...content.attributes]),

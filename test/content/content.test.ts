@@ -124,6 +124,16 @@ test('a text is shown whole, and hides nothing', async () => {
   await refused('text', Uint8Array.of(0x61, 0xff), p256, /not valid UTF-8/);
 });
 
+test('binary data is not told to become UTF-8', async () => {
+  for (const [message, hint] of [
+    [Buffer.from('PK\x03\x04\x14\0\xff', 'latin1'), /list of checksums.*kind bytes/],
+    [Buffer.concat([utf8('a.txt'), Buffer.alloc(507)]), /list of checksums.*kind bytes/],
+    [Buffer.from('Z\xfcrich\r\n', 'latin1'), /convert the text/],
+    [Buffer.from('Z\xfcrich', 'utf16le'), /save the text as UTF-8/],
+  ] as const)
+    await assert.rejects(readContent('text', message, p256), { hint });
+});
+
 test('a digest is 32 bytes, and is said to be blind', async () => {
   const digest = createHash('sha256').update('x').digest();
   const reading = await readContent('digest', digest, secp256k1);

@@ -135,7 +135,11 @@ test('a signed or damaged message is refused with the cause', async () => {
 
 test('a whole certificate or request is refused as signed', { skip }, async () => {
   const request = opensslDraft(privateKey);
-  await assertRefused('certificate', opensslDraft(privateKey, '-x509').pem, /certificate is signed already$/);
+  await assertRefused(
+    'certificate',
+    opensslDraft(privateKey, '-x509').pem,
+    /^the certificate is signed already$/,
+  );
   await assertRefused('certificate-request', request.pem, /request is signed already$/);
   await assertRefused('certificate', request.pem, /looks like one of kind certificate-request$/);
   const offset = /(\d+):d=1/.exec(runWith({}, ['openssl', 'asn1parse'], request.pem).toString())![1];

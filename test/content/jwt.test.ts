@@ -12,6 +12,17 @@ const part = (json: unknown): string =>
 const token = (claims: unknown, header: unknown = { alg: 'ES256' }): Uint8Array =>
   utf8(`${part(header)}.${part(claims)}`);
 
+test('a DPoP proof names its request, and hides no other claim behind it', async () => {
+  const summaryOf = async (more: object, typ = 'dpop+jwt') => {
+    const claims = { htm: 'POST', htu: 'https://a.example/token', iat: 1, ...more };
+    return (await readContent('jwt', token(claims, { alg: 'ES256', typ }), context)).summary;
+  };
+  const proof = 'a token (JWT) as a DPoP proof for POST "https://a.example/token"';
+  assert.equal(await summaryOf({}), proof);
+  assert.equal(await summaryOf({ sub: 'root' }), `${proof}, of nobody named for "root", valid for ever`);
+  assert.doesNotMatch(await summaryOf({}, 'JWT'), /DPoP/);
+});
+
 test('the example of RFC 7515, appendix A.3', async () => {
   const input =
     'eyJhbGciOiJFUzI1NiJ9.eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFtcGxlLmNvbS9pc19yb290Ijp0cnVlfQ';

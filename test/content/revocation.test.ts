@@ -186,14 +186,14 @@ test('an answer shows each serial number with its status and its time', async ()
   });
   assert.equal(
     reading.summary,
-    'an OCSP answer that calls 01 good, and 02 revoked, and 03 unknown, until 2026-03-03 09:00:00 UTC (11 days)',
+    'an OCSP answer that calls 01 good, and 02 revoked, and 03 unknown, until 2026-03-03 09:00:00 UTC (10 days 1 hour)',
   );
   assertHas(
     reading,
     'unknown: serial number 03',
     'revoked: serial number 02, on 2026-02-19 12:00:00 UTC, keyCompromise',
     'good: serial number 01',
-    'next update: 2026-03-02 10:00:00 UTC (11 days)',
+    'next update: 2026-03-02 10:00:00 UTC (10 days 1 hour)',
     `key of its CA: another key than the one that signs, SHA-1 ${'22'.repeat(20)}`,
     'responder CN: Example CA',
     'nonce: 0402abcd',
@@ -273,7 +273,7 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
       () => assert.fail('a draft is read'),
       (refusal) => refusal,
     );
-    assert.match(error.message, /is signed already$/);
+    assert.match(error.message, /^the (revocation list|OCSP response) is signed already$/);
     openssl(error.hint!.replace(/.*: openssl /, '').replace(/FILE\.\w+/, draft));
     const content = file('content.der');
     const reading = await readContent(kind, content, own);

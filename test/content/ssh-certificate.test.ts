@@ -89,6 +89,12 @@ test('a summary tells what is dangerous', async () => {
     [{ ends: uint64(BEGINS + 600) }, /valid for 10 minutes$/],
     [{ ends: uint64(BEGINS + 8 * 3600 + 119) }, /valid for 8 hours$/],
     [{ ends: uint64(BEGINS + 30 * 86_400 + 119) }, /valid for 30 days$/],
+    [{ ends: uint64(BEGINS + 90 * 60) }, /valid for 1 hour 30 minutes$/],
+    [{ ends: uint64(BEGINS + 49 * 3600) }, /valid for 2 days 1 hour$/],
+    [
+      { begins: uint64(7_258_118_400), ends: uint64(7_258_122_000) },
+      /for 1 hour from 2200-01-01 00:00:00 UTC$/,
+    ],
     [{ principals: principals('a', 'b', 'c', 'root') }, /for "root", "a", "b" and 1 more,/],
     [{ ...FOR_HOST, principals: principals('a', 'b', 'c', '*.d') }, /host certificate for "\*\.d", "a"/],
     [rsa(3, 256), /of a weak key \(RSA with 2047 bits\)/],

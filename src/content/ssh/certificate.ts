@@ -2,10 +2,10 @@
 import { concatBytes, equalBytes } from '../../core/bytes.js';
 import { savedBase64 } from '../../core/saved-text.js';
 import { quoted, visible } from '../../core/untrusted.js';
+import { DAY, durationText, HOUR, lateStartText, MINUTE } from '../duration.js';
 import { BASE64, HEX } from '../forms.js';
 import {
   type Context,
-  countOf,
   type Facts,
   type Field,
   type Kind,
@@ -146,8 +146,6 @@ function checkPrincipals({ principals, type }: Certificate): void {
   }
 }
 
-const [MINUTE, HOUR, DAY] = [60, 3600, 86_400];
-
 /** `ssh-keygen -V +1d` begins up to two minutes in the past, and `-V -5m:+1d` is as usual. Both mean one day. */
 const BACKDATED_SECONDS = 5 * MINUTE;
 
@@ -161,10 +159,9 @@ function lifetimeOf({ begins, ends }: Certificate): Pick<Facts, 'days' | 'expire
 function lifetimeText({ begins, ends }: Certificate): string {
   if (ends === undefined) return 'FOR EVER';
   const seconds = Number(ends - begins);
-  const counted = seconds - BACKDATED_SECONDS;
-  if (seconds < HOUR) return `for ${countOf(Math.ceil(seconds / MINUTE), 'minute')}`;
-  const hours = Math.ceil(counted / HOUR);
-  return `for ${hours > 48 || hours % 24 === 0 ? countOf(Math.ceil(counted / DAY), 'day') : countOf(hours, 'hour')}`;
+  const excess = seconds % HOUR;
+  const isBackdated = seconds >= HOUR && excess <= BACKDATED_SECONDS;
+  return `for ${durationText(isBackdated ? seconds - excess : Math.ceil(seconds / MINUTE) * MINUTE)}`;
 }
 
 function summaryOf(certificate: Certificate, critical: Options, extensions: Options): string {
@@ -179,7 +176,7 @@ function summaryOf(certificate: Certificate, critical: Options, extensions: Opti
   return [
     `an SSH ${type} certificate${holder.weakness === undefined ? '' : ` of a weak key (${holder.weakness})`}`,
     ` for ${first.map((name) => quoted(name, 40)).join(', ')}${more}`,
-    `, valid ${lifetimeText(certificate)}`,
+    `, valid ${lifetimeText(certificate)}${lateStartText(Number(certificate.begins))}`,
     isUnusual ? ', with unusual options' : '',
   ].join('');
 }

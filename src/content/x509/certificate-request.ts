@@ -15,8 +15,7 @@ import {
 import { checkUnsigned, formsOf, signedAs } from './forms.js';
 import { hashField, holderOf } from './holder.js';
 import { holderKeyOf } from './keys.js';
-import { namesText } from './names.js';
-import { templatePurpose } from './purposes.js';
+import { purposesText, templatePurpose } from './purposes.js';
 import { elementOf, elementsIn, identifierOf, membersOf, notDer, TAGS, textIn } from './values.js';
 
 const REQUEST = 'the request';
@@ -81,7 +80,7 @@ export const certificateRequest: Kind = {
       ...holder.templates.map(templatePurpose),
     ]);
     return {
-      summary: `a request for a certificate ${ca ? 'of a CA, ' : ''}for ${namesText(names)}`,
+      summary: `a request for a certificate ${ca ? 'of a CA, ' : ''}for ${holder.title}${purposesText(purposes, ca)}`,
       fields: [...holder.fields, { name: 'key', value: key.text }, hashField(message)],
       facts: { names, ca, purposes: [...purposes] },
       grave,

@@ -2,14 +2,15 @@
 import type { TBSCertificate } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
 import { type DerElement, element, sequenceOf } from '../../core/der.js';
+import { lateStartText, periodText } from '../duration.js';
 import { type Kind, one, refusal, sha256, timeText } from '../kind.js';
 import { type Asn1, checkSize, ECDSA_WITH_SHA256, exactly, loadAsn1 } from './asn1.js';
 import { asOther, type Statement } from './extension.js';
 import { checkUnsigned, formsOf, signedAs } from './forms.js';
 import { hashField, holderOf } from './holder.js';
 import { holderKeyOf } from './keys.js';
-import { nameFields, namesText } from './names.js';
-import { ANY_PURPOSE, templatePurpose } from './purposes.js';
+import { nameFields } from './names.js';
+import { ANY_PURPOSE, purposesText, templatePurpose } from './purposes.js';
 import { elementOf, isShortest, membersOf, notDer, TAGS } from './values.js';
 
 const [V1, V3] = [0, 2];
@@ -43,6 +44,7 @@ export const certificate: Kind = {
     const until = content.validity.notAfter.getTime().getTime();
     if (until < from) throw refusal('the certificate ends before it begins', 'correct its dates');
     const days = Math.ceil((until - from) / DAY_MILLIS);
+    const length = periodText((until - from) / 1000);
     const key = holderKeyOf(asn1, content.subjectPublicKeyInfo, context);
     const purposes = new Set([
       ...(holder.purposes.length > 0 ? holder.purposes : [ANY_PURPOSE]),
@@ -52,11 +54,11 @@ export const certificate: Kind = {
     ]);
     const title = holder.isPrecertificate ? 'precertificate' : 'certificate';
     return {
-      summary: `a ${title} ${ca ? 'of a CA, ' : ''}${key.isWeak ? 'with a weak key, ' : ''}for ${namesText(names)}, for ${days} days`,
+      summary: `a ${title} ${ca ? 'of a CA, ' : ''}${key.isWeak ? 'with a weak key, ' : ''}for ${holder.title}, for ${length}${lateStartText(from / 1000)}${purposesText(purposes, ca)}`,
       fields: [
         ...holder.fields,
         { name: 'valid from', value: timeText(from / 1000) },
-        { name: 'valid until', value: `${timeText(until / 1000)} (${days} days)` },
+        { name: 'valid until', value: `${timeText(until / 1000)} (${length})` },
         { name: 'key', value: key.text },
         ...nameFields('issuer', issuer),
         { name: 'serial number', value: serial },

@@ -4,7 +4,8 @@ import { element } from '../../core/der.js';
 import { visible } from '../../core/untrusted.js';
 import { exactly } from './asn1.js';
 import { Cursor, tagged } from './cursor.js';
-import { asType, asValue, type Given, jsonOf, type Reader, type Readers, saying } from './extension.js';
+import { asType, asValue, type Given, type Reader, type Readers, saying } from './extension.js';
+import { access, distributionPoints, issuerNames, pointWords } from './places.js';
 import { asTime, NEXT_PUBLICATION } from './revocation.js';
 import { elementOf, flagsIn, isShortest, notDer, TAGS } from './values.js';
 
@@ -32,7 +33,7 @@ const scope: Reader = (given) => {
   const members = Cursor.of(der, what);
   const point = members.optional(tagged(0));
   const words = [
-    point && `at ${jsonOf(given, exactly(asn1, point.content, asn1.DistributionPointName, what))}`,
+    point && pointWords(given, exactly(asn1, point.content, asn1.DistributionPointName, what)),
     members.flag(0x81) && 'only certificates that are no CA',
     members.flag(0x82) && 'only certificates of CAs',
   ];
@@ -46,18 +47,16 @@ const scope: Reader = (given) => {
   return { fields: [{ name: title, value: visible(value) }] };
 };
 
-const places = asType((asn1) => asn1.CRLDistributionPoints);
-
 export const LIST_EXTENSIONS: Readers = {
-  '2.5.29.18': ['issuer alternative names', asType((asn1) => asn1.IssueAlternativeName)],
+  '2.5.29.18': ['issuer alternative names', issuerNames],
   '2.5.29.20': ['CRL number', (given) => saying(given, `${numberIn(given)}`)],
   [DELTA]: ['delta', (given) => saying(given, `the changes since the CRL number ${numberIn(given)}`)],
   [SCOPE]: ['issuing distribution point', scope],
   '2.5.29.35': ['issuer key identifier', asType((asn1) => asn1.AuthorityKeyIdentifier)],
-  '2.5.29.46': ['delta revocation lists', places],
+  '2.5.29.46': ['delta revocation lists', distributionPoints],
   '2.5.29.60': ['keeps expired ones since', asTime],
-  '1.3.6.1.5.5.7.1.1': ['about the issuer', asType((asn1) => asn1.AuthorityInfoAccessSyntax)],
+  '1.3.6.1.5.5.7.1.1': ['about the issuer', access],
   '1.3.6.1.4.1.311.21.1': ['CA version', asValue(TAGS.integer)],
-  '1.3.6.1.4.1.311.21.14': ['published at', places],
+  '1.3.6.1.4.1.311.21.14': ['published at', distributionPoints],
   ...NEXT_PUBLICATION,
 };

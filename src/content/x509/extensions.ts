@@ -15,6 +15,7 @@ import {
   saying,
 } from './extension.js';
 import { alternativeOf } from './names.js';
+import { access, constraints, distributionPoints, issuerNames } from './places.js';
 import { policies, policyConstraints } from './policies.js';
 import { CRL_PURPOSE, purposeName, purposeWords } from './purposes.js';
 import { timestamps } from './timestamps.js';
@@ -77,7 +78,7 @@ const extendedKeyUsage: Reader = (given) => {
 /** The library cannot read names of X.400 and EDI, or a mask with gaps. A value in DER that has one is shown in hex. */
 const nameConstraints: Reader = (given) => {
   try {
-    return asType((asn1) => asn1.NameConstraints)(given);
+    return constraints(given);
   } catch {
     derText(given.der, given.what, TAGS.sequence);
     return asOther(given);
@@ -107,20 +108,20 @@ const EXTENSIONS: Readers = {
   '2.5.29.15': ['key usage', keyUsage],
   '2.5.29.16': ['private key usage period', asValue(TAGS.sequence)],
   [ALTERNATIVE_NAMES]: ['alternative names', alternativeNames],
-  '2.5.29.18': ['issuer alternative names', asType((asn1) => asn1.IssueAlternativeName)],
+  '2.5.29.18': ['issuer alternative names', issuerNames],
   '2.5.29.19': ['basic constraints', basicConstraints],
   '2.5.29.30': ['name constraints', nameConstraints],
-  '2.5.29.31': ['revocation lists', asType((asn1) => asn1.CRLDistributionPoints)],
+  '2.5.29.31': ['revocation lists', distributionPoints],
   '2.5.29.32': ['policies', policies],
   '2.5.29.33': ['policy mappings', asValue(TAGS.sequence)],
   '2.5.29.35': ['issuer key identifier', asType((asn1) => asn1.AuthorityKeyIdentifier)],
   '2.5.29.36': ['policy constraints', policyConstraints],
   '2.5.29.37': ['purposes', extendedKeyUsage],
-  '2.5.29.46': ['delta revocation lists', asType((asn1) => asn1.CRLDistributionPoints)],
+  '2.5.29.46': ['delta revocation lists', distributionPoints],
   '2.5.29.54': ['inhibit any policy', asValue(TAGS.integer)],
-  '1.3.6.1.5.5.7.1.1': ['about the issuer', asType((asn1) => asn1.AuthorityInfoAccessSyntax)],
+  '1.3.6.1.5.5.7.1.1': ['about the issuer', access],
   '1.3.6.1.5.5.7.1.3': ['qualified statements', asValue(TAGS.sequence)],
-  '1.3.6.1.5.5.7.1.11': ['about the holder', asType((asn1) => asn1.SubjectInfoAccessSyntax)],
+  '1.3.6.1.5.5.7.1.11': ['about the holder', access],
   '1.3.6.1.5.5.7.1.14': ['proxy certificate', asIssuing],
   '1.3.6.1.4.1.3536.1.222': ['Globus proxy certificate', asIssuing],
   '1.3.6.1.5.5.7.1.24': ['TLS features', tlsFeatures],

@@ -64,9 +64,9 @@ export const formsOf = (subject: Subject): Forms => ({
 export function checkUnsigned(message: Uint8Array, subject: Subject): void {
   const content = signedPartOf(message);
   if (content === undefined || subjectOf(content) !== subject) return;
-  const [article, file] = subject === 'OCSP response' ? ['an', 'FILE.der -inform DER'] : ['a', 'FILE.pem'];
+  const file = subject === 'OCSP response' ? 'FILE.der -inform DER' : 'FILE.pem';
   throw refusal(
-    `the message is not encoded in DER as the content of ${article} ${subject}: the ${subject} is signed already`,
+    `the ${subject} is signed already`,
     `to sign its content anew, extract the content: openssl asn1parse -in ${file} -strparse ${content.byteOffset - message.byteOffset} -noout -out content.der`,
   );
 }

@@ -9,11 +9,13 @@ import { type Field, sha256 } from '../kind.js';
 import type { Asn1 } from './asn1.js';
 import type { Statement } from './extension.js';
 import { ALTERNATIVE_NAMES, BY_CONSTRAINTS, POISON, readExtensions } from './extensions.js';
-import { nameFields, namesInSubject } from './names.js';
+import { nameFields, namesInSubject, namesText } from './names.js';
 
 export interface Holder {
   /** See `Facts.names`. */
   readonly names: readonly string[];
+  /** The first names, for a summary. */
+  readonly title: string;
   /** Whether any program lets the holder issue certificates. */
   readonly ca: boolean;
   /** The purposes of the extended key usage; see `Facts.purposes`. Empty where it names none. */
@@ -56,6 +58,7 @@ export function holderOf(
     fields.push({ name: 'critical', value: critical.map(({ title }) => title).join(', ') });
   return {
     names,
+    title: namesText(names, subject),
     ca: caBy.length > 0,
     purposes,
     usages: statements.flatMap(({ usages = [] }) => usages),

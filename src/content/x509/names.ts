@@ -140,10 +140,20 @@ export function generalNameText(name: GeneralName): string {
   return `${title} ${visible(value)}`;
 }
 
-/** The first names, for a summary; those that could be more than one, or hold other words, in quotes. */
-export function namesText(names: readonly string[]): string {
+/** The first names, for a summary; those that could be more than one, or hold other words, in quotes. Accounts come first. */
+export function namesText(names: readonly string[], subject: Name): string {
   if (names.length === 0) return 'no name';
-  const shown = names.slice(0, 3).map((name) => (/^[-\w.*:@/=]{1,100}$/.test(name) ? name : excerpt(name)));
+  const attributes = attributesOf(subject);
+  // In a directory, the last common name is the account. The domain and the other common names tell where it is kept.
+  const account = attributes.some(({ type }) => type === 'DC')
+    ? attributes.findLast(({ type }) => type === 'CN')?.value
+    : undefined;
+  const rank = (name: string): number =>
+    name === account || /^(?:UPN|SID)=/.test(name) ? 0 : name.startsWith('DC=') ? 2 : 1;
+  const shown = names
+    .toSorted((a, b) => rank(a) - rank(b))
+    .slice(0, 3)
+    .map((name) => (/^[-\w.*:@/=]{1,100}$/.test(name) ? name : excerpt(name)));
   return names.length > shown.length
     ? `${shown.join(', ')} and ${names.length - shown.length} more`
     : shown.join(', ');

@@ -1,4 +1,5 @@
 /** What the holder of a certificate may use it for: the extended key usage of RFC 5280 §4.2.1.12. */
+import { excerpt } from '../kind.js';
 
 /** By their object identifiers: the name in facts and rules, which is that of OpenSSL, and the words for approvers. */
 const PURPOSES: ReadonlyMap<string, readonly [name: string, words: string]> = new Map([
@@ -45,3 +46,25 @@ export const purposeName = (id: string): string => PURPOSES.get(id)?.[0] ?? id;
 
 export const purposeWords = (id: string): string =>
   PURPOSES.get(id)?.[1] ?? (OTHER_WORDS.has(id) ? `${id} (${OTHER_WORDS.get(id)})` : id);
+
+/** By the names in facts, in the order in which a summary tells them. */
+const SUMMARY_WORDS: ReadonlyMap<string, string> = new Map([
+  ...[...PURPOSES.values()].filter(([name]) => !TLS_PURPOSES.includes(name)),
+  [ANY_PURPOSE, 'any purpose'],
+  [CRL_PURPOSE, 'signing revocation lists'],
+  ...OTHER_WORDS,
+]);
+
+/** The end of a summary. Empty for what goes without saying: TLS alone, and that a CA signs lists and has no limit. */
+export function purposesText(purposes: ReadonlySet<string>, ca: boolean): string {
+  const usual = ca ? [...TLS_PURPOSES, ANY_PURPOSE, CRL_PURPOSE] : TLS_PURPOSES;
+  const others = [...purposes].filter((name) => !usual.includes(name));
+  if (others.length === 0) return '';
+  const words = [
+    ...[...SUMMARY_WORDS].filter(([name]) => others.includes(name)).map(([, text]) => text),
+    ...others.filter((name) => !SUMMARY_WORDS.has(name)).map(excerpt),
+    ...(TLS_PURPOSES.some((name) => purposes.has(name)) ? ['TLS'] : []),
+  ];
+  const more = words.length > 3 ? ` and ${words.length - 3} more` : '';
+  return `, to be used for ${words.slice(0, 3).join(', ')}${more}`;
+}

@@ -1,5 +1,6 @@
 /** What revocation lists (RFC 5280 §5) and OCSP answers (RFC 6960 §4.2) have in common: reasons, periods and extensions. */
-import { countOf, type Facts, type Field, refusal, timeText } from '../kind.js';
+import { periodText } from '../duration.js';
+import { type Facts, type Field, refusal, timeText } from '../kind.js';
 import type { Asn1 } from './asn1.js';
 import { Cursor, ENUMERATED, secondsIn } from './cursor.js';
 import { asOther, asValue, type Reader, type Readers, type Statement, saying } from './extension.js';
@@ -96,11 +97,10 @@ export function lifetimeOf(periods: readonly Period[]): Pick<Facts, 'days' | 'ex
 }
 
 export function periodFields(period: Period): Field[] {
-  const { days = 0 } = lifetimeOf([period]);
   const next =
     period.until === undefined
       ? 'none: programs may believe this for ever'
-      : `${timeText(period.until)} (${countOf(days, 'day')})`;
+      : `${timeText(period.until)} (${periodText(period.until - period.from)})`;
   return [
     { name: 'this update', value: timeText(period.from) },
     { name: 'next update', value: next },
@@ -109,10 +109,11 @@ export function periodFields(period: Period): Field[] {
 
 /** `subject` and `claim` with the end of the periods. A missing end comes first. */
 export function summaryOf(subject: string, claim: string, periods: readonly Period[]): string {
-  const { days = 0, expires } = lifetimeOf(periods);
+  const { expires } = lifetimeOf(periods);
+  const longest = periods.reduce((most, { from, until = from }) => Math.max(most, until - from), 0);
   return expires === undefined
     ? `${subject} with no next update that ${claim}`
-    : `${subject} that ${claim}, until ${timeText(expires)} (${countOf(days, 'day')})`;
+    : `${subject} that ${claim}, until ${timeText(expires)} (${periodText(longest)})`;
 }
 
 /**

@@ -1,0 +1,83 @@
+/** The extensions that list general names, in words: name constraints, and where lists and issuers are found. */
+import type { DistributionPointName, GeneralName, GeneralSubtree } from '@peculiar/asn1-x509';
+import { type Given, jsonOf, parsed, type Reader, saying } from './extension.js';
+
+const FORMS: Readonly<Record<string, string>> = {
+  dNSName: 'DNS name',
+  iPAddress: 'IP address',
+  rfc822Name: 'email address',
+  uniformResourceIdentifier: 'URI',
+  directoryName: 'directory name',
+  registeredID: 'registered id',
+  otherName: 'other name',
+};
+
+/** The value stands in quotes, so that it cannot pass for the words around it. */
+const nameWords = (given: Given, name: GeneralName): string =>
+  Object.entries(name)
+    .filter(([, value]) => value !== undefined)
+    .map(([form, value]) => `${FORMS[form] ?? form} ${jsonOf(given, value)}`)
+    .join(', ');
+
+const namesWords = (given: Given, names: readonly GeneralName[]): string =>
+  Array.from(names, (name) => nameWords(given, name)).join(', ') || 'no name';
+
+const clauses = (parts: readonly (string | undefined)[], mark: string): string =>
+  parts.filter(Boolean).join(mark) || 'none';
+
+function subtreeWords(given: Given, { base, minimum, maximum }: GeneralSubtree): string {
+  const isWhole = minimum === 0 && maximum === undefined;
+  return nameWords(given, base) + (isWhole ? '' : ` (levels ${minimum} to ${maximum ?? 'any'})`);
+}
+
+export const constraints: Reader = (given) => {
+  const { permittedSubtrees, excludedSubtrees } = parsed(given, given.asn1.NameConstraints);
+  const list = (verb: string, subtrees: readonly GeneralSubtree[] | undefined): string | undefined =>
+    subtrees &&
+    `${verb} ${Array.from(subtrees, (each) => subtreeWords(given, each)).join(', ') || 'an empty list'}`;
+  return saying(
+    given,
+    clauses([list('permits', permittedSubtrees), list('excludes', excludedSubtrees)], '; '),
+  );
+};
+
+export const pointWords = (given: Given, point: DistributionPointName): string =>
+  point.fullName === undefined
+    ? `at the issuer's name with ${jsonOf(given, point.nameRelativeToCRLIssuer)}`
+    : `at ${namesWords(given, point.fullName)}`;
+
+export const distributionPoints: Reader = (given) => {
+  const points = Array.from(
+    parsed(given, given.asn1.CRLDistributionPoints),
+    ({ distributionPoint, reasons, cRLIssuer }) =>
+      clauses(
+        [
+          distributionPoint && pointWords(given, distributionPoint),
+          reasons && `only for ${reasons.toJSON().join(', ') || 'no reason'}`,
+          cRLIssuer && `signed by ${namesWords(given, cRLIssuer)}`,
+        ],
+        ', ',
+      ),
+  );
+  return saying(given, clauses(points, '; '));
+};
+
+const METHODS: Readonly<Record<string, string>> = {
+  '1.3.6.1.5.5.7.48.1': 'OCSP',
+  '1.3.6.1.5.5.7.48.2': 'certificate',
+  '1.3.6.1.5.5.7.48.3': 'time stamps',
+  '1.3.6.1.5.5.7.48.5': 'repository',
+};
+
+/** Access to information about the issuer or the holder: both have one syntax. */
+export const access: Reader = (given) => {
+  const places = Array.from(
+    parsed(given, given.asn1.AuthorityInfoAccessSyntax),
+    ({ accessMethod, accessLocation }) =>
+      `${METHODS[accessMethod] ?? accessMethod} at ${nameWords(given, accessLocation)}`,
+  );
+  return saying(given, clauses(places, '; '));
+};
+
+export const issuerNames: Reader = (given) =>
+  saying(given, namesWords(given, parsed(given, given.asn1.IssueAlternativeName)));
