@@ -85,11 +85,11 @@ const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContex
     };
   },
 
-  sshAgent: (place, { service, logger }) => SshAgent.listen(place, service, noticeTo(logger)),
+  sshAgent: (place, { service, logger }) => SshAgent.listen(place, service, noticeTo(logger, 'ssh-agent')),
 
   async pkcs11(place, { service, logger }) {
     const { Pkcs11Server } = await import('./pkcs11/server.js');
-    return await Pkcs11Server.listen(place, service, noticeTo(logger));
+    return await Pkcs11Server.listen(place, service, noticeTo(logger, 'pkcs11'));
   },
 
   async api(address, { service, identity, version, logger }) {
@@ -139,9 +139,9 @@ export function checkSameDoors(present: Settings, next: Settings): void {
 }
 
 const noticeTo =
-  (logger: TransportLogger): Notice =>
+  (logger: TransportLogger, door?: string): Notice =>
   (reason, cause) =>
-    logger.warn({ reason, detail: cause instanceof Error ? cause.stack : undefined }, 'control');
+    logger.warn({ door, reason, detail: cause instanceof Error ? cause.stack : undefined }, 'control');
 
 /** Logs an error of this program at one of its doors. */
 const failedAt =

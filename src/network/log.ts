@@ -5,6 +5,8 @@ import { Throttle } from './throttle.js';
 /** The only fields that are logged. Reasons are texts of this program or error codes, never text from a peer. */
 export interface LogFields {
   readonly peer?: PartyName;
+  /** The socket whose programs have caused the line. */
+  readonly door?: string | undefined;
   readonly address?: string;
   readonly reason?: string;
   /** How many such lines this one stands for, if more than one. */
@@ -27,9 +29,12 @@ export interface TransportLogger {
   error(fields: LogFields, message: string): void;
 }
 
+const LEFT_OUT =
+  'further lines are left out for up to five minutes; `ecdsa-mpc history` has every refusal by a rule or a person';
+
 /**
- * Writes to `logger`, within limits for each level, peer and message. Lines of level `debug` are not limited: somebody has
- * asked for them.
+ * Writes to `logger`, within limits for each level, peer, door and message. Lines of level `debug` are not limited: somebody has
+ * asked for them. A door says at once that it has reached its limit, since the users of its programs look here for reasons.
  */
 export function limitedLogger(logger: TransportLogger): TransportLogger {
   type Line = readonly [level: 'info' | 'warn' | 'error', fields: LogFields, message: string];
@@ -38,8 +43,12 @@ export function limitedLogger(logger: TransportLogger): TransportLogger {
   );
   const at =
     (level: Line[0]): TransportLogger['info'] =>
-    (fields, message) =>
-      lines.push(`${level} ${fields.peer} ${message}`, [level, fields, message]);
+    (fields, message) => {
+      const { peer, door } = fields;
+      lines.push(`${level} ${peer} ${door} ${message}`, [level, fields, message], () => {
+        if (door !== undefined) logger[level]({ door, reason: `${door}: ${LEFT_OUT}` }, message);
+      });
+    };
   return {
     debug: (fields, message) => logger.debug(fields, message),
     info: at('info'),

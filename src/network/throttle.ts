@@ -31,8 +31,11 @@ export class Throttle<T> {
     this.#limits = limits;
   }
 
-  /** Writes `item` now, or holds it back. There must be a limited number of kinds. */
-  push(name: string, item: T): void {
+  /**
+   * Writes `item` now, or holds it back. There must be a limited number of kinds. `full` is called if the item is the first
+   * of its kind and time that is held back.
+   */
+  push(name: string, item: T, full?: () => void): void {
     const kind = this.#kinds.get(name) ?? this.#begin(name);
     if (kind.written < this.#limits.atOnce) {
       kind.written += 1;
@@ -40,6 +43,7 @@ export class Throttle<T> {
     } else {
       kind.latest = item;
       kind.held += 1;
+      if (kind.held === 1) full?.();
     }
   }
 

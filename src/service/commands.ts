@@ -18,9 +18,10 @@ import { createBackup } from './create-backup.js';
 import {
   describeForApprovers,
   describeKeys,
+  describeList,
   describePublicKey,
-  describeRequest,
   describeWholeRequest,
+  describeWithKeyName,
 } from './describe.js';
 import { freezeByOperator, giveFreeze } from './freezes.js';
 import { keptRequest, searchHistory } from './history.js';
@@ -68,9 +69,10 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   requests: ({ context, daemon }, { from }) => ({
     event: 'requests',
     party: context.self,
-    requests: listRequests(daemon, context.self)
-      .filter(({ request }) => from === undefined || request.from === from)
-      .map((listed) => describeForApprovers(context, listed)),
+    requests: describeList(
+      listRequests(daemon, context.self).filter(({ request }) => from === undefined || request.from === from),
+      (listed) => describeForApprovers(context, listed),
+    ),
   }),
   request: ({ context, daemon }, { id }) => describeWholeRequest(daemon, context, id),
   'request-id': ({ context, daemon }, { digits }) => ({
@@ -128,9 +130,10 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     record({ event: 'client-removed', client: name });
     return { event: 'client-removed', party: self, name };
   },
-  approve({ context: { self }, daemon, approvals }, { id }, { client }) {
+  approve({ context, daemon, approvals }, { id }, { client }) {
+    const { self } = context;
     const listed = findRequest(daemon, self, id);
-    const request = listed && describeRequest(listed);
+    const request = listed && describeWithKeyName(context, listed);
     approvals.approve(id, client);
     return { event: 'approved', party: self, id, request };
   },

@@ -4,7 +4,7 @@ import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
 import { watchedKeyOf } from '../content/descriptors.js';
 import { signingKeyOf } from '../content/signing-key.js';
-import { equalBytes, toHex } from '../core/bytes.js';
+import { equalBytes, fromHex, toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
@@ -157,10 +157,40 @@ export function describeKeys(
 
 /** The most messages of a request in a list. A list is read by people, and must not grow with what peers ask for. */
 const LISTED = 3;
+/** The most characters of a message's summary. That of a batch of calls with every sort of danger has about half as many. */
+export const MAX_SUMMARY = 4000;
+/** Summaries of up to so many characters are whole in every list. */
+const SHORT_SUMMARY = 300;
+/** How many characters all longer summaries of a list have together. */
+export const ROOM_FOR_SUMMARIES = 256 * 1024;
+
+/** The summaries in at most `max` characters each. A cut one ends with `...`. */
+function contentsOf(summaries: readonly string[], max: number): Pick<RequestDescription, 'contents' | 'cut'> {
+  const isCut = summaries.some((summary) => printable(summary, 2 * max).length > max);
+  return { contents: summaries.map((summary) => printable(summary, max)), cut: isCut || undefined };
+}
+
+/** Describes a list. Long summaries are cut when the room for them is used up, since an answer has a largest size. */
+export function describeList(
+  requests: readonly ListedRequest[],
+  describe: (listed: ListedRequest) => RequestDescription = describeRequest,
+): RequestDescription[] {
+  let room = ROOM_FOR_SUMMARIES;
+  return requests.map((listed) => {
+    const described = describe(listed);
+    const size = described.contents.reduce(
+      (sum, { length }) => sum + (length > SHORT_SUMMARY ? length : 0),
+      0,
+    );
+    if (size > room) return { ...described, ...contentsOf(described.contents, SHORT_SUMMARY) };
+    room -= size;
+    return described;
+  });
+}
 
 /** Requests that have not ended, the oldest first. */
 export const describeRequests = (daemon: Daemon, self: PartyName): RequestDescription[] =>
-  listRequests(daemon, self).map(describeRequest);
+  describeList(listRequests(daemon, self));
 
 export function describeRequest(listed: ListedRequest): RequestDescription {
   const { request, valid, since, state, waitingFor, until, keyTakenBy } = listed;
@@ -180,7 +210,10 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
     key,
     quorum,
     receivers,
-    contents: messages.slice(0, LISTED).map(({ summary }) => printable(summary)),
+    ...contentsOf(
+      messages.slice(0, LISTED).map(({ summary }) => summary),
+      MAX_SUMMARY,
+    ),
     more: messages.length > LISTED ? messages.length - LISTED : undefined,
     grave: graveIn(messages),
     until: until?.toISOString(),
@@ -188,9 +221,17 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
   };
 }
 
+/** A request with the name that this party has stored for its key. The asker has no say in that name. */
+export function describeWithKeyName({ store }: DaemonContext, listed: ListedRequest): RequestDescription {
+  const { key } = listed.request.facts;
+  // Unlike `key`, `list` does not throw for a damaged key.
+  const [stored] = key === undefined ? [] : store.list([fromHex(key)!]);
+  return { ...describeRequest(listed), keyName: stored?.terms.name ?? undefined };
+}
+
 /** A request for those who decide on it at this party. Clients are not told what people have rejected. */
 export const describeForApprovers = (context: DaemonContext, listed: ListedRequest): RequestDescription => ({
-  ...describeRequest(listed),
+  ...describeWithKeyName(context, listed),
   earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
 });
 

@@ -99,11 +99,15 @@ const requestDescription = z.strictObject({
   operation: z.string(),
   summary: z.string(),
   key: z.string().optional(),
+  /** The name that this party has stored for the key, for those who decide. */
+  keyName: z.string().optional(),
   quorum: parties.optional(),
   receivers: parties.optional(),
   /** One line for each of the first messages to sign, made by this party's own reader, and how many more there are. */
   contents: z.array(z.string()),
   more: z.int().optional(),
+  /** A line of `contents` has lost its end. The messages of the whole request have all. */
+  cut: z.boolean().optional(),
   /** All that is grave about the messages; see docs/deciding.md. Missing if nothing is. */
   grave: z.array(z.string()).optional(),
   earlierRejections,

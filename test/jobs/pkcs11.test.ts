@@ -183,7 +183,7 @@ test('OpenSSL signs a file, and nothing by another hash', withProvider, async ()
   await openssl('dgst -sha256 -sign pkcs11:object=notes -out note.sig note');
   await run('openssl dgst -sha256 -verify notes.pem -signature note.sig note');
   assertRead(/^text: the text "Pay the rent.*$/);
-  await assert.rejects(openssl('dgst -sha384 -sign pkcs11:object=notes -out note.sig note'));
+  await assert.rejects(openssl('dgst -sha384 -sign pkcs11:object=notes -out note.sig note'), /mechanism/i);
   assertRead(/^$/);
 });
 

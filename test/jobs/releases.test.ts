@@ -3,7 +3,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash, createPublicKey, verify } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -239,6 +239,37 @@ test('example: large files are signed by their checksums', async () => {
   const { stdout, stderr } = await ended;
   assert.equal((stdout + stderr).match(/Verified OK/g)?.length, skip ? 1 : 2);
   assert.deepEqual(outside, []);
+});
+
+test('example: a second release replaces the first one whole, or leaves it whole', async () => {
+  const release = (...args: readonly string[]) =>
+    launch(join(REPOSITORY, 'examples/checksums.sh'), ['alice', ...args]).ended;
+  const files = () =>
+    ['SHA256SUMS', 'SHA256SUMS.sig', 'release.pem'].map((name) => readFileSync(join(daemons.cwd, name)));
+  const first = files();
+  const rejected = release('release', 'notes.txt');
+  await daemons.order('bob', 'reject', { id: (await daemons.waiting('bob')).id });
+  assert.notEqual((await rejected).status, 0);
+  assert.match((await release('tokens', 'notes.txt')).stderr, /release.pem is not the public key of tokens/);
+  assert.match((await release('release', './SHA256SUMS')).stderr, /will be replaced/);
+  assert.match((await release('release', 'missing')).stderr, /missing/);
+  assert.deepEqual(files(), first);
+
+  await approvedBy(release('release', 'notes.txt'));
+  const [sums, signature, key] = files();
+  assert.match(String(sums), /^\w{64} {2}notes.txt\n$/);
+  assert.ok(verify('sha256', sums!, key!, signature!));
+  assert.ok(!readdirSync(daemons.cwd).some((name) => name.startsWith('.checksums')));
+});
+
+test('an approver at the command line sees the name of the key', async () => {
+  const signing = daemons.run('alice', 'sign', '--key=release', '--message=a note');
+  const { id } = await daemons.waiting('bob');
+  const { requests } = JSON.parse((await daemons.run('bob', 'requests', '--json')).stdout);
+  assert.equal(requests[0].keyName, 'release');
+  for (const args of [['requests'], ['requests', id], ['approve', id]])
+    assert.match((await daemons.run('bob', ...args)).stdout, /^ {2}name of the key: release$/m);
+  await succeeds(signing);
 });
 
 test('the error for a large file leads to the list of checksums', async () => {

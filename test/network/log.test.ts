@@ -37,3 +37,21 @@ test('a peer that comes and goes all day writes little', () => {
   assert.equal(lines.filter(({ level }) => level === 'debug').length, 100);
   mock.timers.reset();
 });
+
+test('each door has its own allowance, says when it is used up, and gets a new one', (context) => {
+  context.mock.timers.enable({ apis: ['setTimeout'] });
+  const lines: LogFields[] = [];
+  const write = (fields: LogFields): void => void lines.push(fields);
+  const logger = limitedLogger({ debug: write, info: write, warn: write, error: write });
+  for (let time = 0; time < 13; time += 1) logger.warn({ door: 'pkcs11', reason: `${time}` }, 'control');
+  assert.equal(lines.length, 11);
+  assert.match(lines[10]!.reason!, /^pkcs11: further lines are left out .*ecdsa-mpc history/);
+  logger.warn({ door: 'ssh-agent', reason: 'other' }, 'control');
+  context.mock.timers.tick(300_000);
+  logger.warn({ door: 'pkcs11', reason: 'later' }, 'control');
+  assert.deepEqual(lines.slice(11), [
+    { door: 'ssh-agent', reason: 'other' },
+    { door: 'pkcs11', reason: '12', count: 3 },
+    { door: 'pkcs11', reason: 'later' },
+  ]);
+});

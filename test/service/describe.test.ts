@@ -5,7 +5,15 @@ import { after, test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import type { PeerFacts } from '#src/network/tls-transport.js';
 import { printId } from '#src/protocol/key-share.js';
-import { describeKey, describeRequests, describeStatus } from '#src/service/describe.js';
+import {
+  describeKey,
+  describeList,
+  describeRequests,
+  describeStatus,
+  MAX_SUMMARY,
+  ROOM_FOR_SUMMARIES,
+} from '#src/service/describe.js';
+import type { ListedRequest } from '#src/service/open-requests.js';
 import { COMMANDS } from '#src/service/schemas.js';
 import {
   ask,
@@ -117,4 +125,27 @@ test('a request that waits for its key says which request has it', async () => {
   assert.equal(describeRequests(daemon, 'alice')[0]!.keyTakenBy, 'another');
   lock.release('another');
   await asked;
+});
+
+test('long summaries are whole while a list has room for them, and a cut is marked', () => {
+  const listed = (summary: string) =>
+    ({
+      request: { operation: { name: 'sign' }, facts: {} },
+      valid: { messages: [{ summary }] },
+      since: expires,
+      waitingFor: [],
+    }) as unknown as ListedRequest;
+  const shown = (...summaries: readonly string[]) =>
+    describeList(summaries.map(listed)).map(({ contents, cut }) => [contents[0], cut]);
+  const long = 'a'.repeat(MAX_SUMMARY);
+  assert.deepEqual(shown(long, `${long}a`), [
+    [long, undefined],
+    [`${long.slice(3)}...`, true],
+  ]);
+  const fitting = Array<string>(Math.floor(ROOM_FOR_SUMMARIES / MAX_SUMMARY)).fill(long);
+  assert.deepEqual(shown(...fitting, long, 'short').slice(-3), [
+    [long, undefined],
+    [`${long.slice(0, 297)}...`, true],
+    ['short', undefined],
+  ]);
 });

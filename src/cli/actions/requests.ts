@@ -78,7 +78,7 @@ export async function show(digits: string, options: SharedOptions, context: Comm
   // A script that polls a lasting request finds `state` in the same place before and after the end.
   if (options.json)
     return printJson({ ...found, state: lasting?.state, idempotencyKey: lasting?.idempotencyKey });
-  requestLines({ ...found.request, contents: [], more: undefined }).forEach(printLine);
+  requestLines({ ...found.request, contents: [], more: undefined, cut: undefined }).forEach(printLine);
   if (lasting !== undefined) printLine('  lasts through restarts, until it ends or is cancelled');
   for (const { kind, path, summary, fields, grave } of found.messages) {
     printLine(`  ${kind}${path === undefined ? '' : `, signed by the derived key ${path}`}`);
@@ -144,16 +144,25 @@ const requestLines = (request: RequestDescription): string[] => [
   ...contentLines(request),
 ];
 
-const askedLines = ({ summary, quorum, receivers, grave, ...asker }: RequestDescription): string[] => [
+const askedLines = ({
+  summary,
+  keyName,
+  quorum,
+  receivers,
+  grave,
+  ...asker
+}: RequestDescription): string[] => [
   ...graveLines(grave),
   `  ${askerOf(asker)} asks to ${summary}`,
   ...(quorum === undefined ? [] : [`  to be signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
+  ...(keyName === undefined ? [] : [`  name of the key: ${keyName}`]),
   ...noteLines(asker).flatMap((line) => folded(line, '', '    > ')),
 ];
 
 /** The texts of peers, which the daemon has made printable. */
-const contentLines = ({ contents, more }: RequestDescription): string[] => [
+const contentLines = ({ contents, more, cut }: RequestDescription): string[] => [
   ...contents.flatMap((content) => folded(content, '  - ', '  > ')),
+  ...(cut ? ['  a summary is cut at "...": `ecdsa-mpc requests ID` shows all'] : []),
   ...(more === undefined ? [] : [`  - and ${more} more: \`ecdsa-mpc requests ID\` shows all`]),
 ];
 

@@ -16,6 +16,7 @@ const EXAMPLES = `  $ ecdsa-mpc requests --self bob
   9c41…e07b
     alice asks to sign a message (text) with the key 1f6c…
     to be signed by alice, bob, for alice
+    name of the key: notes
     waits for bob, since 2026-11-22T10:02:03.456Z
     - 14 characters: "first of March"
   123 more of dave: ecdsa-mpc requests --from dave --self bob

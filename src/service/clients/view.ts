@@ -3,7 +3,7 @@ import { MpcError } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
-import { countRequests, describeBackups, describeKeys, describeRequest, describeStale } from '../describe.js';
+import { countRequests, describeBackups, describeKeys, describeList, describeStale } from '../describe.js';
 import { findRequest, type ListedRequest, listRequests } from '../open-requests.js';
 import type { ServiceParts } from '../parts.js';
 import type { CommandName, CommandResult, RequestDescription, Status } from '../schemas.js';
@@ -47,7 +47,7 @@ export class ClientView {
 
   /** The open requests that the client sees. */
   requests(): readonly RequestDescription[] {
-    const seen = this.#listed().map(describeRequest);
+    const seen = describeList(this.#listed());
     return seen.map((each) => (each.key === undefined ? { ...each, keyTakenBy: undefined } : each));
   }
 

@@ -69,7 +69,7 @@ function draw(state: ConsoleState): void {
         : element(
             'ul',
             { id: 'open' },
-            requests.map((request) => item(request, state)),
+            requests.map(item),
           ),
       pager(state),
       status.approval === 'policy'
@@ -88,12 +88,12 @@ function draw(state: ConsoleState): void {
 
 const show = (...parts: readonly Part[]): void => update(main, element('main', {}, parts));
 
-const item = (request: Request, state: ConsoleState): HTMLElement =>
+const item = (request: Request): HTMLElement =>
   element(
     'li',
     { id: `request-${request.id}`, class: 'request' },
     element('h3', {}, title(request)),
-    element('div', { class: 'content' }, contentOf(request, state)),
+    element('div', { class: 'content' }, contentOf(request)),
     element('p', {}, stateText(request)),
     explanation(request),
     // Nobody can approve what they cannot read.
@@ -107,8 +107,7 @@ const item = (request: Request, state: ConsoleState): HTMLElement =>
         ),
   );
 
-const contentOf = (request: Request, { status: { keys } }: ConsoleState): Part =>
-  content(request, read.get(request.id), keys.find(({ keyId }) => keyId === request.key)?.name);
+const contentOf = (request: Request): Part => content(request, read.get(request.id));
 
 /** What the buttons do, by `data-do`. `value` is that of the button. */
 const ACTIONS: Readonly<Record<string, (value: string, state: ConsoleState) => Promise<void> | undefined>> = {
@@ -150,7 +149,7 @@ function askToDecide(
     title: `${verb} this request?`,
     content: [
       element('h3', {}, title(request)),
-      contentOf(request, state),
+      contentOf(request),
       decision === 'rejected'
         ? element('label', {}, 'Reason (optional; the asker and all holders see it)', reason)
         : undefined,

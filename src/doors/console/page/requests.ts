@@ -7,9 +7,9 @@ import { capital, count, fact, list, time } from './words.js';
 export type Request = ConsoleState['requests'][number];
 export type Messages = CommandResult<'request'>['messages'];
 
-/** What a request says: each message as this daemon has read it, and who asks for it. `keyName` is that of its key. */
-export function content(request: Request, messages: Messages | undefined, keyName?: string): Part {
-  const { from, client, note, key, since } = request;
+/** What a request says: each message as this daemon has read it, and who asks for it. */
+export function content(request: Request, messages: Messages | undefined): Part {
+  const { from, client, note, key, keyName, since } = request;
   const [only] = messages ?? [];
   return [
     request.warnings.map((words) => element('p', { class: 'warning grave' }, words)),
