@@ -30,6 +30,7 @@ test('every condition refuses a request whose fact is not known', () => {
       'jwt',
       'permit',
       'codeSigning',
+      '10.0.0.0/8',
       'revoked',
       HOURS,
       `0x${'ab'.repeat(32)}`,

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CONTENT_CONDITIONS, ContentConditions } from '#src/approvals/conditions.js';
 import { GRAVE, type Grave, OPERATION_NAMES, type OperationName } from '#src/config/operations.js';
+import { GRAVE_READING_NAMES } from '#src/content/grave.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import type { PartyEvent } from '#src/party/events.js';
@@ -65,7 +66,11 @@ test('"auto" rejects exactly the operations that say so, and approveAlso lifts t
   const needPerson = OPERATION_NAMES.filter((name) => !operationOf(name).autoMayApprove);
   assert.deepEqual(needPerson.toSorted(), ['delete', 'import', 'reshare', 'unfreeze']);
   assert.deepEqual(await rejectedByAuto([]), needPerson);
-  assert.deepEqual(GRAVE, ['digests', ...needPerson.filter((name) => name !== 'unfreeze')]);
+  assert.deepEqual(GRAVE, [
+    'digests',
+    ...GRAVE_READING_NAMES,
+    ...needPerson.filter((name) => name !== 'unfreeze'),
+  ]);
   for (const named of GRAVE)
     assert.deepEqual(
       await rejectedByAuto([named]),

@@ -114,7 +114,14 @@ test('a key that was cut off goes to a client only if the client has begun and c
 
 test('a client of format 1 keeps its kinds for all keys', () => {
   const { store } = daemons.at('alice').context;
-  const { made: _made, begun: _begun, limitsMade: _limitsMade, webhook: _webhook, ...old } = add('old');
+  const {
+    made: _made,
+    begun: _begun,
+    limitsMade: _limitsMade,
+    webhook: _webhook,
+    path: _path,
+    ...old
+  } = add('old');
   using content = Secret.own(encode({ version: 1, clients: [{ ...old, kinds: ['text'] }] }));
   store.writeOwn('clients', content);
   const client = new Clients(store).withId(old.accessKeyId)!;
