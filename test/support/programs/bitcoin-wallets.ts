@@ -23,7 +23,11 @@ export function startWallets(): Wallets {
   const install = `cmp -s requirements.txt packages/.stamp || { rm -rf packages &&
     ${PYTHON} -m pip install -qq --only-binary :all: --target packages -r requirements.txt &&
     cp requirements.txt packages/.stamp; }`;
-  execFileSync('sh', ['-c', install], { cwd: FOLDER, stdio: ['ignore', 'ignore', 'inherit'] });
+  // Test files run at the same time: one installs, and the others wait and find the stamp.
+  execFileSync(process.execPath, [join(REPOSITORY, 'scripts/alone.js'), 'sh', '-c', install], {
+    cwd: FOLDER,
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
   const child = spawn(PYTHON, ['wallets.py'], {
     cwd: FOLDER,
     env: { ...process.env, PYTHONPATH: 'packages' },
