@@ -66,11 +66,7 @@ function draw(state: ConsoleState): void {
             { class: 'quiet' },
             find === '' ? 'No requests are open.' : 'No open request has that text.',
           )
-        : element(
-            'ul',
-            { id: 'open' },
-            requests.map(item),
-          ),
+        : element('ul', { id: 'open' }, requests.map(item)),
       pager(state),
       status.approval === 'policy'
         ? undefined
