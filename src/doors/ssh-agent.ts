@@ -44,7 +44,7 @@ const KNOWN_FLAGS = 0b110n;
 const MAX_BYTES = 256 * 1024;
 /** Most bytes of all that waits to be signed. A login has some hundreds. */
 const MAX_SIGNING_BYTES = 16 * 1024 * 1024;
-/** Clients read no longer answer than {@link MAX_BYTES}. A key takes up to 152 bytes. */
+/** Clients read answers of at most {@link MAX_BYTES}. A key takes up to 152 bytes. */
 const MAX_IDENTITIES = 1024;
 
 /** A program that is connected. */

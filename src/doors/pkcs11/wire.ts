@@ -8,7 +8,7 @@ import { UndecodableError } from '../../core/codec.js';
 import { CollectedBytes } from '../../core/collected-bytes.js';
 import { CallError, CKR } from './constants.js';
 
-/** Longest message to sign: a daemon signs no longer one. */
+/** The longest message that a daemon signs. */
 export const MAX_MESSAGE_BYTES = 1024 * 1024;
 /** Options and body of a frame together. */
 export const MAX_FRAME_BYTES = MAX_MESSAGE_BYTES + 4096;
