@@ -39,16 +39,25 @@ export const KIND_NAMES = Object.keys({
   digest: true,
 } satisfies Record<KindName, true>) as readonly KindName[];
 
+/** The variable of the environment that stands for `--self`. */
+export const SELF_VARIABLE = 'ECDSA_MPC_SELF';
+
 /** Values of the shared options; durations in milliseconds. */
 export interface SharedOptions extends AskingOptions {
+  /** The flag, or the party that the environment or the files of this machine name. */
   readonly self?: string;
+  /** Whether `self` does not come from the flag. */
+  readonly isSelfImplied?: boolean;
+  /** Why there is no `self`, if there is more to say than that the flag is missing. */
+  readonly selfDoubt?: MpcError;
+  readonly verbose?: boolean;
   readonly config: string;
   readonly multiplication?: Multiplication['name'];
   readonly json?: boolean;
   readonly logLevel: LogLevel;
   readonly timeout?: number;
   readonly connectTimeout?: number;
-  readonly state?: string;
+  readonly state?: string | undefined;
   readonly passphraseFile?: string;
   readonly settings?: string;
 }
@@ -98,7 +107,10 @@ export function namesOption(text: string): string[] {
 /** Gives the program the options of {@link SharedOptions}. */
 export const addSharedOptions = (program: Command): Command =>
   program
-    .option('--self <name>', 'this party, as named in the cluster file')
+    .option(
+      '--self <name>',
+      `this party, as named in the cluster file (default: ${SELF_VARIABLE}, or the one party whose state folder or private TLS key is here)`,
+    )
     .option('--config <file>', 'cluster file', 'cluster.json')
     .addOption(
       new Option(
@@ -107,6 +119,7 @@ export const addSharedOptions = (program: Command): Command =>
       ).choices(MULTIPLICATIONS),
     )
     .option('--json', 'print JSON on standard output, one object a line')
+    .option('--verbose', 'print all details: whole ids, epochs, and every step')
     .addOption(
       new Option('--log-level <level>', 'log lines of this level and above go to standard error')
         .choices(LOG_LEVELS)

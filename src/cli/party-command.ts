@@ -16,9 +16,12 @@ const TIMEOUT_MILLIS = { 112: 90_000, 128: 300_000 } as const;
 /** Default of `--connect-timeout`. */
 const CONNECT_TIMEOUT_MILLIS = 300_000;
 
-/** The party that `--self` names; throws `USAGE` when it is missing. */
-export function requireSelf({ self }: SharedOptions, alternative = ''): PartyName {
+/** The party that `--self`, the environment or the files of this machine name. Throws `USAGE` when there is none. */
+export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''): PartyName {
   if (self !== undefined) return self;
+  if (selfDoubt?.code === 'USAGE')
+    throw new MpcError('USAGE', selfDoubt.message, { hint: `${selfDoubt.hint}${alternative}` });
+  if (selfDoubt !== undefined) throw selfDoubt;
   throw new MpcError('USAGE', '--self is missing', {
     hint: `name this party, for example --self alice${alternative}`,
   });

@@ -4,6 +4,7 @@
  */
 import { Command, CommanderError, Help, type Option } from 'commander';
 import { MpcError } from '../core/errors.js';
+import { treeOf } from './command-tree.js';
 import { approvalsCommand } from './commands/approvals.js';
 import { auditCommand } from './commands/audit.js';
 import { backupCommand } from './commands/backup.js';
@@ -25,6 +26,7 @@ import { serveCommand } from './commands/serve.js';
 import { signCommand } from './commands/sign.js';
 import { statusCommand } from './commands/status.js';
 import { addExamples } from './help.js';
+import { implySelf } from './implied-self.js';
 import { addSharedOptions, type CommandContext, ceremonyOptions } from './options.js';
 import { programVersion } from './version.js';
 
@@ -82,6 +84,7 @@ export function buildProgram(context: CommandContext): Command {
     historyCommand(context, program),
   ])
     program.addCommand(inherit(program, command));
+  for (const command of treeOf(program).slice(1)) implySelf(program, command);
   return addExamples(program, EXAMPLES);
 }
 

@@ -5,8 +5,8 @@ import { MpcError } from '../core/errors.js';
 const STATES = /^(waiting|running|done|rejected|cancelled|expired|failed|undecided)$/i;
 
 /**
- * Gives `command` the filter `--state`. The program takes that flag first. So the action calls the result before it
- * reads its options: the call returns the state of requests, and leaves only the folder to the program.
+ * Gives `command` the filter `--state`. The program takes that flag first. So a hook leaves only the folder to the
+ * program, before the action runs. The result then returns the state of requests.
  */
 export function stateFilter(
   program: Command,
@@ -16,7 +16,9 @@ export function stateFilter(
   const values: string[] = [];
   program.on('option:state', (value: string) => values.push(value));
   command.addOption(new Option('--state <state>', `${description}; any other value names the state folder`));
-  return () => {
+  let state: string | undefined;
+  command.hook('preAction', (_command, chosen) => {
+    if (chosen !== command) return;
     const [states, folders] = [true, false].map((isState) =>
       values.filter((value) => STATES.test(value) === isState),
     ) as [string[], string[]];
@@ -26,6 +28,7 @@ export function stateFilter(
       });
     // The program has kept the last value of either kind.
     program.setOptionValue('state', folders[0]);
-    return states[0];
-  };
+    [state] = states;
+  });
+  return () => state;
 }

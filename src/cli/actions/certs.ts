@@ -64,11 +64,14 @@ export async function request(options: RequestOptions): Promise<void> {
 }
 
 /** The party --self, which the subcommand `name` needs. */
-function partyOf({ self }: SharedOptions, name: string): PartyName {
+function partyOf({ self, selfDoubt }: SharedOptions, name: string): PartyName {
   if (self !== undefined) return self;
-  throw new MpcError('USAGE', '--self is missing', {
-    hint: `name this party, for example ecdsa-mpc certs ${name} --self alice`,
-  });
+  throw (
+    selfDoubt ??
+    new MpcError('USAGE', '--self is missing', {
+      hint: `name this party, for example ecdsa-mpc certs ${name} --self alice`,
+    })
+  );
 }
 
 interface SignOptions extends SharedOptions {
@@ -109,7 +112,9 @@ export async function sign(files: readonly string[], options: SignOptions): Prom
 }
 
 export async function install(file: string, options: SharedOptions): Promise<void> {
-  const bundle = isBundle(file) ? installBundle(options.config, file, options.self) : undefined;
+  // A bundle says whose it is.
+  const named = options.isSelfImplied ? undefined : options.self;
+  const bundle = isBundle(file) ? installBundle(options.config, file, named) : undefined;
   const installed =
     bundle ?? installCertificate(loadCluster(options.config), partyOf(options, `install ${file}`), file);
   if (options.json) return printJson({ event: 'certs-install', ...installed });

@@ -1,0 +1,70 @@
+/** What help, completion and errors need to know of the tree of commands. */
+import type { Command, Option } from 'commander';
+
+/** `keys freeze`; empty for the program. */
+export const pathOf = (command: Command): string =>
+  command.parent ? `${pathOf(command.parent)} ${command.name()}`.trimStart() : '';
+
+/** `command` and all commands below it. */
+export const treeOf = (command: Command): Command[] => [command, ...command.commands.flatMap(treeOf)];
+
+export const programOf = (command: Command): Command =>
+  command.parent ? programOf(command.parent) : command;
+
+const ALWAYS = ['--json', '--log-level'];
+const OF_CLUSTER = [...ALWAYS, '--config'];
+const OF_CERTIFICATE = [...OF_CLUSTER, '--self'];
+const OF_FOLDER = [...OF_CERTIFICATE, '--state'];
+const OF_DAEMON = [...OF_FOLDER, '--settings', '--verbose'];
+const OF_KEYS = [...OF_DAEMON, '--passphrase-file'];
+const TIMES = ['--timeout', '--connect-timeout'];
+const OF_CEREMONY = [...OF_CLUSTER, '--multiplication', ...TIMES];
+const ALL = [...OF_KEYS, '--multiplication', ...TIMES];
+
+/** The shared flags that have an effect on a command. A subcommand without an entry has those of its parent, and others have all. */
+const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
+  run: [...OF_CEREMONY, '--self'],
+  demo: OF_CEREMONY,
+  certs: OF_CLUSTER,
+  'certs request': OF_CERTIFICATE,
+  'certs install': OF_CERTIFICATE,
+  'certs check': OF_CERTIFICATE,
+  init: [...OF_FOLDER, '--passphrase-file', '--multiplication'],
+  serve: [...OF_KEYS, '--multiplication'],
+  status: OF_DAEMON,
+  'keys export-public': OF_KEYS,
+  'keys freeze': OF_KEYS,
+  'keys erase': OF_KEYS,
+  'keys forget': OF_DAEMON,
+  requests: [...OF_DAEMON, ...TIMES],
+  'requests cancel': OF_DAEMON,
+  approve: OF_DAEMON,
+  reject: OF_DAEMON,
+  approvals: [...OF_DAEMON, ...TIMES],
+  'approvals init': OF_DAEMON,
+  'approvals check': OF_CLUSTER,
+  'approvals show': OF_DAEMON,
+  'approvals explain': OF_DAEMON,
+  'approvals install': OF_DAEMON,
+  'approvals suspend': OF_DAEMON,
+  contracts: ALWAYS,
+  console: OF_DAEMON,
+  clients: OF_DAEMON,
+  backup: OF_KEYS,
+  'backup keygen': ALWAYS,
+  'backup inspect': ALWAYS,
+  'backup verify': ALWAYS,
+  'backup open': ALWAYS,
+  'backup export': ALWAYS,
+  audit: OF_FOLDER,
+  history: OF_DAEMON,
+  completion: [],
+  help: [],
+};
+
+export const sharedFlagsOf = (command: Command): readonly string[] =>
+  SHARED_FLAGS[pathOf(command)] ?? (command.parent ? sharedFlagsOf(command.parent) : ALL);
+
+/** The options of the program that have an effect on `command`. Every command accepts the others, too. */
+export const sharedOptionsOf = (command: Command): Option[] =>
+  programOf(command).options.filter(({ long = '' }) => sharedFlagsOf(command).includes(long));
