@@ -1,0 +1,314 @@
+/**
+ * The usual changes of an approval policy, for commands and for the console's forms. Each function takes the text of the policy
+ * in force, and returns the checked text of the next one. All that the change does not concern stays as its authors wrote it.
+ *
+ * Each function throws `USAGE` for a change that makes no sense or that leaves a rule impossible, and `CONFIG` when the next file
+ * has a fault or a test that fails.
+ */
+import { show } from '../config/json-file.js';
+import { plainAddress } from '../content/addresses.js';
+import type { Token } from '../content/catalog.js';
+import { hasWrongChecksum } from '../content/checksums.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import { approversOf, consolesOf, listedOf } from './checks.js';
+import { itemsOf } from './comparisons.js';
+import { readApprovalPolicy } from './flaws.js';
+import { appendAt, type Path, removeAt, setAt } from './json-edits.js';
+import { parseAcceptedPolicy } from './parse.js';
+import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
+
+/** What the text is. A draft is not in force, so it keeps its `previous`: pass `'draft'` for all changes after the first. */
+export type Base = 'in force' | 'draft';
+
+export type Edit<Change> = (text: string, change: Change, base?: Base) => string;
+
+const refusal = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
+
+const listing = (what: string, names: Iterable<string>): string =>
+  `the approval policy has ${[...names].length === 0 ? `no ${what}` : `these ${what}: ${[...names].join(', ')}`}`;
+
+/** An edit that sets `previous`, and checks its result. */
+const edit =
+  <Change>(apply: (policy: ApprovalPolicy, change: Change) => string): Edit<Change> =>
+  (text, change, base = 'in force') => {
+    const before = parseAcceptedPolicy(text, 'the approval policy');
+    const changed = apply(before, change);
+    const next = base === 'draft' ? changed : setAt(changed, ['previous'], before.hash);
+    checkPossible(before, parseAcceptedPolicy(next, NEXT));
+    return readApprovalPolicy(next, NEXT).text;
+  };
+
+const NEXT = 'the next approval policy';
+
+/** What a rule lacks, if no request can meet it. */
+export function shortageOf(rule: Rule, policy: ApprovalPolicy): string | undefined {
+  const approvers = approversOf(rule, policy);
+  const forParty = (party: PartyName): number =>
+    approvers.filter((name) => !policy.people.get(name)?.asks.includes(party)).length;
+  const most = Math.max(0, ...(rule.from ?? [...policy.consoles.keys()]).map(forParty));
+  if (rule.approvals > most) return `needs ${rule.approvals} people, and ${most} could approve`;
+  const [needed, { size }] = [consolesOf(rule), policy.consoles];
+  return needed > size ? `needs ${needed} consoles, and there would be ${size}` : undefined;
+}
+
+function checkPossible(before: ApprovalPolicy, after: ApprovalPolicy): void {
+  const broken = after.rules.filter(
+    (rule, index) => shortageOf(rule, after) && !shortageOf(before.rules[index]!, before),
+  );
+  const rule = broken.find(({ operation }) => operation === 'approvals') ?? broken[0];
+  if (rule === undefined) return;
+  const isLocked =
+    rule.operation === 'approvals' &&
+    after.rules.every((each) => each.operation !== 'approvals' || shortageOf(each, after));
+  throw refusal(
+    `${isLocked ? 'nobody could change the approval policy again' : 'a rule could never be met'}: "${rule.name}" ${shortageOf(rule, after)}`,
+    'add a replacement first, or change the rule. `ecdsa-mpc approvals suspend` stops a person at once',
+  );
+}
+
+/** Removes the items of the array at `path` that `isGone`. */
+const without = <T>(text: string, path: Path, items: readonly T[], isGone: (item: T) => boolean): string =>
+  items.reduceRight((rest, item, index) => (isGone(item) ? removeAt(rest, [...path, index]) : rest), text);
+
+// People
+
+export interface NewPerson {
+  readonly name: string;
+  /** Passkeys that the person has enrolled. */
+  readonly passkeys: readonly Passkey[];
+  readonly groups?: readonly string[] | undefined;
+  /** Parties that the person operates. */
+  readonly asks?: readonly PartyName[] | undefined;
+}
+
+/** Adds a person. A person who is there gets the new passkeys, groups and parties beside the old ones. */
+export const addPerson: Edit<NewPerson> = edit((policy, { name, passkeys, groups = [], asks = [] }) => {
+  const known = policy.people.get(name);
+  const keys = passkeys
+    .filter(({ id }) => !known?.passkeys.some((old) => old.id === id))
+    .map(({ id, algorithm, key }) => ({ id, algorithm, key }));
+  if (known === undefined && keys.length === 0)
+    throw refusal(`${show(name)} has no passkey`, 'let the person enrol at the consoles of two parties');
+  let { text } = policy;
+  for (const passkey of keys) text = appendAt(text, ['people', name, 'passkeys'], passkey);
+  for (const party of asks) checkParty(policy, party);
+  const parties = new Set([...(known?.asks ?? []), ...asks]);
+  if (parties.size > (known?.asks.length ?? 0)) text = setAt(text, ['people', name, 'asks'], [...parties]);
+  for (const group of new Set(groups.map((each) => each.replace(/^@/, '')))) {
+    const members = policy.groups.get(group);
+    if (members === undefined)
+      throw refusal(`there is no group ${show(group)}`, listing('groups', policy.groups.keys()));
+    if (!members.includes(name)) text = appendAt(text, ['groups', group], name);
+  }
+  if (text !== policy.text) return text;
+  throw refusal(`${name} is in the approval policy already`, 'name another group, or enrol a new passkey');
+});
+
+/** Removes a person, also from groups and rules. In a test, somebody with the same rights steps in; else the test goes. */
+export const removePerson: Edit<{ readonly name: string }> = edit((policy, { name }) => {
+  if (!policy.people.has(name))
+    throw refusal(`there is no person ${show(name)}`, listing('people', policy.people.keys()));
+  let text = removeAt(policy.text, ['people', name]);
+  const isGone = (each: string): boolean => each === name;
+  for (const [group, members] of policy.groups) text = without(text, ['groups', group], members, isGone);
+  for (const [index, { name: title, of = [] }] of policy.rules.entries()) {
+    // A rule without `of` is for everybody.
+    if (of.length > 0 && of.every(isGone))
+      throw refusal(`a rule could never be met: "${title}" names only ${name}`, 'change the rule first');
+    text = without(text, ['rules', index, 'of'], of, isGone);
+  }
+  const rightsOf = (person: string): string =>
+    `${policy.rules.map((rule) => approversOf(rule, policy).includes(person))} ${policy.people.get(person)?.asks}`;
+  const equals = [...policy.people.keys()].filter((person) => rightsOf(person) === rightsOf(name));
+  for (const [index, { approvals }] of [...policy.tests.entries()].reverse()) {
+    if (!Object.hasOwn(approvals, name)) continue;
+    const other = equals.find((person) => !Object.hasOwn(approvals, person));
+    const path = ['tests', index, 'approvals'];
+    text =
+      other === undefined
+        ? removeAt(text, ['tests', index])
+        : removeAt(setAt(text, [...path, other], approvals[name]), [...path, name]);
+  }
+  return text;
+});
+
+// Payees
+
+export interface NewPayee {
+  readonly address: string;
+  /** What approvers read beside the address. */
+  readonly name?: string | undefined;
+  /** May be left out where {@link payeeLists} has at most one. */
+  readonly list?: string | undefined;
+}
+
+/** The lists for payees: all but those that rules name only for something else. */
+export function payeeLists({ lists, rules }: ApprovalPolicy): readonly string[] {
+  const uses = rules.flatMap(listedOf);
+  return [...lists.keys()].filter((list) => {
+    const fields = uses.filter(([, texts]) => texts.includes(`@${list}`)).map(([field]) => field);
+    return fields.length === 0 || fields.includes('to');
+  });
+}
+
+function listNamed({ lists }: ApprovalPolicy, text: string): string {
+  const list = text.replace(/^@/, '');
+  if (lists.has(list) || (list === 'payees' && lists.size === 0)) return list;
+  throw refusal(`there is no list ${show(list)}`, listing('lists', lists.keys()));
+}
+
+function checkAddress(address: string): void {
+  if (plainAddress(address) === undefined)
+    throw refusal(`${show(address)} is no address of Ethereum or Bitcoin`, 'write the address in full');
+  if (hasWrongChecksum(address))
+    throw refusal(
+      `${show(address)} has a wrong checksum`,
+      'a character is probably wrong: copy the address again from its source',
+    );
+}
+
+const isSameAddress = (one: string, other: string): boolean =>
+  (plainAddress(one) ?? one) === (plainAddress(other) ?? other);
+
+export const addPayee: Edit<NewPayee> = edit((policy, { address, name, list: named }) => {
+  checkAddress(address);
+  const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
+  if (lists.length > 1)
+    throw refusal(
+      `the approval policy has several lists: ${lists.join(', ')}`,
+      'name the list for the payee',
+    );
+  const list = lists[0] ?? listNamed(policy, 'payees');
+  if (policy.lists.get(list)?.some((item) => isSameAddress(item, address)))
+    throw refusal(`${address} is in the list ${list} already`, 'for another name, remove the payee first');
+  // Approvers read the name, and a removal may go by it.
+  const namesake = [...policy.names].find(([other, its]) => its === name && !isSameAddress(other, address));
+  if (namesake !== undefined)
+    throw refusal(
+      `${show(name)} is the name of ${namesake[0]} already`,
+      'remove that payee first, or choose a name that tells the two apart',
+    );
+  return appendAt(policy.text, ['lists', list], name === undefined ? address : { address, name });
+});
+
+/** Removes a payee, by address or name, from `list` or from all {@link payeeLists}. */
+export const removePayee: Edit<{ readonly payee: string; readonly list?: string | undefined }> = edit(
+  (policy, { payee, list: named }) => {
+    const isGone = (item: string): boolean =>
+      isSameAddress(item, payee) || policy.names.get(plainAddress(item) ?? '') === payee;
+    const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
+    let { text } = policy;
+    for (const list of lists) text = without(text, ['lists', list], policy.lists.get(list) ?? [], isGone);
+    if (text !== policy.text) return text;
+    throw refusal(
+      `${show(payee)} is ${named === undefined ? 'in no list of payees' : `not in the list ${lists[0]}`}`,
+      'write the address or the name as `ecdsa-mpc approvals show` prints it',
+    );
+  },
+);
+
+// Tokens and contracts
+
+/** A token or contract, by its address, symbol or name. The chain may be left out where only one has such an entry. */
+export interface EntryName {
+  readonly name: string;
+  readonly chain?: number | undefined;
+}
+
+export interface NewContract {
+  readonly chain: number;
+  readonly address: string;
+  readonly name: string;
+  readonly delegate?: boolean | undefined;
+  /** As in the file: declarations of Solidity, or objects with `abi`. */
+  readonly functions?: readonly (string | object)[] | undefined;
+}
+
+type Entry = Pick<NewContract, 'chain' | 'address' | 'name'>;
+
+const tokensOf = ({ tokens }: ApprovalPolicy): readonly Entry[] =>
+  tokens.map(({ chain, address, symbol }) => ({ chain, address, name: symbol }));
+
+const isCalled = ({ name, address }: Entry, text: string): boolean =>
+  [name, address].some((each) => each.toLowerCase() === text.toLowerCase());
+
+function checkNew(entries: readonly Entry[], chain: number, address: string, symbol = address): void {
+  checkAddress(address);
+  const old = entries.find(
+    (each) => each.chain === chain && (isCalled(each, address) || isCalled(each, symbol)),
+  );
+  if (old !== undefined)
+    throw refusal(
+      `${old.name} is listed on chain ${chain} already, at ${old.address}`,
+      'remove that entry first',
+    );
+}
+
+function indexIn(entries: readonly Entry[], what: string, { name, chain }: EntryName): number {
+  const found = entries.filter((each) => isCalled(each, name) && each.chain === (chain ?? each.chain));
+  if (found.length === 1) return entries.indexOf(found[0]!);
+  const titles = (some: readonly Entry[]): string[] =>
+    some.map((each) => `${each.name} on chain ${each.chain}`);
+  throw found.length === 0
+    ? refusal(`there is no ${what} ${show(name)}`, listing(`${what}s`, titles(entries)))
+    : refusal(`${show(name)} can mean ${titles(found).join(' or ')}`, 'name the chain and the address');
+}
+
+function checkUnused(rules: readonly Rule[], { name }: Entry, uses: (rule: Rule) => boolean): void {
+  const rule = rules.find(uses);
+  if (rule !== undefined)
+    throw refusal(`a rule could never be met: "${rule.name}" names ${name}`, 'change the rule first');
+}
+
+export const addToken: Edit<Token> = edit((policy, { chain, address, symbol, decimals }) => {
+  checkNew(tokensOf(policy), chain, address, symbol);
+  return appendAt(policy.text, ['tokens'], { chain, address, symbol, decimals });
+});
+
+export const removeToken: Edit<EntryName> = edit((policy, named) => {
+  const tokens = tokensOf(policy);
+  const index = indexIn(tokens, 'token', named);
+  const token = tokens[index]!;
+  checkUnused(policy.rules, token, ({ chain, asset }) => chain === token.chain && asset === token.name);
+  return removeAt(policy.text, ['tokens', index]);
+});
+
+export const addContract: Edit<NewContract> = edit(
+  (policy, { chain, address, name, delegate, functions }) => {
+    checkNew(policy.contracts, chain, address);
+    return appendAt(policy.text, ['contracts'], { chain, address, name, delegate, functions });
+  },
+);
+
+export const removeContract: Edit<EntryName> = edit((policy, named) => {
+  const index = indexIn(policy.contracts, 'contract', named);
+  const gone = policy.contracts[index]!;
+  checkUnused(policy.rules, gone, ({ allow, chain = gone.chain, contract = [] }) => {
+    const addresses = itemsOf(contract, policy.lists);
+    const isOnly = addresses.length > 0 && addresses.every((each) => isSameAddress(each, gone.address));
+    return allow !== undefined && chain === gone.chain && isOnly;
+  });
+  return removeAt(policy.text, ['contracts', index]);
+});
+
+// Parties
+
+function checkParty({ consoles }: ApprovalPolicy, party: PartyName): void {
+  if (!consoles.has(party))
+    throw refusal(`there is no party ${show(party)}`, listing('parties', consoles.keys()));
+}
+
+/** Adds the console of a party, so that approvals given there count. A party that is there gets the new address. */
+export const addParty: Edit<{ readonly name: PartyName; readonly console: string }> = edit(
+  ({ text, consoles }, { name, console: address }) => {
+    const origin = address.replace(/\/$/, '');
+    if (consoles.get(name) !== origin) return setAt(text, ['consoles', name], origin);
+    throw refusal(`${name} is in the approval policy already`, 'name another address to move its console');
+  },
+);
+
+/** Removes the console of a party. */
+export const removeParty: Edit<{ readonly name: PartyName }> = edit((policy, { name }) => {
+  checkParty(policy, name);
+  return removeAt(policy.text, ['consoles', name]);
+});

@@ -1,0 +1,110 @@
+/**
+ * Changes one value in a JSON text, and leaves every other character as it is. People keep the approval policy in their own
+ * layout, and compare its versions line by line. All functions take valid JSON in which no object has a name twice.
+ */
+import { invariant } from '../core/errors.js';
+import { asciiOnly } from '../core/untrusted.js';
+
+/** Names of members and places of items, from the top of the text. */
+export type Path = readonly (string | number)[];
+
+/** A value in the text. `from` is where the name of a member begins, and `start` where the value does. */
+interface Place {
+  readonly key: string | number;
+  readonly from: number;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** The members or items of the object or array that begins at `start`. */
+function childrenOf(text: string, start: number): Place[] {
+  const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
+  tokens.lastIndex = start + 1;
+  const children: Place[] = [];
+  let [depth, from, value, end] = [0, -1, -1, -1];
+  let name: string | undefined;
+  for (let match = tokens.exec(text); match !== null; match = tokens.exec(text)) {
+    const { 0: token, index } = match;
+    if (depth === 0 && ',]}'.includes(token)) {
+      if (from >= 0) children.push({ key: name ?? children.length, from, start: value, end });
+      if (token !== ',') break;
+      from = value = -1;
+    } else if (depth === 0 && token === ':') {
+      name = JSON.parse(text.slice(from, end)) as string;
+      value = -1;
+    } else {
+      if (from < 0) from = index;
+      if (value < 0) value = index;
+      depth += Number('{['.includes(token)) - Number('}]'.includes(token));
+      end = index + token.length;
+    }
+  }
+  return children;
+}
+
+function placeOf(text: string, path: Path): Place | undefined {
+  const start = text.search(/\S/);
+  let place: Place | undefined = { key: '', from: start, start, end: text.trimEnd().length };
+  for (const step of path) place = place && childrenOf(text, place.start).find(({ key }) => key === step);
+  return place;
+}
+
+const spliced = (text: string, start: number, end: number, insert = ''): string =>
+  text.slice(0, start) + insert + text.slice(end);
+
+/** The white space at the beginning of the line that has the position `at`. */
+const indentAt = (text: string, at: number): string =>
+  /^[ \t]*/.exec(text.slice(text.lastIndexOf('\n', at) + 1, at))![0];
+
+/** One step of indentation. Empty for a text on one line. */
+const stepOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ?? '';
+
+/** JSON in ASCII, on one line unless there is a `step`. */
+const jsonOf = (value: unknown, step = '', indent = ''): string =>
+  JSON.stringify(value, null, step)
+    .replace(/[^\t\n]+/g, asciiOnly)
+    .replaceAll('\n', `\n${indent}`);
+
+/** Adds a last member or item, in the layout of the one before. */
+function withLast(text: string, { start, end }: Place, label: string, value: unknown): string {
+  const last = childrenOf(text, start).at(-1);
+  const step = stepOf(text);
+  if (last === undefined) {
+    const outer = indentAt(text, start);
+    const item = label + jsonOf(value, step, outer + step);
+    return spliced(text, start + 1, end - 1, step === '' ? item : `\n${outer}${step}${item}\n${outer}`);
+  }
+  const space = text.slice(text.slice(0, last.from).trimEnd().length, last.from);
+  const isLong = space.includes('\n') && JSON.stringify(value).length > 100;
+  const item = jsonOf(value, isLong ? step : '', indentAt(text, last.from));
+  return spliced(text, last.end, last.end, `,${space || (step && ' ')}${label}${item}`);
+}
+
+/** Puts `value` at `path`. Objects on the way are made as needed. */
+export function setAt(text: string, path: Path, value: unknown): string {
+  const place = placeOf(text, path);
+  if (place !== undefined) return spliced(text, place.start, place.end, jsonOf(value));
+  const [above, name] = [path.slice(0, -1), String(path.at(-1))];
+  const parent = placeOf(text, above);
+  if (parent === undefined) return setAt(text, above, { [name]: value });
+  return withLast(text, parent, `${jsonOf(name)}: `, value);
+}
+
+/** Adds `value` to the end of the array at `path`, which is made as needed. */
+export function appendAt(text: string, path: Path, value: unknown): string {
+  const place = placeOf(text, path);
+  return place === undefined ? setAt(text, path, [value]) : withLast(text, place, '', value);
+}
+
+/** Removes the member or item at `path`, which must be there. */
+export function removeAt(text: string, path: Path): string {
+  const parent = placeOf(text, path.slice(0, -1));
+  const children = parent === undefined ? [] : childrenOf(text, parent.start);
+  const index = children.findIndex(({ key }) => key === path.at(-1));
+  const [before, child, after] = [children[index - 1], children[index], children[index + 1]];
+  invariant(parent !== undefined && child !== undefined, 'the value to remove is not in the text');
+  if (after !== undefined) return spliced(text, child.from, after.from);
+  return before === undefined
+    ? spliced(text, parent.start + 1, parent.end - 1)
+    : spliced(text, before.end, child.end);
+}

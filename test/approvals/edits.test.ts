@@ -1,0 +1,173 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import * as edits from '#src/approvals/edits.js';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { appendAt, removeAt, setAt } from '#src/approvals/json-edits.js';
+import { Authenticator, CONSOLES, PAYEE } from '../support/approvals/approvals.js';
+
+const read = (text: string) => readApprovalPolicy(text, 'approvals.json');
+const person = () => ({ passkeys: [new Authenticator().passkey] });
+const OTHER = '0x83F20F44975D03b1b09e64809B757c47f942BEeA';
+const USDC = { chain: 1, address: PAYEE, symbol: 'USDC', decimals: 6 };
+const VAULT = { chain: 1, address: OTHER, name: 'Vault', functions: ['function pause()'] };
+const CHANGES = { name: 'changes', operation: 'approvals', approvals: 2 };
+const PAY = { name: 'pay', operation: 'sign', to: '@payees', approvals: 2, of: '@treasury' };
+
+const fileWith = (more: object = {}): string =>
+  `${JSON.stringify(
+    {
+      version: 1,
+      previous: null,
+      rpId: 'localhost',
+      consoles: { alice: 'http://localhost:9001', bob: 'http://localhost:9002' },
+      people: { ann: person(), bea: person(), cleo: person() },
+      groups: { treasury: ['ann', 'bea', 'cleo'] },
+      lists: { payees: [] },
+      rules: [PAY, CHANGES],
+      ...more,
+    },
+    null,
+    '\t',
+  )}\n`;
+
+test('a change and its reverse give back the text, with its layout', () => {
+  const text = fileWith({ tokens: [], contracts: [] }).replace('"rpId": ', '"rpId"  :  ');
+  const pairs = [
+    [edits.addPerson(text, { name: 'dora', ...person(), groups: ['@treasury'] }), edits.removePerson, 'dora'],
+    [edits.addToken(text, USDC), edits.removeToken, 'usdc'],
+    [edits.addContract(text, VAULT), edits.removeContract, OTHER.toLowerCase()],
+    [
+      edits.addParty(text, { name: 'charlie', console: 'http://localhost:9003/' }),
+      edits.removeParty,
+      'charlie',
+    ],
+  ] as const;
+  const same = text.replace('null', `"${read(text).hash}"`);
+  for (const [next, remove, name] of pairs) {
+    assert.notEqual(next, same);
+    assert.equal(remove(next, { name }, 'draft'), same);
+  }
+  const paid = edits.addPayee(text, { address: PAYEE, name: 'Acme Ltd' });
+  assert.equal(read(paid).names.get(PAYEE.toLowerCase()), 'Acme Ltd');
+  for (const payee of ['Acme Ltd', PAYEE.toLowerCase()])
+    assert.equal(edits.removePayee(paid, { payee }, 'draft'), same);
+});
+
+test('a person who is there gets new passkeys and groups, and nothing twice', () => {
+  const text = fileWith({ groups: { treasury: ['ann', 'bea'] } });
+  const next = read(
+    edits.addPerson(text, { name: 'cleo', ...person(), groups: ['treasury'], asks: ['bob'] }),
+  );
+  assert.deepEqual(next.groups.get('treasury'), ['ann', 'bea', 'cleo']);
+  assert.equal(next.people.get('cleo')?.passkeys.length, 2);
+  assert.deepEqual(next.people.get('cleo')?.asks, ['bob']);
+  const { passkeys } = next.people.get('ann')!;
+  assert.throws(
+    () => edits.addPerson(text, { name: 'ann', passkeys }),
+    /ann is in the approval policy already/,
+  );
+  assert.throws(() => edits.addPerson(text, { name: 'dora', passkeys }), /belongs to a passkey of ann/);
+  assert.throws(() => edits.addPerson(text, { name: 'dora', passkeys: [] }), /"dora" has no passkey/);
+  assert.throws(() => edits.addPerson(text, { name: 'dora', ...person(), groups: ['x'] }), /no group "x"/);
+  assert.throws(() => edits.addPerson(text, { name: 'dora', ...person(), asks: ['x'] }), /no party "x"/);
+  assert.throws(() => edits.addPerson(text, { name: 'Dora', ...person() }), /is not a name/);
+});
+
+test('no removal leaves a rule impossible, or the policy locked', () => {
+  const two = edits.removePerson(fileWith(), { name: 'cleo' });
+  assert.throws(
+    () => edits.removePerson(two, { name: 'bea' }),
+    /nobody could change the approval policy again: "changes" needs 2 people, and 1 could approve/,
+  );
+  assert.throws(() => edits.removeParty(two, { name: 'bob' }), /"changes" needs 2 consoles/);
+  const remove =
+    (rule: object, more = {}) =>
+    () =>
+      edits.removePerson(fileWith({ rules: [{ ...PAY, ...rule }, CHANGES], ...more }), { name: 'ann' });
+  assert.throws(remove({ approvals: 3 }), /a rule could never be met: "pay" needs 3 people/);
+  assert.throws(remove({ approvals: 1, of: 'ann' }), /"pay" names only ann/);
+  const people = { ann: person(), bea: { ...person(), asks: 'alice' }, cleo: person() };
+  assert.throws(remove({ from: 'alice' }, { people }), /"pay" needs 2 people, and 1 could approve/);
+  assert.deepEqual(read(remove({ approvals: 1, of: ['ann', 'bea'] })()).rules[0]?.of, ['bea']);
+  assert.throws(() => edits.removePerson(two, { name: 'zoe' }), /no person "zoe"/);
+  const rules = [
+    { name: 'usdc', operation: 'sign', chain: 1, asset: 'USDC', approvals: 2 },
+    { name: 'vault', operation: 'sign', allow: ['calls'], contract: OTHER, approvals: 2 },
+  ];
+  const listed = fileWith({ tokens: [USDC], contracts: [VAULT], rules });
+  assert.throws(() => edits.removeToken(listed, { name: 'USDC' }), /"usdc" names USDC/);
+  assert.throws(() => edits.removeContract(listed, { name: 'Vault' }), /"vault" names Vault/);
+});
+
+test('an equal steps into the tests of a person who is removed', () => {
+  const request = { operation: 'approvals', from: 'alice' };
+  const tests = [
+    { name: 'one', request, approvals: { ann: 'alice' }, expect: 'waiting' },
+    { name: 'all', request, approvals: { ann: 'alice', bea: 'bob', cleo: 'bob' }, expect: 'approved' },
+  ];
+  const next = read(edits.removePerson(fileWith({ tests }), { name: 'ann' }));
+  assert.deepEqual(
+    next.tests.map(({ name, approvals }) => [name, approvals]),
+    [['one', { bea: ['alice'] }]],
+  );
+});
+
+test('a payee needs a sound address, one list and a name of its own', () => {
+  const text = edits.addPayee(fileWith(), { address: PAYEE, name: 'Acme' });
+  const add =
+    (payee: edits.NewPayee, base = text) =>
+    () =>
+      edits.addPayee(base, payee);
+  assert.throws(add({ address: PAYEE.toLowerCase() }), /is in the list payees already/);
+  assert.throws(add({ address: OTHER.replace('F', 'f') }), /^MpcError: "0x83f.*" has a wrong checksum/);
+  assert.throws(add({ address: 'Acme' }), /"Acme" is no address/);
+  assert.throws(add({ address: OTHER, name: 'Acme' }), /"Acme" is the name of 0xa0b8/);
+  assert.throws(add({ address: OTHER, list: 'own' }), /no list "own"/);
+  const several = fileWith({ lists: { payees: [], staff: [] } });
+  assert.throws(add({ address: OTHER }, several), /several lists: payees, staff/);
+  assert.deepEqual(read(add({ address: OTHER, list: 'staff' }, several)()).lists.get('staff'), [OTHER]);
+  const bare = fileWith({ lists: undefined, rules: [CHANGES] });
+  assert.deepEqual(read(add({ address: OTHER }, bare)()).lists.get('payees'), [OTHER]);
+  assert.throws(() => edits.removePayee(text, { payee: OTHER }), /is in no list of payees/);
+});
+
+test('a removal mends a policy in force that has a wrong checksum', () => {
+  const wrong = OTHER.replace('F', 'f');
+  const text = fileWith({ lists: { payees: [wrong] } });
+  assert.throws(() => edits.addPayee(text, { address: PAYEE }), /wrong checksum/);
+  assert.deepEqual(read(edits.removePayee(text, { payee: wrong })).lists.get('payees'), []);
+});
+
+test('tokens, contracts and parties are listed once', () => {
+  const text = fileWith({ tokens: [USDC, { ...USDC, chain: 10 }], contracts: [VAULT] });
+  assert.throws(() => edits.addToken(text, { ...USDC, address: OTHER }), /USDC is listed on chain 1 already/);
+  assert.throws(() => edits.addContract(text, VAULT), /Vault is listed on chain 1 already/);
+  assert.throws(() => edits.removeToken(text, { name: 'USDC' }), /USDC on chain 1 or USDC on chain 10/);
+  assert.deepEqual(read(edits.removeToken(text, { name: 'USDC', chain: 10 })).tokens, [USDC]);
+  assert.throws(() => edits.addParty(text, { name: 'alice', console: CONSOLES.alice }), /already/);
+  assert.throws(() => edits.addParty(text, { name: 'eve', console: 'https://example.com' }), /on localhost/);
+});
+
+test('edits of a JSON text do what edits of its value do, in every layout', () => {
+  const values = fc.jsonValue({ maxDepth: 2, stringUnit: 'binary' });
+  const parsed = (value: unknown) => JSON.parse(JSON.stringify(value));
+  fc.assert(
+    fc.property(
+      fc.array(values),
+      values,
+      fc.constantFrom('', '  ', '\t'),
+      fc.nat(),
+      (list, value, step, at) => {
+        const text = JSON.stringify({ first: value, list }, null, step);
+        const gives = (next: string, more: object) =>
+          assert.deepEqual(JSON.parse(next), parsed({ first: value, list, ...more }));
+        gives(appendAt(text, ['list'], value), { list: [...list, value] });
+        gives(setAt(text, ['new', 'inner'], value), { new: { inner: value } });
+        gives(setAt(text, ['first'], list), { first: list });
+        if (list.length > 0)
+          gives(removeAt(text, ['list', at % list.length]), { list: list.toSpliced(at % list.length, 1) });
+      },
+    ),
+  );
+});
