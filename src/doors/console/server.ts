@@ -26,6 +26,7 @@ import { HttpServer, type TlsIdentity } from '../http/http-server.js';
 import { challengeFor, freezeChallengeFor } from './challenge.js';
 import { DOCUMENT, ICON } from './document.js';
 import { News } from './news.js';
+import { SECTIONS } from './sections/all.js';
 import type { Sessions } from './sessions.js';
 import { STYLE } from './style.js';
 
@@ -122,17 +123,14 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
     const state = await news.after(Number(seen), view, call.req.raw.signal, () => checkSession(call));
     return call.body(state, 200, JSON_TYPE);
   });
-  app.get('/requests/:id', async (call) =>
-    answer(call, await service.run('request', { id: call.req.param('id') }, userOf(call))),
-  );
-  app.get('/history', async (call) => {
-    const { limit, ...filter } = call.req.query();
-    const order = { ...filter, limit: limit === undefined ? undefined : Number(limit) };
-    return answer(call, await service.run('history', order, userOf(call)));
-  });
-  app.get('/history/:id', async (call) =>
-    answer(call, await service.run('kept-request', { id: call.req.param('id') }, userOf(call))),
-  );
+  for (const [name, route] of SECTIONS.flatMap(({ routes }) => Object.entries(routes))) {
+    const [method, path] = name.split(' ') as [string, string];
+    app.on(method, path, async (call) => {
+      const order = method === 'GET' ? { ...call.req.query() } : await orderIn(call);
+      const params = call.req.param();
+      return answer(call, await route({ service, order, params, person: undefined, user: userOf(call) }));
+    });
+  }
   app.post('/challenge', async (call) => answer(call, challengeFor(service.context, await orderIn(call))));
   app.post('/freeze-challenge', async (call) =>
     answer(call, freezeChallengeFor(service.context, await orderIn(call))),
@@ -179,7 +177,7 @@ async function orderIn(call: Call): Promise<Readonly<Record<string, unknown>>> {
 /** What needs no session, by path. */
 function* pages(): Iterable<readonly [path: string, page: { readonly type: string; readonly text: string }]> {
   yield ['/', { type: 'text/html', text: DOCUMENT }];
-  yield ['/style.css', { type: 'text/css', text: STYLE }];
+  yield ['/style.css', { type: 'text/css', text: STYLE + SECTIONS.map(({ style }) => style).join('') }];
   yield ['/icon.svg', { type: 'image/svg+xml', text: ICON }];
   const scripts = fileURLToPath(new URL('./page/', import.meta.url));
   for (const name of listFolder(scripts).filter((name) => name.endsWith('.js')))

@@ -1,106 +1,185 @@
-/** The looks of the console. A constant, as the build copies no files. */
+/** The looks that all pages of the console share. A constant, as the build copies no files. */
 export const STYLE = `:root {
   color-scheme: light dark;
-  --paper: #fcfcfa;
-  --ink: #1b1d1c;
-  --quiet: #5c625f;
-  --line: #d8dad6;
-  --accent: #1f6353;
+  --ground: #f4f5f3;
+  --paper: #ffffff;
+  --ink: #171a19;
+  --quiet: #565e5a;
+  --line: #dfe2de;
+  --edge: #858d89;
+  --accent: #17634f;
   --on-accent: #ffffff;
-  --warning: #9a3412;
-  font: 1rem/1.5 system-ui, sans-serif;
+  --accent-wash: #e4f2ec;
+  --caution: #7a4d00;
+  --caution-wash: #fdf2d7;
+  --warning: #a32a16;
+  --warning-wash: #fdebe7;
+  --radius: 0.625rem;
+  --fixed: ui-monospace, 'SF Mono', Menlo, Consolas, 'DejaVu Sans Mono', monospace;
+  font: 100%/1.5 system-ui, sans-serif;
 }
 @media (prefers-color-scheme: dark) {
   :root {
-    --paper: #161817;
-    --ink: #e6e8e5;
-    --quiet: #a3aaa6;
-    --line: #383d3a;
-    --accent: #8cc9b7;
-    --on-accent: #10211c;
-    --warning: #f0a37c;
+    --ground: #111413;
+    --paper: #1b1f1d;
+    --ink: #e8ebe8;
+    --quiet: #a5aea9;
+    --line: #313734;
+    --edge: #737c77;
+    --accent: #7fd0b6;
+    --on-accent: #0c201a;
+    --accent-wash: #1b332b;
+    --caution: #ecc56b;
+    --caution-wash: #352c14;
+    --warning: #f7a08c;
+    --warning-wash: #3b201b;
   }
 }
 
 * { box-sizing: border-box; }
-body { margin: 0; background: var(--paper); color: var(--ink); overflow-wrap: anywhere; }
-main { max-width: 46rem; margin: 0 auto; padding: 1.5rem 1.25rem 4rem; }
-main.stale { opacity: 0.6; }
-h1 { margin: 0 0 2rem; font-size: 1.5rem; line-height: 1.25; }
-h1 .quiet { font-weight: normal; }
-h2 { margin: 3rem 0 0.5rem; font-size: 0.875rem; letter-spacing: 0.02em; color: var(--quiet); }
-h3 { margin: 0 0 0.25rem; font-size: 1.125rem; line-height: 1.35; }
-p { margin: 0.25rem 0; }
-ul { margin: 0; padding: 0; list-style: none; }
-section > ul > li { padding: 0.75rem 0; border-top: 1px solid var(--line); }
-code { font: 0.875em ui-monospace, monospace; }
-.quiet { color: var(--quiet); }
-.warning { color: var(--warning); }
-.grave { padding-left: 0.75rem; border-left: 3px solid var(--warning); font-weight: 600; }
-
-dl { display: grid; grid-template-columns: fit-content(11rem) 1fr; gap: 0.125rem 1rem; margin: 0.5rem 0; }
-dt { min-width: 6rem; color: var(--quiet); }
-dd { margin: 0; white-space: pre-wrap; }
-blockquote { margin: 0; padding-left: 0.75rem; border-left: 3px solid var(--line); }
-
-.request { padding: 1.25rem 0; }
-/* A shadow at the lower edge says that more follows. The paper covers it at the end. */
-.content {
-  max-height: 40rem;
-  overflow: auto;
-  background:
-    linear-gradient(var(--paper), var(--paper)) bottom / 100% 1.5rem no-repeat local,
-    linear-gradient(transparent, var(--line)) bottom / 100% 1.5rem no-repeat;
-}
-h4 { margin: 0.75rem 0 0; font-size: 1rem; }
-
-button, input {
-  min-height: 2.75rem;
-  padding: 0 1.125rem;
-  border: 1px solid var(--accent);
-  border-radius: 0.375rem;
-  background: none;
-  color: var(--accent);
-  font: inherit;
-}
-input { width: 100%; border-color: var(--quiet); color: inherit; }
-button { cursor: pointer; }
-button.first { background: var(--accent); color: var(--on-accent); }
-button:disabled { opacity: 0.5; cursor: default; }
-.buttons { display: flex; flex-wrap: wrap; gap: 0.75rem; margin: 1rem 0 0; }
-:focus-visible { outline: 3px solid var(--accent); outline-offset: 2px; }
+[hidden] { display: none !important; }
+body { margin: 0; background: var(--ground); color: var(--ink); font-size: 0.9375rem; overflow-wrap: anywhere; }
+h1 { margin: 0; font-size: 1.625rem; line-height: 1.2; letter-spacing: -0.01em; }
+h2 { margin: 2rem 0 0.75rem; font-size: 1.0625rem; line-height: 1.35; }
+h3 { margin: 0 0 0.25rem; font-size: 1.0625rem; line-height: 1.4; }
+h4 { margin: 1rem 0 0; font-size: 1em; }
+h1, h2, h3, h4, strong { font-weight: 600; }
+p { margin: 0.375rem 0; }
+ul, ol { margin: 0; padding: 0; list-style: none; }
+a { color: var(--accent); text-underline-offset: 0.15em; }
+code { font: 0.9em var(--fixed); }
+blockquote { margin: 0; padding-left: 0.75rem; border-left: 3px solid var(--line); white-space: pre-wrap; }
+summary { padding: 0.25rem 0; color: var(--quiet); cursor: pointer; }
+progress, meter { display: block; width: 100%; accent-color: var(--accent); }
+:focus-visible { outline: 2px solid var(--accent); outline-offset: 2px; }
 [tabindex='-1']:focus { outline: none; }
-.enrol { display: grid; grid-template-columns: 1fr auto; gap: 0.25rem 0.75rem; max-width: 28rem; margin-top: 1rem; }
-#search { margin-bottom: 1rem; }
-.enrol label { grid-column: 1 / -1; }
-summary { cursor: pointer; }
-progress { display: block; width: 100%; accent-color: var(--accent); }
+.quiet { color: var(--quiet); }
+.small { font-size: 0.8125rem; }
+.warning { color: var(--warning); }
+.unseen { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); white-space: nowrap; }
+
+/* The frame */
+.frame { display: grid; grid-template-columns: 15rem minmax(0, 1fr); min-height: 100dvh; }
+.side { border-right: 1px solid var(--line); background: var(--paper); }
+.side > div { position: sticky; top: 0; display: flex; flex-direction: column; gap: 1.5rem; height: 100dvh; padding: 1.5rem 1rem; }
+.brand { display: flex; align-items: center; gap: 0.75rem; margin: 0; padding: 0 0.75rem; line-height: 1.25; }
+.brand img { width: 1.75rem; height: 1.75rem; }
+.brand span span { display: block; }
+.side nav a {
+  display: flex; align-items: center; gap: 0.75rem; min-height: 2.625rem; margin-bottom: 0.125rem; padding: 0 0.75rem;
+  border-radius: 0.5rem; color: var(--quiet); font-weight: 500; text-decoration: none; overflow-wrap: normal;
+}
+.side nav a:hover { background: var(--ground); color: var(--ink); }
+.side nav a[aria-current] { background: var(--accent-wash); color: var(--accent); }
+.icon { flex: none; width: 1.25rem; height: 1.25rem; fill: none; stroke: currentColor; stroke-width: 1.75; stroke-linecap: round; stroke-linejoin: round; }
+.count { margin-left: auto; padding: 0 0.45rem; border-radius: 1rem; background: var(--accent); color: var(--on-accent); font-size: 0.75rem; font-weight: 600; }
+.who { display: flex; align-items: center; justify-content: space-between; gap: 0.5rem; margin-top: auto; padding-left: 0.75rem; }
+main { width: 100%; max-width: 62rem; margin: 0 auto; padding: 2rem 2rem 5rem; }
+.stale main { opacity: 0.6; }
+.head { display: flex; flex-wrap: wrap; align-items: center; justify-content: space-between; gap: 0.75rem; margin-bottom: 1.25rem; }
+.head p { margin: 0.25rem 0 0; color: var(--quiet); }
+.head .buttons { margin: 0; }
+
+/* Components: page/components.ts makes them */
+.card { margin-bottom: 1rem; padding: 1.25rem 1.5rem; border: 1px solid var(--line); border-radius: var(--radius); background: var(--paper); }
+.card > :first-child { margin-top: 0; }
+.card > :last-child { margin-bottom: 0; }
+.cards { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(100%, 14rem), 1fr)); gap: 1rem; margin-bottom: 1rem; }
+.cards > .card { margin: 0; }
+.rows > li { padding: 0.75rem 0; border-top: 1px solid var(--line); }
+.rows > li:first-child { padding-top: 0; border-top: 0; }
+.rows > li:last-child { padding-bottom: 0; }
+.empty { padding: 3rem 1.5rem; color: var(--quiet); text-align: center; }
+.badge { display: inline-block; padding: 0.0625rem 0.5rem; border-radius: 0.75rem; background: var(--ground); color: var(--quiet); font-size: 0.8125rem; font-weight: 500; overflow-wrap: break-word; }
+.notice { margin: 0.75rem 0; padding: 0.625rem 0.875rem; border-radius: 0.5rem; background: var(--ground); }
+.badge.good, .notice.good { background: var(--accent-wash); color: var(--accent); }
+.badge.caution, .notice.caution { background: var(--caution-wash); color: var(--caution); }
+.badge.bad, .notice.bad { background: var(--warning-wash); color: var(--warning); }
+.notice a { color: inherit; }
+/* The gaps are margins, so that a copy has the plain address. */
+.address { font: 0.9em var(--fixed); user-select: all; }
+.address > span { display: inline-block; margin-right: 0.45ch; }
+.address > span:last-child { margin-right: 0; }
+
+dl { display: grid; grid-template-columns: 9rem minmax(0, 1fr); gap: 0.375rem 1rem; margin: 0.75rem 0; }
+dt { color: var(--quiet); }
+dd { margin: 0; white-space: pre-wrap; }
+
+table { width: 100%; border-collapse: collapse; }
+th { color: var(--quiet); font-size: 0.8125rem; font-weight: 500; text-align: left; white-space: nowrap; }
+th, td { padding: 0.625rem 1rem 0.625rem 0; vertical-align: baseline; }
+th { padding-top: 0; }
+th:last-child, td:last-child { padding-right: 0; }
+td { border-top: 1px solid var(--line); overflow-wrap: break-word; }
+td code, td.wide { overflow-wrap: anywhere; }
+tr:last-child td { padding-bottom: 0; }
+
+button, .button, input, select, textarea {
+  min-height: 2.5rem; padding: 0 0.75rem; border: 1px solid var(--edge); border-radius: 0.5rem;
+  background: var(--paper); color: inherit; font: inherit;
+}
+input, select, textarea { width: 100%; min-width: 0; }
+textarea { padding: 0.5rem 0.75rem; }
+input[type='checkbox'], input[type='radio'] { width: 1.125rem; min-height: 1.125rem; accent-color: var(--accent); }
+button, .button { display: inline-flex; align-items: center; justify-content: center; gap: 0.5rem; padding: 0 1rem; font-weight: 500; text-decoration: none; overflow-wrap: normal; cursor: pointer; }
+button:hover, .button:hover { background: var(--ground); }
+button.first { border-color: var(--accent); background: var(--accent); color: var(--on-accent); }
+button.first:hover { filter: brightness(1.1); }
+button.danger { color: var(--warning); }
+button.first.danger { border-color: var(--warning); background: var(--warning); color: var(--paper); }
+button.plain { padding: 0 0.5rem; border-color: transparent; color: var(--accent); white-space: nowrap; }
+button:disabled { opacity: 0.5; cursor: default; }
+.buttons { display: flex; flex-wrap: wrap; gap: 0.625rem; margin: 1rem 0 0; }
+.field { display: block; margin: 0.75rem 0; }
+.field > span { display: block; margin-bottom: 0.25rem; color: var(--quiet); font-size: 0.8125rem; font-weight: 500; }
+.inline { display: flex; flex-wrap: wrap; align-items: end; gap: 0.625rem; }
+.inline > .field { flex: 1 1 10rem; margin: 0; }
 
 dialog {
-  width: min(40rem, calc(100vw - 2rem));
-  max-height: calc(100dvh - 2rem);
-  padding: 1.5rem;
-  border: 1px solid var(--line);
-  border-radius: 0.5rem;
-  background: var(--paper);
-  color: inherit;
+  width: min(44rem, calc(100vw - 1rem)); max-width: none; max-height: calc(100dvh - 1rem); padding: 1.5rem;
+  border: 1px solid var(--line); border-radius: var(--radius); background: var(--paper); color: inherit;
+  box-shadow: 0 1rem 3rem rgb(0 0 0 / 25%);
 }
-dialog::backdrop { background: rgb(0 0 0 / 50%); }
-dialog h2 { margin: 0 0 0.75rem; font-size: 1.25rem; letter-spacing: 0; color: inherit; }
+dialog::backdrop { background: rgb(0 0 0 / 55%); }
+dialog h2 { margin: 0 0 1rem; font-size: 1.25rem; }
+[role='alert']:empty { margin: 0; padding: 0; }
 
 .news {
-  position: fixed;
-  inset: auto 0 0;
-  margin: 0;
-  padding: 0.75rem 1.25rem;
-  border-top: 1px solid var(--line);
-  background: var(--paper);
+  position: fixed; inset: auto 1.5rem 1.5rem auto; max-width: min(30rem, calc(100vw - 2rem)); margin: 0; padding: 0.75rem 1rem;
+  border-radius: 0.5rem; background: var(--ink); color: var(--paper); pointer-events: none;
 }
-.news:empty { display: none; }
+.news:empty { padding: 0; }
 
-@media (max-width: 30rem) {
-  dl { grid-template-columns: 5rem 1fr; }
-  dt { min-width: 0; }
-  .buttons button { flex: 1 0 auto; }
+@media (max-width: 52rem) {
+  html { scroll-padding-bottom: 5rem; }
+  .frame { display: block; }
+  .side { border-right: 0; border-bottom: 1px solid var(--line); }
+  .side > div { position: static; flex-direction: row; align-items: center; gap: 0.5rem; height: auto; padding: 0.5rem 0.5rem 0.5rem 0.25rem; }
+  .who { margin: 0 0 0 auto; }
+  .side nav { position: fixed; inset: auto 0 0; z-index: 1; border-top: 1px solid var(--line); background: var(--paper); }
+  .side nav ul { display: flex; padding: 0.25rem; }
+  .side nav li { flex: 1 1 auto; }
+  .side nav a { position: relative; flex-direction: column; gap: 0.125rem; margin: 0; padding: 0.375rem 0.125rem; font-size: 0.6875rem; text-align: center; }
+  .count { position: absolute; top: 0; left: 55%; }
+  main { padding: 1.25rem 0.75rem 6rem; }
+  .news { inset: auto 1rem 4.5rem auto; }
+}
+@media (max-width: 40rem) {
+  h1 { font-size: 1.375rem; }
+  .card, dialog { padding: 1rem; }
+  input, select, textarea { font-size: 1rem; }
+  button, .button, input, select { min-height: 2.75rem; }
+  dl { grid-template-columns: 5.5rem minmax(0, 1fr); column-gap: 0.75rem; }
+  .buttons > * { flex: 1 0 auto; }
+  /* A row of a table becomes a list of facts. */
+  thead { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); }
+  table, tbody, tr { display: block; }
+  tbody tr { padding: 0.75rem 0; border-top: 1px solid var(--line); }
+  tbody tr:first-child { padding-top: 0; border-top: 0; }
+  tbody tr:last-child { padding-bottom: 0; }
+  td { display: grid; grid-template-columns: 5.5rem minmax(0, 1fr); gap: 0.75rem; padding: 0.125rem 0; border: 0; }
+  td::before { content: attr(data-label); color: var(--quiet); }
+  td:first-child { display: block; font-weight: 600; }
+  td:first-child::before, td:has(> div:empty) { display: none; }
 }
 `;

@@ -112,6 +112,7 @@ test('a payment that two people approve at two consoles is signed', { skip: NO_B
   await ben!.decide('Approve', /^A payment of 0.5 ETH/);
   assert.equal((await result).signatures?.length, 1);
   await ann!.page.getByText('Done: A payment of 0.5 ETH').waitFor();
+  await ann!.goTo('Cluster');
   await ann!.page.getByText('done, and signed').waitFor();
   assert.deepEqual(faults, []);
 });
@@ -136,6 +137,7 @@ test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => 
 test('one person freezes a key at all parties, and two lift the freeze', { skip: NO_BROWSER }, async () => {
   const [ann, ben, cleo] = people as [Approver, Approver, Approver];
   await visit(cleo, 'charlie');
+  await cleo.goTo('Keys');
   await cleo.page.getByRole('button', { name: 'Freeze treasury' }).click();
   await cleo.page.getByRole('button', { name: 'Freeze with passkey' }).click();
   await cleo.page.getByText('at alice, bob and charlie: nobody can sign').waitFor();
@@ -156,6 +158,7 @@ test('one person freezes a key at all parties, and two lift the freeze', { skip:
   assert.match((await lifted).stdout, /✓ Unfrozen/);
   // The key has these words, and so has the request until it ends.
   await cleo.page.getByText('frozen by').first().waitFor({ state: 'detached' });
+  await cleo.goTo('Cluster');
   await cleo.page.getByText(/the freeze of the key \w+ by cleo is lifted/).waitFor();
   assert.deepEqual(faults, []);
 });

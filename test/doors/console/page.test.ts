@@ -8,7 +8,7 @@ import { freePort, HOST } from '../../network/node.js';
 import { ETHEREUM } from '../../support/corpus/ethereum.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../../support/processes/cluster-folder.js';
-import { NO_BROWSER, newBrowser, newPage } from '../../support/programs/browser.js';
+import { goTo, NO_BROWSER, newBrowser, newPage } from '../../support/programs/browser.js';
 
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();
@@ -43,8 +43,10 @@ test('requests appear, and end, without a reload, with all that they say', { ski
   await page.getByRole('status').filter({ hasText: 'New request' }).waitFor();
   await daemons.approve(['bob']);
   await made;
+  await goTo(page, 'Keys');
   await page.getByRole('heading', { name: 'releases', exact: true }).waitFor();
 
+  await goTo(page, 'Requests');
   // Markup, and characters that turn the text around.
   const message = Buffer.from('<img src=x onerror=alert(1)>\n\u202eevil');
   const signed = daemons.request('alice', 'sign', { items: [{ kind: 'text', message }] });
@@ -55,6 +57,7 @@ test('requests appear, and end, without a reload, with all that they say', { ski
   await daemons.approve(['bob']);
   await signed;
   await page.getByText('No requests are open.').waitFor();
+  await goTo(page, 'Cluster');
   await page.getByText('this party gives out its share').waitFor();
   assert.deepEqual(faults, []);
 });
@@ -66,6 +69,7 @@ test('a deleted key says what is lost, and then when', { skip: NO_BROWSER }, asy
   await page.getByText('nobody can sign with the key or its derived keys any more').waitFor();
   await daemons.approve(['bob']);
   await asked;
+  await goTo(page, 'Keys');
   await page.getByText('nothing: it is deleted for good on').waitFor();
   const cancelled = daemons.request('alice', 'terms', { key: 'releases', state: 'enabled' });
   await daemons.approve(['bob']);
@@ -96,6 +100,7 @@ test('a request says first what is grave about it', { skip: NO_BROWSER }, async 
 
 test('a narrow window needs no scrolling to the side', { skip: NO_BROWSER }, async () => {
   const page = await openPage(await newBrowser(320), await linkOf('bob'), faults);
+  await goTo(page, 'Keys');
   await page.getByRole('heading', { name: 'releases', exact: true }).waitFor();
   assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 320);
   assert.deepEqual(faults, []);

@@ -1,6 +1,6 @@
 /** People who decide at consoles, with passkeys in a virtual authenticator of their browser. */
 import type { Page } from 'playwright-core';
-import { newBrowser, newPage } from '../programs/browser.js';
+import { goTo, newBrowser, newPage, type PageTitle } from '../programs/browser.js';
 
 export class Approver {
   readonly name: string;
@@ -36,9 +36,15 @@ export class Approver {
     await this.page.getByRole('heading', { name: 'Requests' }).waitFor();
   }
 
+  /** Goes to a page of the console that is open. */
+  async goTo(title: PageTitle): Promise<void> {
+    await goTo(this.page, title);
+  }
+
   /** Makes a passkey at the console that is open. */
   async makePasskey(): Promise<void> {
     const { page, name } = this;
+    await this.goTo('People and rules');
     await page.getByLabel('New passkey for').fill(name);
     await page.getByRole('button', { name: 'Make a passkey' }).click();
     await page.getByRole('button', { name: 'Make the passkey' }).click();
@@ -48,6 +54,7 @@ export class Approver {
   /** Confirms it at the console that is open, which is another one. */
   async confirmPasskey(): Promise<void> {
     const { page, name } = this;
+    await this.goTo('People and rules');
     await page.getByRole('button', { name: `Confirm as ${name}` }).click();
     await page.getByRole('button', { name: 'Confirm with passkey' }).click();
     await page.getByRole('dialog').waitFor({ state: 'detached' });

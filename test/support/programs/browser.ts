@@ -42,3 +42,15 @@ export async function newPage(context: BrowserContext, faults: string[]): Promis
   });
   return page;
 }
+
+export const PAGE_TITLES = ['Requests', 'History', 'Keys', 'People and rules', 'Cluster'] as const;
+export type PageTitle = (typeof PAGE_TITLES)[number];
+
+/** Goes to a page of the console by its navigation. */
+export async function goTo(page: Page, title: PageTitle): Promise<void> {
+  await page
+    .getByRole('navigation', { name: 'Pages', exact: true })
+    .getByRole('link', { name: title })
+    .click();
+  await page.getByRole('heading', { name: title, level: 1 }).waitFor();
+}

@@ -9,7 +9,7 @@ export const search = ({ pages, find }: ConsoleState): Part =>
     ? undefined
     : element(
         'form',
-        { id: 'search', class: 'enrol', role: 'search' },
+        { id: 'search', class: 'inline', 'data-do': 'search', role: 'search' },
         element('label', { for: 'find' }, 'Find requests by id, asker, note or title'),
         element('input', { id: 'find', type: 'search', maxlength: '100', autocomplete: 'off' }),
         element('button', {}, 'Find'),

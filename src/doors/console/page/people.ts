@@ -1,29 +1,68 @@
 /** The approval policy in force, whether all parties have the same, and the people in it with their passkeys. */
 import type { ConsoleState } from '../state.js';
+import { card, head } from './components.js';
+import { confirm } from './dialogue.js';
 import { element, type Part } from './elements.js';
-import type { Enrolment } from './passkeys.js';
+import type { Page } from './page.js';
+import { type Enrolment, enrol, useFirst } from './passkeys.js';
 import { count, fact, list } from './words.js';
 
-export function people({ status, approvals }: ConsoleState): HTMLElement {
+export const PEOPLE: Page = {
+  name: 'people',
+  title: 'People and rules',
+  icon: 'M9 11a4 4 0 1 0 0-8 4 4 0 0 0 0 8m-7 10v-1a6 6 0 0 1 6-6h2a6 6 0 0 1 6 6v1m0-17.5a4 4 0 0 1 0 7M19 14.5a6 6 0 0 1 3 5.5v1',
+  draw: ({ state }) => [head('People and rules'), people(state)],
+  actions: {
+    confirm(fingerprint, { state: { approvals, status } }) {
+      const enrolment = approvals.enrolments.find((each) => each.fingerprint === fingerprint);
+      if (enrolment === undefined) return undefined;
+      const { person, offeredAt } = enrolment;
+      return confirm({
+        title: `Is this your passkey, ${person}?`,
+        content: element(
+          'p',
+          {},
+          `Confirm the passkey if you are ${person} and have made it at the console of ${offeredAt}. Then ${status.party} tells all ` +
+            'parties that it is yours.',
+        ),
+        verb: 'Confirm with passkey',
+        act: () => useFirst(enrolment),
+      });
+    },
+  },
+  forms: {
+    enrol(_, { state: { approvals } }) {
+      const field = document.getElementById('person') as HTMLInputElement;
+      const person = field.value;
+      return confirm({
+        title: `Make a passkey for ${person}`,
+        content: element(
+          'p',
+          {},
+          'Use a device that only you have. It asks twice: to make the passkey, and to use it for the first time.',
+        ),
+        verb: 'Make the passkey',
+        async act() {
+          await enrol(person, approvals);
+          field.value = '';
+        },
+      });
+    },
+  },
+};
+
+function people({ status, approvals }: ConsoleState): HTMLElement {
   const { hash, rules, peers } = approvals;
   const known = new Set(approvals.people.flatMap(({ passkeys }) => passkeys.map((each) => each.id)));
   const enrolments = approvals.enrolments.filter(({ passkey }) => !known.has(passkey.id));
-  const id = 'people';
-  const heading = element('h2', { id }, 'People and rules');
   if (hash === undefined)
-    return element(
-      'section',
-      { 'aria-labelledby': id },
-      heading,
+    return card(
       element('p', { class: 'quiet' }, 'There is no approval policy. To write one: ecdsa-mpc approvals init'),
     );
   const others = peers.filter((peer) => peer.hash !== hash);
   const different = others.filter((peer) => peer.hash !== undefined).map(({ peer }) => peer);
   const unknown = others.filter((peer) => peer.hash === undefined).map(({ peer }) => peer);
-  return element(
-    'section',
-    { 'aria-labelledby': id },
-    heading,
+  return card(
     different.length === 0
       ? undefined
       : element(
@@ -56,7 +95,7 @@ export function people({ status, approvals }: ConsoleState): HTMLElement {
         ),
     element(
       'form',
-      { class: 'enrol' },
+      { class: 'inline', 'data-do': 'enrol' },
       element('label', { for: 'person' }, 'New passkey for'),
       element('input', {
         id: 'person',

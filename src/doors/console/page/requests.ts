@@ -1,125 +1,106 @@
-/** Requests as people need to see them. */
+/** The page Requests: what waits for a decision, and what is running. */
 import type { CommandResult } from '../../../service/schemas.js';
 import type { ConsoleState } from '../state.js';
+import { ask } from './client.js';
+import { empty, head } from './components.js';
+import { confirm } from './dialogue.js';
 import { element, type Part } from './elements.js';
-import { capital, count, fact, list, time } from './words.js';
+import { addressOf, type Page, type Visit } from './page.js';
+import { pager, search } from './paging.js';
+import { decide } from './passkeys.js';
+import { content, explanation, type Messages, type Request, stateText, title } from './request.js';
 
-export type Request = ConsoleState['requests'][number];
-export type Messages = CommandResult<'request'>['messages'];
+/** The messages of open requests by the id of their request, which is a hash of them. */
+const read = new Map<string, Messages>();
 
-/** What a request says: each message as this daemon has read it, and who asks for it. */
-export function content(request: Request, messages: Messages | undefined): Part {
-  const { from, client, note, key, keyName, since } = request;
-  const [only] = messages ?? [];
-  return [
-    request.warnings.map((words) => element('p', { class: 'warning grave' }, words)),
-    earlierRejections(request),
-    messages === undefined
-      ? element('p', { class: 'quiet' }, 'Reading…')
-      : messages.length === 1
-        ? element('dl', {}, messageFacts(only!))
-        : messages.map((each) =>
-            element(
-              'section',
-              {},
-              element('h4', {}, capital(each.summary)),
-              each.grave && element('p', { class: 'warning' }, `Grave: ${each.grave.join(', ')}`),
-              element('dl', {}, messageFacts(each)),
-            ),
-          ),
-    element(
-      'dl',
-      {},
-      fact('asked by', [`${from}${client === undefined ? '' : ` (client ${client})`}, `, time(since)]),
-      key === undefined ? undefined : fact('key', keyName ?? element('code', {}, key)),
-      signers(request),
-      note === undefined
-        ? undefined
-        : fact('note', [
-            element('span', { class: 'quiet' }, 'The asker’s own word, which nobody has checked:'),
-            element('blockquote', {}, note),
-          ]),
-    ),
-  ];
-}
+export const REQUESTS: Page<void> = {
+  name: 'requests',
+  title: 'Requests',
+  icon: 'M3 13h5l2 3h4l2-3h5M3 13l3-8h12l3 8v6H3z',
+  load: ({ state }) => readMessages(state),
+  draw: ({ state }) => [
+    head('Requests'),
+    search(state),
+    state.requests.length === 0
+      ? empty(state.find === '' ? 'No requests are open.' : 'No open request has that text.')
+      : element('ul', { id: 'open' }, state.requests.map(item)),
+    pager(state),
+  ],
+  actions: {
+    approved: (id, visit) => askToDecide(id, 'approved', visit),
+    rejected: (id, visit) => askToDecide(id, 'rejected', visit),
+    page: (page, { state: { find } }) => location.assign(addressOf('requests', { page, find })),
+  },
+  forms: {
+    search: (form) =>
+      location.assign(addressOf('requests', { find: form.querySelector('input')!.value.trim() })),
+  },
+};
 
-const earlierRejections = (request: Request): Part =>
-  request.earlierRejections?.map(({ id, person, time: when, reason }) =>
-    element(
-      'p',
-      { class: 'warning' },
-      element('strong', {}, person),
-      ` rejected the same message in the request ${id.slice(0, 16)}, `,
-      time(when),
-      reason === undefined ? '.' : [': ', element('q', {}, reason)],
-    ),
-  );
-
-/** Who is to sign. This party may be outside the proposed quorum: what people decide here counts all the same. */
-function signers({ quorum, receivers = [], isAnyQuorum }: Request): Part {
-  if (quorum === undefined) return undefined;
-  const named = `${list(quorum)}, for ${list(receivers)}`;
-  return fact('to be signed by', isAnyQuorum ? `any quorum that has approved; proposed: ${named}` : named);
-}
-
-const messageFacts = ({ kind, path, fields }: Messages[number]): Part => [
-  fact('kind', path === undefined ? kind : `${kind}, signed by the derived key ${path}`),
-  fields.map(({ name, value }) => fact(name, value)),
-];
-
-/** One line that says what is asked for. */
-export const title = ({ contents: [first], more = 0, contents, summary }: Request): string =>
-  capital(first === undefined || contents.length + more > 1 ? summary : first);
-
-export function stateText({ state, waitingFor, until, explanation }: Request): Part {
-  if (state === 'running') return 'The request is running.';
-  if (state === 'waiting')
-    return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
-  return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
-}
-
-/** What the rules say of a request, and who has decided. */
-export function explanation({ explanation, waitingFor }: Request): Part {
-  if (explanation === undefined) return undefined;
-  const { verdicts, given } = explanation;
-  const refusing = verdicts.filter(({ state }) => state === 'refuses');
-  const all = refusing.length === verdicts.length;
-  return [
-    verdicts
-      .filter(({ state }) => state !== 'refuses')
-      .map(({ rule, state, reasons }) =>
-        element(
-          'p',
-          {},
-          `${state === 'waits' ? 'Possible' : reasons.length === 0 ? 'Allowed' : 'Allowed in part'} by the rule `,
-          element('strong', {}, rule),
-          reasons.length === 0 ? '.' : `: ${reasons.join(', ')}.`,
-        ),
-      ),
-    given.map(({ person, console, decision, until }) =>
-      element(
-        'p',
-        {},
-        element('strong', {}, person),
-        ` has ${decision} the request at the console of ${console}, until `,
-        time(until),
-        '.',
-      ),
-    ),
-    all && waitingFor.length > 0
-      ? element('p', { class: 'warning' }, 'No rule allows the request.')
-      : undefined,
-    refusing.length === 0
+const item = (request: Request): HTMLElement =>
+  element(
+    'li',
+    { id: `request-${request.id}`, class: 'request card' },
+    element('h3', {}, title(request)),
+    element('div', { class: 'content' }, contentOf(request)),
+    element('p', {}, stateText(request)),
+    explanation(request),
+    // Nobody can approve what they cannot read.
+    request.state !== 'waiting' || request.explanation === undefined || !read.has(request.id)
       ? undefined
       : element(
-          'details',
-          {},
-          element('summary', {}, `Why ${count(refusing.length, 'rule')} cannot allow the request`),
-          element(
-            'ul',
-            {},
-            refusing.map(({ rule, reasons }) => element('li', {}, `${rule}: ${reasons.join(', ')}`)),
-          ),
+          'div',
+          { class: 'buttons' },
+          element('button', { class: 'first', 'data-do': 'approved', value: request.id }, 'Approve…'),
+          element('button', { 'data-do': 'rejected', value: request.id }, 'Reject…'),
         ),
-  ];
+  );
+
+const contentOf = (request: Request): Part => content(request, read.get(request.id));
+
+function askToDecide(
+  id: string,
+  decision: 'approved' | 'rejected',
+  { state, tell }: Visit,
+): Promise<void> | undefined {
+  const request = state.requests.find((each) => each.id === id);
+  if (request === undefined) return undefined;
+  const verb = decision === 'approved' ? 'Approve' : 'Reject';
+  const reason = element('input', { id: 'reason', maxlength: '200', autocomplete: 'off' });
+  return confirm({
+    title: `${verb} this request?`,
+    content: [
+      element('h3', {}, title(request)),
+      contentOf(request),
+      decision === 'rejected'
+        ? element('label', {}, 'Reason (optional; the asker and all holders see it)', reason)
+        : undefined,
+      element(
+        'p',
+        { class: 'quiet' },
+        'Your device does not show the request again when it asks for the passkey.',
+      ),
+    ],
+    verb: `${verb} with passkey`,
+    async act() {
+      const { decision: stand } = await decide(id, decision, state.approvals.people, reason.value);
+      tell(
+        `${verb === 'Approve' ? 'Approved' : 'Rejected'}: ${title(request)}.${stand === 'waiting' ? ' The request needs more approvals.' : ''}`,
+      );
+    },
+  });
+}
+
+/** Reads the messages of new requests, and forgets those of old ones. */
+async function readMessages({ requests }: ConsoleState): Promise<void> {
+  for (const id of read.keys()) if (!requests.some((request) => request.id === id)) read.delete(id);
+  for (const { id } of requests) {
+    if (read.has(id)) continue;
+    try {
+      const { messages } = await ask<CommandResult<'request'>>(`/requests/${id}`);
+      read.set(id, messages);
+    } catch {
+      // The request has ended in the meantime, or the next state tells what is wrong.
+    }
+  }
 }

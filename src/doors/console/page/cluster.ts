@@ -1,66 +1,37 @@
-/** What the daemon has and does: operations, keys, links, and the newest records of its audit log. */
-
+/** The page Cluster: running operations, the links to the other parties, and the newest records of the audit log. */
 import type { ConsoleState } from '../state.js';
-import { element, type Part } from './elements.js';
-import { freezeButton, frozenFacts } from './freezes.js';
-import { capital, count, fact, list, shortId, time } from './words.js';
+import { card, empty, head, rows, section } from './components.js';
+import { element } from './elements.js';
+import type { Page } from './page.js';
+import { capital, count, list, shortId, time } from './words.js';
 
 type Status = ConsoleState['status'];
 type Words = ConsoleState['words'];
-type Key = Status['keys'][number];
 type AuditRecord = ConsoleState['records'][number];
 
-/** Whether all parties have backups of their shares. */
-const coverage = ({ keys, complete, missing }: Status['backups']): HTMLElement =>
-  element(
-    'li',
-    {},
-    `All shares of ${complete} of ${count(keys, 'key')} have a verified backup`,
-    missing.map(
-      ({ key, name = key.slice(0, 8), parties }, index) =>
-        `${index === 0 ? '; missing: ' : ', '}${name} (${list(parties)})`,
+export const CLUSTER: Page = {
+  name: 'cluster',
+  title: 'Cluster',
+  icon: 'M4 4h16v6H4zm0 10h16v6H4zm4-7h.01M8 17h.01',
+  draw: ({ state: { status, records, words } }) => [
+    head('Cluster'),
+    listed(
+      'Running now',
+      status.operations.map((each) => operation(each, words)),
+      'Nothing.',
     ),
-  );
-
-export const overview = ({ status, approvals, records, words }: ConsoleState): readonly HTMLElement[] => [
-  section(
-    'Running now',
-    status.operations.map((each) => operation(each, words)),
-    'Nothing.',
-  ),
-  section(
-    'Keys',
-    [
-      ...(status.damagedKeys ?? []).map((fault) => element('li', { class: 'warning' }, fault)),
-      ...(status.staleShares ?? []).map(({ message, hint }) =>
-        element('li', { class: 'warning' }, `${message}: ${hint}`),
-      ),
-      ...status.keys.map((key) => keyItem(key, status.presignatures, approvals)),
-      ...(status.moreKeys === undefined
-        ? []
-        : [element('li', {}, `${count(status.moreKeys, 'other key')}: ecdsa-mpc keys`)]),
-      ...(status.backups.keys === 0 ? [] : [coverage(status.backups)]),
-    ],
-    'No keys yet.',
-  ),
-  section('Links to the other parties', status.links.map(link), 'There are no other parties.'),
-  section(
-    'Audit log',
-    records.toReversed().map((each) => record(each, words)),
-    'Empty.',
-  ),
-];
+    listed('Links to the other parties', status.links.map(link), 'There are no other parties.'),
+    listed(
+      'Audit log',
+      records.toReversed().map((each) => record(each, words)),
+      'Empty.',
+    ),
+  ],
+};
 
 /** A list under a heading. `none` stands for an empty one. */
-const section = (title: string, items: readonly HTMLElement[], none: string): HTMLElement => {
-  const id = title.toLowerCase().replaceAll(' ', '-');
-  return element(
-    'section',
-    { 'aria-labelledby': id },
-    element('h2', { id }, title),
-    items.length === 0 ? element('p', { class: 'quiet' }, none) : element('ul', {}, items),
-  );
-};
+const listed = (title: string, items: readonly HTMLElement[], none: string): HTMLElement =>
+  section(title, items.length === 0 ? empty(none) : card(rows(items)));
 
 const operation = (
   { id, operation, stage, done, total }: Status['operations'][number],
@@ -75,63 +46,6 @@ const operation = (
       `${capital(words[operation] ?? operation)}: ${stage}`,
       element('progress', { max: String(total), value: String(done) }),
     ),
-  );
-
-function keyItem(key: Key, pool: Status['presignatures'], approvals: ConsoleState['approvals']): HTMLElement {
-  const { keyId, name, parties, policy, epoch, share, backedUp, backups } = key;
-  const ready = pool.filter((level) => level.key === keyId);
-  return element(
-    'li',
-    { id: `key-${keyId}` },
-    element('h3', {}, name ?? `Key ${keyId.slice(0, 8)}`),
-    element(
-      'dl',
-      {},
-      frozenFacts(key),
-      fact('signs', signs(key)),
-      key.network === undefined || key.network === 'mainnet'
-        ? undefined
-        : fact('network', `Bitcoin's ${key.network}`),
-      fact('held by', list(parties)),
-      fact('can sign', policy.replaceAll(/Leaf\((.+?)\)/g, '$1')),
-      fact('shares', `of epoch ${epoch}${share === 'complete' ? '' : `, ${share}`}`),
-      fact(
-        'backup',
-        backedUp === undefined
-          ? element('strong', { class: 'warning' }, 'none that is valid')
-          : time(backedUp),
-      ),
-      ready.map(({ quorum, ready, wanted }) =>
-        fact('ready', `${ready} of ${wanted} presignatures with ${list(quorum)}`),
-      ),
-      fact('id', element('code', {}, keyId)),
-    ),
-    backups.length === 0
-      ? undefined
-      : element(
-          'details',
-          {},
-          element('summary', {}, count(backups.length, 'backup')),
-          element('ul', {}, backups.map(backup)),
-        ),
-    freezeButton(key, approvals),
-  );
-}
-
-function signs({ state, deletedAt, kinds, curve }: Key): Part {
-  if (state === 'enabled') return `${list(kinds)}, on ${curve}`;
-  if (deletedAt === undefined) return element('strong', { class: 'warning' }, 'nothing: it is disabled');
-  return element('strong', { class: 'warning' }, 'nothing: it is deleted for good on ', time(deletedAt));
-}
-
-const backup = ({ label, file, madeAt, void: isVoid }: Key['backups'][number]): HTMLElement =>
-  element(
-    'li',
-    {},
-    `${label}, `,
-    time(madeAt),
-    `, ${isVoid ? 'void since a refresh' : 'valid'}: `,
-    element('code', {}, file),
   );
 
 const link = ({ peer, up, version, certificateExpires, problem }: Status['links'][number]): HTMLElement =>

@@ -1,0 +1,113 @@
+/** The parts that pages are made of. ../style.ts has their looks. */
+import { element, type Part } from './elements.js';
+
+export type Tone = 'plain' | 'good' | 'caution' | 'bad';
+
+/** The top of a page: its title, one line about it, and its buttons. */
+export const head = (title: Part, line?: Part, ...actions: readonly Part[]): HTMLElement =>
+  element(
+    'div',
+    { class: 'head', id: 'head' },
+    element(
+      'div',
+      {},
+      element('h1', { id: 'title', tabindex: '-1' }, title),
+      line === undefined ? undefined : element('p', {}, line),
+    ),
+    actions.length === 0 ? undefined : buttons(actions),
+  );
+
+/** A part of a page under a heading. */
+export function section(title: string, ...parts: readonly Part[]): HTMLElement {
+  const id = title.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-');
+  return element(
+    'section',
+    { id: `section-${id}`, 'aria-labelledby': id },
+    element('h2', { id }, title),
+    parts,
+  );
+}
+
+export const card = (...parts: readonly Part[]): HTMLElement => element('div', { class: 'card' }, parts);
+
+/** Cards side by side, as many as fit. */
+export const cards = (...parts: readonly Part[]): HTMLElement => element('div', { class: 'cards' }, parts);
+
+/** A card that stands for an empty list. */
+export const empty = (...parts: readonly Part[]): HTMLElement =>
+  element('div', { class: 'card empty' }, parts);
+
+/** A list with lines between its items, which are `li`. */
+export const rows = (...items: readonly Part[]): HTMLElement => element('ul', { class: 'rows' }, items);
+
+export const badge = (text: Part, tone: Tone = 'plain'): HTMLElement =>
+  element('span', { class: `badge ${tone}` }, text);
+
+export const notice = (tone: Tone, ...parts: readonly Part[]): HTMLElement =>
+  element('p', { class: `notice ${tone}` }, parts);
+
+export const quiet = (...parts: readonly Part[]): HTMLElement => element('span', { class: 'quiet' }, parts);
+
+export const buttons = (...parts: readonly Part[]): HTMLElement =>
+  element('div', { class: 'buttons' }, parts);
+
+/** A button that calls the page's action of that name with `value`. Classes: `first`, `danger`, `plain`. */
+export const button = (
+  text: Part,
+  action: string,
+  value = '',
+  attributes: Readonly<Record<string, string | undefined>> = {},
+): HTMLElement => element('button', { type: 'button', 'data-do': action, value, ...attributes }, text);
+
+/** An `input`, `select` or `textarea` under its label. */
+export const field = (label: string, control: HTMLElement): HTMLElement =>
+  element('label', { class: 'field' }, element('span', {}, label), control);
+
+/** A table, for a card. In a narrow window each row becomes a list of facts under its first cell. */
+export const table = (
+  columns: readonly string[],
+  lines: readonly { readonly id?: string; readonly cells: readonly Part[] }[],
+): HTMLElement =>
+  element(
+    'table',
+    {},
+    element(
+      'thead',
+      {},
+      element(
+        'tr',
+        {},
+        columns.map((name) => element('th', { scope: 'col' }, name)),
+      ),
+    ),
+    element(
+      'tbody',
+      {},
+      lines.map(({ id, cells }) =>
+        element(
+          'tr',
+          { id },
+          cells.map((cell, at) => element('td', { 'data-label': columns[at] }, element('div', {}, cell))),
+        ),
+      ),
+    ),
+  );
+
+/** An address or a fingerprint, whole, in groups of four. A copy has no gaps. */
+export const address = (text: string): HTMLElement =>
+  element(
+    'span',
+    { class: 'address', translate: 'no' },
+    (text.match(/^0x|.{1,4}/gs) ?? []).map((group) => element('span', {}, group)),
+  );
+
+const SVG = 'http://www.w3.org/2000/svg';
+
+/** A picture beside a text that says the same. `path` is the `d` of an SVG path, in a square of 24. */
+export function icon(path: string): SVGElement {
+  const picture = document.createElementNS(SVG, 'svg');
+  for (const [name, value] of Object.entries({ class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' }))
+    picture.setAttribute(name, value);
+  picture.appendChild(document.createElementNS(SVG, 'path')).setAttribute('d', path);
+  return picture;
+}

@@ -1,0 +1,58 @@
+/** What stands around every page: the name of the party, the navigation, and who is signed in. */
+import { icon } from './components.js';
+import { element, type Part } from './elements.js';
+import { addressOf, type Page, type Visit } from './page.js';
+import { PAGES } from './pages.js';
+
+export const frame = (shown: Page<unknown>, { state }: Visit, content: Part): HTMLElement =>
+  element(
+    'div',
+    { id: 'frame', class: 'frame' },
+    element(
+      'header',
+      { class: 'side' },
+      element(
+        'div',
+        {},
+        brand(state.status.party),
+        element(
+          'nav',
+          { 'aria-label': 'Pages' },
+          element(
+            'ul',
+            {},
+            PAGES.map((page) => link(page, page === shown, page === PAGES[0] ? state.waiting : 0)),
+          ),
+        ),
+      ),
+    ),
+    element('main', { id: `page-${shown.name}` }, content),
+  );
+
+export const brand = (name: string): HTMLElement =>
+  element(
+    'p',
+    { class: 'brand' },
+    element('img', { src: '/icon.svg', alt: '' }),
+    element('span', {}, element('strong', {}, name), element('span', { class: 'quiet small' }, 'ecdsa-mpc')),
+  );
+
+const link = (page: Page<unknown>, isShown: boolean, waiting: number): HTMLElement =>
+  element(
+    'li',
+    {},
+    element(
+      'a',
+      { href: addressOf(page.name), 'aria-current': isShown ? 'page' : undefined },
+      icon(page.icon),
+      page.title,
+      waiting === 0
+        ? undefined
+        : element(
+            'span',
+            { class: 'count' },
+            String(waiting),
+            element('span', { class: 'unseen' }, ' waiting'),
+          ),
+    ),
+  );
