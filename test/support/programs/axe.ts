@@ -1,0 +1,27 @@
+/** Checks a page in a browser for accessibility, with axe-core. */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import type { Page } from 'playwright-core';
+
+interface Violation {
+  readonly id: string;
+  readonly impact: string;
+  readonly nodes: readonly { readonly html: string }[];
+}
+
+/** The serious and critical faults of what the window shows, in the light and in the dark. */
+export async function seriousFaults(page: Page): Promise<string[]> {
+  // The content security policy lets no script element in, and does not bind the debugger.
+  await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
+  const faults: string[] = [];
+  for (const colorScheme of ['dark', 'light'] as const) {
+    await page.emulateMedia({ colorScheme });
+    const found = await page.evaluate<Violation[]>(
+      "axe.run({ preload: false, resultTypes: ['violations'] }).then(({ violations }) => violations)",
+    );
+    for (const { id, impact, nodes } of found)
+      if (impact === 'serious' || impact === 'critical')
+        faults.push(`${colorScheme}: ${id}: ${nodes[0]?.html}`);
+  }
+  return faults;
+}
