@@ -1,17 +1,18 @@
 /**
  * `make bench-against REF=COMMIT`: this version against an earlier one, which is built beside it with the same
- * packages. Both take turns, so that the ratios hold on a noisy machine. Each runs its own costs.ts: the questions that it
+ * packages. Both take turns or run at the same time, so that the ratios hold on a noisy machine. Each runs its own costs.ts: the questions that it
  * answers must stay the same.
  */
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { CurveName } from '#src/crypto/curve/curve.js';
 import { COMMANDS, costOf, nameOf } from './commands.js';
 import type { Answer, Question, Step } from './costs.js';
-import { Daemons } from './daemons.js';
+import { Daemons, type Setting } from './daemons.js';
 import { duration, middle, printTable, QUICK, ROOT, rounded } from './measure.js';
-import { CASES, LOADED, policyOf, TURNS, warmUp } from './service.js';
+import { FAR, loadAt, policyOf, SINGLES, STEADY_MILLIS, TURNS, WALLET, warmUp } from './service.js';
 
 const KEYS = QUICK ? 1 : 3;
 const USES = QUICK ? 1 : 12;
@@ -125,32 +126,98 @@ async function compareCommands(roots: Both<string>): Promise<void> {
   samples.print('Commands');
 }
 
-/** The daemons of both versions under the same loads. While one version signs, the other is idle. */
-async function compareServices(roots: Both<string>): Promise<void> {
-  const [rates, cpus] = [new Samples(), new Samples()];
-  for (const setting of LOADED) {
-    await using earlier = await Daemons.start(setting, roots[0]);
-    await using present = await Daemons.start(setting, roots[1]);
-    const both: Both<Daemons> = [earlier, present];
-    for (const daemons of both) await warmUp(daemons, setting);
-    for (const { name, load } of CASES)
-      for (let turn = 0; turn < TURNS; turn += 1) {
-        const [before, now] = await inTurns(turn, async (which) => {
-          for (const daemons of both) await daemons.refilled();
-          return await load(both[which]);
-        });
-        rates.add(`${policyOf(setting)}, ${name}`, [before.perSecond, now.perSecond]);
-        cpus.add(`${policyOf(setting)}, ${name}`, [before.cpu, now.cpu]);
-      }
-  }
-  rates.print('Signatures a second: a ratio above 1 is a gain', rounded);
-  cpus.print('CPU of all daemons for a signature: a ratio below 1 is a gain');
+/** The pool that makes a version fast if its pool does not follow the demand. */
+const LARGE_POOL = 64;
+
+/**
+ * Gives `measure` the daemons of both versions, with a key each. This version has its default pool, unless `PRESIGNATURES` is set. The
+ * earlier one has a large pool.
+ */
+async function withDaemons(
+  roots: Both<string>,
+  setting: Setting,
+  measure: (atOnce: AtOnce, both: Both<Daemons>) => Promise<void>,
+): Promise<void> {
+  const presignatures =
+    process.env.PRESIGNATURES === undefined ? undefined : Number(process.env.PRESIGNATURES);
+  await using earlier = await Daemons.start({ ...setting, presignatures: LARGE_POOL }, roots[0]);
+  await using present = await Daemons.start({ ...setting, presignatures }, roots[1]);
+  const atOnce: AtOnce = (act) => Promise.all([act(earlier), act(present)]);
+  await atOnce((daemons) => daemons.keygen(setting.curve));
+  await measure(atOnce, [earlier, present]);
 }
 
-const COMPARISONS: Readonly<Record<string, (roots: Both<string>) => Promise<void>>> = {
+/** Lets both versions do something at the same time, so that both meet the same machine. */
+type AtOnce = <T>(act: (daemons: Daemons) => Promise<T>) => Promise<Both<T>>;
+
+const figureOf = <K extends string>(
+  [before, now]: Both<Readonly<Record<K, number>>>,
+  key: K,
+): Both<number> => [before[key], now[key]];
+
+const largest = async ({ sizes }: Daemons): Promise<number> => Math.max(...sizes.memory);
+
+/** CPU of all daemons for a signature and for a key, and the memory of the largest daemon. */
+async function measureCpu(roots: Both<string>, curve: CurveName): Promise<void> {
+  const setting = { ...WALLET, curve };
+  const [cpus, memory] = [new Samples(), new Samples()];
+  await withDaemons(roots, setting, async (atOnce) => {
+    await atOnce((daemons) => warmUp(daemons, setting));
+    for (const atATime of [loadAt(), 1])
+      for (let turn = 0; turn < TURNS; turn += 1) {
+        const loads = await atOnce((daemons) => daemons.steady(STEADY_MILLIS, atATime));
+        cpus.add(`signature, ${atATime} at a time`, figureOf(loads, 'cpu'));
+        memory.add('largest daemon', await atOnce(largest));
+      }
+    for (let turn = 0; turn < TURNS; turn += 1)
+      cpus.add('key generation', figureOf(await atOnce((daemons) => daemons.keygen(curve)), 'cpu'));
+  });
+  cpus.print(`CPU, ${policyOf(setting)}, ${curve}: a ratio below 1 is a gain`);
+  memory.print(`Memory, ${policyOf(setting)}, ${curve}`, (megabytes) => `${megabytes} MB`);
+}
+
+const compareWallet = (roots: Both<string>): Promise<void> => measureCpu(roots, 'secp256k1');
+const compareNist = (roots: Both<string>): Promise<void> => measureCpu(roots, 'P-256');
+
+/** Time and speed with a delay. On few cores, two versions at once hold each other back, so they also take turns. */
+async function compareDelayed(roots: Both<string>): Promise<void> {
+  const setting = { ...WALLET, delay: FAR };
+  const many = loadAt(FAR);
+  const [times, rates] = [new Samples(), new Samples()];
+  const rush = (daemons: Daemons) => daemons.steady(STEADY_MILLIS, many);
+  await withDaemons(roots, setting, async (atOnce, both) => {
+    await atOnce((daemons) => warmUp(daemons, setting));
+    for (let turn = 0; turn < TURNS; turn += 1)
+      times.add('one signature', await atOnce((daemons) => daemons.lone(SINGLES)));
+    for (let turn = 0; turn < TURNS; turn += 1) {
+      rates.add(`${many} at a time, both at once`, figureOf(await atOnce(rush), 'perSecond'));
+      rates.add(
+        `${many} at a time, in turns`,
+        figureOf(await inTurns(turn, (which) => rush(both[which])), 'perSecond'),
+      );
+    }
+  });
+  times.print(`Time with round trips of ${FAR} ms: a ratio below 1 is a gain`);
+  rates.print(`Signatures a second with round trips of ${FAR} ms: a ratio above 1 is a gain`, rounded);
+}
+
+async function compareServices(roots: Both<string>): Promise<void> {
+  for (const compare of [compareWallet, compareDelayed, compareNist]) await compare(roots);
+}
+
+type Comparisons = Readonly<Record<string, (roots: Both<string>) => Promise<void>>>;
+
+const WHOLE: Comparisons = {
   steps: compareSteps,
   commands: compareCommands,
   service: compareServices,
+};
+/** The parts of `service` can be named alone. */
+const COMPARISONS: Comparisons = {
+  ...WHOLE,
+  wallet: compareWallet,
+  delay: compareDelayed,
+  nist: compareNist,
 };
 
 const [ref, ...named] = process.argv.slice(2);
@@ -165,7 +232,7 @@ if (ref === undefined || ref === '' || unknown.length > 0) {
     const changed =
       git('status', '--porcelain', '--', 'src', 'test', 'scripts').length > 0 ? ', with changes' : '';
     console.log(`before: ${commit}\nnow: ${commitOf('HEAD')}${changed}`);
-    for (const name of named.length > 0 ? named : Object.keys(COMPARISONS))
+    for (const name of named.length > 0 ? named : Object.keys(WHOLE))
       await COMPARISONS[name]?.([before, ROOT]);
   } finally {
     rmSync(before, { recursive: true });

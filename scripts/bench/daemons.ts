@@ -1,6 +1,7 @@
 /**
  * The daemons of one key on this machine, and a program that asks the first daemon through its control socket, with one request for
- * each signature. All daemons approve by themselves, or by an approval policy. Linux only: their CPU, memory and open files are read from /proc.
+ * each signature. The daemons have the settings that `init` writes, but approve by themselves, or by an approval policy. Linux only: their
+ * CPU, memory and open files are read from /proc.
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -8,13 +9,17 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { randomBytes } from '#src/core/bytes.js';
 import type { CurveName } from '#src/crypto/curve/curve.js';
+import { freePorts } from '#src/network/free-ports.js';
 import { type Running, start } from '#test/support/processes/command.js';
 import type { MultiplicationName } from '#test/support/protocol/protocols.js';
-import { launcherOf, makeCluster } from './cluster.js';
-import { middle, ROOT } from './measure.js';
+import { clusterFileOf, delayLinks, launcherOf, makeCluster } from './cluster.js';
+import { cpuOfProcess, middle, QUICK, ROOT } from './measure.js';
 
 /** The longest wait for a full pool of presignatures. */
 const REFILL_MILLIS = 20_000;
+
+/** A steady load does not count its beginning, in which it uses up the pool. */
+const LEAD_MILLIS = QUICK ? 200 : 3_000;
 
 /** After a refusal a client waits a moment. */
 const REFUSED_MILLIS = 50;
@@ -28,7 +33,9 @@ export interface Setting {
   readonly multiplication: MultiplicationName;
   readonly curve: CurveName;
   /** The size of the pool. Default: that of the daemons. */
-  readonly presignatures?: number;
+  readonly presignatures?: number | undefined;
+  /** The time of a round trip between any two parties, milliseconds. Default: that of the loopback. */
+  readonly delay?: number;
   /** The text of an approval policy. Default: the daemons approve everything. */
   readonly policy?: string;
 }
@@ -41,6 +48,17 @@ export interface Load {
   /** CPU of all daemons for one signature, milliseconds. */
   readonly cpu: number;
 }
+
+/** Milliseconds. CPU is that of all daemons. */
+export interface Effort {
+  readonly time: number;
+  readonly cpu: number;
+}
+
+/** When a request left, and when its answer came. */
+type Span = readonly [began: number, ended: number];
+
+const medianTime = (spans: readonly Span[]): number => middle(spans.map(([began, ended]) => ended - began));
 
 interface Pool {
   readonly ready: number;
@@ -73,33 +91,44 @@ function ask(path: string, order: object): Promise<Answer> {
 export class Daemons implements AsyncDisposable {
   readonly #cwd: string;
   readonly #daemons: readonly Running[];
+  readonly #links: AsyncDisposable;
   /** The id of the key that signs. */
   #key: unknown;
 
-  private constructor(cwd: string, daemons: readonly Running[]) {
+  private constructor(cwd: string, daemons: readonly Running[], links: AsyncDisposable) {
+    this.#links = links;
     this.#cwd = cwd;
     this.#daemons = daemons;
   }
 
   /** Starts the daemons of the version in the folder `root`. They have no key yet. */
   static async start(setting: Setting, root = ROOT): Promise<Daemons> {
-    const { signers, parties, multiplication, presignatures, policy } = setting;
+    const { signers, parties, multiplication, presignatures, policy, delay = 0 } = setting;
     const of = ['alice', 'bob', 'charlie', 'dave'].slice(0, parties);
     const cwd = await makeCluster({ multiplication, policy: { threshold: signers, of } }, parties);
     const write = (name: string, text: string) => writeFileSync(join(cwd, name), text, { mode: 0o600 });
     write('passphrase', 'a passphrase for a bench');
-    write(
-      'settings.json',
-      JSON.stringify({ approval: policy === undefined ? 'auto' : 'policy', presignatures }),
-    );
+    const links = await delayLinks(cwd, delay);
     const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(cwd, 'passphrase') };
     const run = (party: string, ...args: string[]): Running =>
-      start(process.execPath, [launcherOf(root), '--self', party, ...args], { cwd, env });
+      start(
+        process.execPath,
+        [launcherOf(root), '--config', clusterFileOf(party), '--self', party, ...args],
+        { cwd, env },
+      );
     await Promise.all(of.map((party) => run(party, 'init').ended));
-    const running = of.map((party) =>
-      run(party, '--json', 'serve', '--settings', join(cwd, 'settings.json')),
-    );
-    const daemons = new Daemons(cwd, running);
+    const ports = await freePorts('127.0.0.1', parties);
+    for (const [i, party] of of.entries()) {
+      const name = join('state', party, 'settings.json');
+      const settings = JSON.parse(readFileSync(join(cwd, name), 'utf8'));
+      settings.console.address = `127.0.0.1:${ports[i]}`;
+      write(
+        name,
+        JSON.stringify({ ...settings, approval: policy === undefined ? 'auto' : 'policy', presignatures }),
+      );
+    }
+    const running = of.map((party) => run(party, '--json', 'serve'));
+    const daemons = new Daemons(cwd, running, links);
     try {
       await Promise.all(running.map(({ prints }) => prints(/"event":"serving"/)));
       for (const party of policy === undefined ? [] : of)
@@ -116,6 +145,7 @@ export class Daemons implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const { child } of this.#daemons) child.kill();
     await Promise.all(this.#daemons.map(({ ended }) => ended));
+    await this.#links[Symbol.asyncDispose]();
     rmSync(this.#cwd, { recursive: true });
   }
 
@@ -124,11 +154,11 @@ export class Daemons implements AsyncDisposable {
     return ask(join(this.#cwd, 'state', party, 'control.sock'), order);
   }
 
-  /** Makes the key with its set-up. Returns the time that this took, milliseconds. */
-  async keygen(curve: CurveName): Promise<number> {
-    const began = performance.now();
+  /** Makes a key with its set-up. The newest key signs. */
+  async keygen(curve: CurveName): Promise<Effort> {
+    const [began, cpu] = [performance.now(), this.cpu];
     this.#key = (await this.ask({ do: 'keygen', curve })).keyId;
-    return performance.now() - began;
+    return { time: performance.now() - began, cpu: this.cpu - cpu };
   }
 
   /** Waits until the pool of presignatures is full, but no longer than {@link REFILL_MILLIS}. */
@@ -143,11 +173,7 @@ export class Daemons implements AsyncDisposable {
 
   /** CPU of all daemons so far, milliseconds. */
   get cpu(): number {
-    const ticks = this.#facts('stat').map((text) => {
-      const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-      return Number(fields[11]) + Number(fields[12]);
-    });
-    return 10 * ticks.reduce((sum, each) => sum + each, 0);
+    return this.#daemons.reduce((sum, { child }) => sum + cpuOfProcess(child.pid!), 0);
   }
 
   /** Resident memory of each daemon, MB, and its open files. */
@@ -173,8 +199,50 @@ export class Daemons implements AsyncDisposable {
     return this.#load(atATime, () => performance.now() < end);
   }
 
-  async #load(atATime: number, goesOn: () => boolean): Promise<Load> {
+  /** The median time of `count` requests, each of which finds the daemons idle and a presignature ready. */
+  async lone(count: number): Promise<number> {
     const times: number[] = [];
+    for (let turn = 0; turn < count; turn += 1) {
+      await this.refilled();
+      times.push((await this.sign(1, 1)).time);
+    }
+    return middle(times);
+  }
+
+  /**
+   * A load that the pool does not flatter. Speed and time are those of `millis` after the beginning. CPU counts from a full pool to a
+   * full pool, so that each signature pays for its presignature.
+   */
+  async steady(millis: number, atATime: number): Promise<Load> {
+    await this.refilled();
+    const [from, cpu] = [performance.now() + LEAD_MILLIS, this.cpu];
+    const spans = await this.#request(atATime, () => performance.now() < from + millis);
+    await this.refilled();
+    // Answers come in heaps. A request counts with the part of its time that lies within the measurement.
+    const parts = spans.map(
+      ([began, ended]) => (Math.min(ended, from + millis) - Math.max(began, from)) / (ended - began),
+    );
+    const signed = parts.reduce((sum, part) => sum + Math.max(part, 0), 0);
+    return {
+      perSecond: (1000 * signed) / millis,
+      time: medianTime(spans.filter(([, ended]) => ended > from)),
+      cpu: (this.cpu - cpu) / spans.length,
+    };
+  }
+
+  async #load(atATime: number, goesOn: () => boolean): Promise<Load> {
+    const [began, cpu] = [performance.now(), this.cpu];
+    const spans = await this.#request(atATime, goesOn);
+    const seconds = (performance.now() - began) / 1000;
+    return {
+      perSecond: spans.length / seconds,
+      time: medianTime(spans),
+      cpu: (this.cpu - cpu) / spans.length,
+    };
+  }
+
+  async #request(atATime: number, goesOn: () => boolean): Promise<Span[]> {
+    const spans: Span[] = [];
     const refusals: unknown[] = [];
     const client = async (): Promise<void> => {
       while (goesOn()) {
@@ -185,18 +253,16 @@ export class Daemons implements AsyncDisposable {
             key: this.#key,
             items: [{ message: Buffer.from(randomBytes(MESSAGE_BYTES)).toString('base64') }],
           });
-          times.push(performance.now() - began);
+          spans.push([began, performance.now()]);
         } catch (error) {
           refusals.push(error);
           await pause(REFUSED_MILLIS);
         }
       }
     };
-    const [began, cpu] = [performance.now(), this.cpu];
     await Promise.all(Array.from({ length: atATime }, client));
-    const seconds = (performance.now() - began) / 1000;
-    if (times.length === 0) throw new Error(`the daemons have signed nothing: ${refusals[0]}`);
+    if (spans.length === 0) throw new Error(`the daemons have signed nothing: ${refusals[0]}`);
     if (refusals.length > 0) console.log(`${refusals.length} requests were refused: ${refusals[0]}`);
-    return { perSecond: times.length / seconds, time: middle(times), cpu: (this.cpu - cpu) / times.length };
+    return spans;
   }
 }

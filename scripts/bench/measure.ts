@@ -1,4 +1,5 @@
 /** Helpers for benchmarks: CPU time, and tables in the Markdown of docs/performance.md. */
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /** The folder of the repository. */
@@ -19,6 +20,13 @@ export function cpuMillis(run: () => unknown, times: number): number {
     return (user + system) / 1000;
   });
   return middle(samples);
+}
+
+/** CPU of all threads of a process so far, milliseconds. Linux only. */
+export function cpuOfProcess(pid: number): number {
+  const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
+  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  return 10 * (Number(fields[11]) + Number(fields[12]));
 }
 
 /** `value` with two significant digits. A third would be noise. */

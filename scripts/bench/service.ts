@@ -1,6 +1,7 @@
 /** What real daemons take for a signature: with the default settings, under load, and over an hour. */
 import { Daemons, type Load, type Setting } from './daemons.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
+import { PEER_BUILD, Peer } from './peer.js';
 
 /** What `init` and `keygen` choose for four parties, and for three. */
 const OF_FOUR: Setting = { signers: 3, parties: 4, multiplication: 'ot', curve: 'P-256' };
@@ -16,12 +17,12 @@ const CLUSTERS: Readonly<Record<string, Setting>> = {
   [`${policyOf(OF_FOUR)}, \`paillier\``]: { ...OF_FOUR, multiplication: 'paillier' },
 };
 
-/** Requests at a time in a rush. Also the size of the pool under load. */
+/** Requests at a time in a rush. */
 const MANY = 64;
 
 /** Signatures after a pause, of which the median counts. */
-const SINGLES = QUICK ? 3 : 15;
-const STEADY_MILLIS = QUICK ? 1_000 : 10_000;
+export const SINGLES = QUICK ? 3 : 15;
+export const STEADY_MILLIS = QUICK ? 1_000 : 10_000;
 
 /** The memory of the largest daemon. */
 const memoryOf = ({ sizes }: Daemons): string => `${rounded(Math.max(...sizes.memory))} MB`;
@@ -34,16 +35,12 @@ export async function benchDefaults(): Promise<void> {
     const keygen = await daemons.keygen(setting.curve);
     // The first request makes the pool.
     await daemons.sign(1, 1);
-    const singles: number[] = [];
-    for (let turn = 0; turn < SINGLES; turn += 1) {
-      await daemons.refilled();
-      singles.push((await daemons.sign(1, 1)).time);
-    }
+    const lone = await daemons.lone(SINGLES);
     const row = await daemons.signFor(STEADY_MILLIS, 1);
     const rush = await daemons.signFor(STEADY_MILLIS, MANY);
     const rates = [row, rush].map(({ perSecond }) => `${rounded(perSecond)} a second`);
-    signing.push([name, duration(middle(singles)), ...rates, duration(row.cpu)]);
-    needs.push([name, duration(keygen), ...atStart, memoryOf(daemons)]);
+    signing.push([name, duration(lone), ...rates, duration(row.cpu)]);
+    needs.push([name, duration(keygen.time), ...atStart, memoryOf(daemons)]);
   }
   printTable(
     'A signature with the defaults',
@@ -57,78 +54,88 @@ export async function benchDefaults(): Promise<void> {
   );
 }
 
-/** Clusters that keep a large pool. */
-export const LOADED: readonly Setting[] = [OF_FOUR, OF_THREE].map((each) => ({
-  ...each,
-  presignatures: MANY,
-}));
+/** The cluster of a wallet: the defaults for three parties, on secp256k1. */
+export const WALLET: Setting = { ...OF_THREE, curve: 'secp256k1' };
+
+/** A round trip between continents, milliseconds. */
+export const FAR = 80;
+
+/** Requests at a time under load. A delay needs more of them to keep the daemons busy. */
+export const loadAt = (delay = 0): number => (delay === 0 ? 32 : 256);
 
 /** Node.js goes on compiling the program for some thousands of signatures. */
 const WARM_UP_MILLIS = QUICK ? 1_000 : 15_000;
-/** Signatures of a sustained load: whole pools, so that about as many presignatures are ready at its end as at its start. */
-const SUSTAINED = (QUICK ? 1 : 3) * MANY;
 
-/** Makes the key, and the signatures that are not measured. */
-export async function warmUp(daemons: Daemons, { curve }: Setting): Promise<void> {
-  await daemons.keygen(curve);
-  for (const atATime of [1, MANY]) await daemons.signFor(WARM_UP_MILLIS, atATime);
+/** Makes the signatures that are not measured. */
+export async function warmUp(daemons: Daemons, { delay }: Setting): Promise<void> {
+  for (const atATime of [loadAt(delay), 1]) await daemons.signFor(WARM_UP_MILLIS, atATime);
 }
 
-/** One kind of load. Each begins with a full pool. */
-export interface Case {
-  readonly name: string;
-  readonly load: (daemons: Daemons) => Promise<Load>;
-}
+export const TURNS = QUICK ? 1 : 3;
 
-export const TURNS = QUICK ? 1 : 5;
-
-export const CASES: readonly Case[] = [
-  ...[1, MANY].map((atATime) => ({
-    name: `burst, ${atATime} at a time`,
-    load: (daemons: Daemons) => daemons.sign(MANY, atATime),
-  })),
-  ...[1, MANY].map((atATime) => ({
-    name: `sustained, ${atATime} at a time`,
-    async load(daemons: Daemons): Promise<Load> {
-      // Uses up the pool, whose presignatures were paid for earlier.
-      await daemons.sign(MANY, MANY);
-      return await daemons.sign(SUSTAINED, atATime);
-    },
-  })),
+const SERVICES: readonly Setting[] = [
+  WALLET,
+  { ...WALLET, delay: FAR },
+  OF_THREE,
+  { ...OF_THREE, delay: FAR },
+  { ...OF_FOUR, curve: 'secp256k1' },
 ];
 
+const medianOf = (loads: readonly Load[], figure: keyof Load): number =>
+  middle(loads.map((each) => each[figure]));
+
 export async function benchService(): Promise<void> {
+  await using peer = await Peer.start();
   const rows: Row[] = [];
-  for (const setting of LOADED) {
+  const ofPeer: number[] = [];
+  for (const setting of SERVICES) {
+    const { curve, delay = 0 } = setting;
     await using daemons = await Daemons.start(setting);
+    await daemons.keygen(curve);
     await warmUp(daemons, setting);
-    for (const { name, load } of CASES) {
+    const lone = duration(await daemons.lone(SINGLES));
+    for (const atATime of [1, loadAt(delay)]) {
       const loads: Load[] = [];
       for (let turn = 0; turn < TURNS; turn += 1) {
-        await daemons.refilled();
-        loads.push(await load(daemons));
+        loads.push(await daemons.steady(STEADY_MILLIS, atATime));
+        // The peer takes turns with the daemons that it is compared with, so that both meet the same machine.
+        if (peer !== undefined && setting === WALLET) ofPeer.push(await peer.cpuOfSignature());
       }
-      const of = (figure: keyof Load): number => middle(loads.map((each) => each[figure]));
       rows.push([
-        policyOf(setting),
-        name,
-        rounded(of('perSecond')),
-        duration(of('time')),
-        duration(of('cpu')),
+        `${policyOf(setting)}, ${curve}`,
+        `${delay} ms`,
+        String(atATime),
+        rounded(medianOf(loads, 'perSecond')),
+        atATime === 1 ? lone : duration(medianOf(loads, 'time')),
+        duration(medianOf(loads, 'cpu')),
         memoryOf(daemons),
       ]);
     }
   }
   printTable(
     'A service under load',
-    ['signers', 'load', 'signatures a second', 'time of a request', 'CPU of a signature', 'memory'],
+    [
+      'key',
+      'round trip',
+      'at a time',
+      'signatures a second',
+      'time of a request',
+      'CPU of a signature',
+      'memory',
+    ],
     rows,
   );
+  if (peer !== undefined)
+    printTable(
+      'The peer: the protocol alone, without network, disk and approvals',
+      ['key', 'program', 'CPU of a signature'],
+      [[`${policyOf(WALLET)}, ${WALLET.curve}`, PEER_BUILD, duration(middle(ofPeer))]],
+    );
 }
 
 /** Signs for `MINUTES`, an hour by default, and prints what memory and files the daemons hold. */
 export async function benchLeaks(): Promise<void> {
-  await using daemons = await Daemons.start({ ...OF_THREE, presignatures: MANY });
+  await using daemons = await Daemons.start(OF_THREE);
   await daemons.keygen(OF_THREE.curve);
   console.log('\nminute   signatures a second   memory of each daemon, MB   open files');
   for (let minute = 1; minute <= Number(process.env.MINUTES ?? 60); minute += 1) {

@@ -9,7 +9,6 @@ const SETTING: Setting = {
   parties: 3,
   multiplication: 'ot',
   curve: 'P-256',
-  presignatures: 64,
   policy: policyWith(
     { name: 'keys', operation: 'keygen', approvals: 0 },
     { name: 'free', operation: 'sign', kind: 'bytes', approvals: 0 },
