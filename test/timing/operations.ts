@@ -54,6 +54,8 @@ function multiples(name: 'P-256' | 'secp256k1'): Readonly<Record<string, Operati
   const ofPoint = (k: bigint) => on.multiplyAll([point], [k]);
   return {
     [`multiple of the base point, ${name}`]: onNumber(ofG),
+    [`G times a short secret, ${name}`]: onNumber(ofG, shortScalar()),
+    [`G times a sparse secret, ${name}`]: onNumber(ofG, sparseScalar()),
     [`multiple of another point, ${name}`]: onNumber(ofPoint),
     [`the same by a short secret, ${name}`]: onNumber(ofPoint, shortScalar()),
   };

@@ -1,79 +1,26 @@
 /**
- * secp256k1: its parameters, and multiplication of its points. OpenSSL has no fast arithmetic for this curve, so BigInt
- * does it here: multiples of any point by secrets in a third of noble's time; multiples of the base point G by secrets in
- * two thirds of OpenSSL's time, and by public scalars in one third. (Node.js also checks its own key in each
- * Diffie–Hellman call, by two more multiplications. So OpenSSL would take nearly as long as noble for other points.)
+ * secp256k1: its parameters, and multiplication of its points. OpenSSL has no fast arithmetic for this curve, so it is done here, in
+ * floating point (secp256k1-field.ts, secp256k1-points.ts).
  *
- * A multiplication by a secret splits the scalar into two random halves and each half into windows of a few bits. For
- * every window it doubles a fixed number of times, reads the whole table, and adds one entry, whatever the scalar is.
+ * A multiplication splits the scalar into windows of five bits. For every window of a secret it reads a whole table and adds one entry,
+ * whatever the scalar is. BigInt only prepares the scalar and takes the result, whose coordinates have a random factor.
  *
- * - Halves: λ·P is P with its x-coordinate times β (Gallant–Lambert–Vanstone 2001). So k·P = k_1·P + k_2·λP for every pair
+ * - The base point G has a table for each window, and needs no doubling. A random number of this thread is added to each scalar.
+ * - For other points, λ·P is P with its x-coordinate times β (Gallant–Lambert–Vanstone 2001). So k·P = k_1·P + k_2·λP for every pair
  *   with k_1 + k_2·λ = k mod q. The shortest pairs have half the length of k; random ones of a few more bits hide k.
- * - Reductions: sums of products are reduced only once. And p is 2^256 minus a small number, so reducing is a
- *   multiplication by that number.
- * - Formulas: those of Renes, Costello and Batina (ePrint 2015/1060, algorithms 7 and 9). They hold for all points,
- *   including the identity and equal or opposite points.
  */
+import { normalizeZ } from '@noble/curves/abstract/curve.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
-import { bytesToBigint, type Random, randomBytes } from '../../core/bytes.js';
-import { mod } from '../math/modular.js';
+import { bigintToBytes, bytesToBigint, type Random, randomBytes } from '../../core/bytes.js';
 import type { CurveParameters, NoblePoint } from './parameters.js';
+import { bigintOf, type Element, element, multiply, pick, setBigint, times } from './secp256k1-field.js';
+import { add, blank, double, type Projective, wipeIntermediates } from './secp256k1-points.js';
 
-const { p, n: q } = secp256k1.Point.CURVE();
-/** p = 2^256 − FOLD. */
-const FOLD = (1n << 256n) - p;
-const MASK = (1n << 256n) - 1n;
-/** 3·b. */
-const B3 = 21n;
-
-/** The point (X/Z, Y/Z). Coordinates are numbers modulo p, not always fully reduced. */
-interface Projective {
-  readonly X: bigint;
-  readonly Y: bigint;
-  readonly Z: bigint;
-}
-
-const IDENTITY: Projective = { X: 0n, Y: 1n, Z: 0n };
-
-/** Reduces a number of up to 600 bits and either sign modulo p, to 256 bits or slightly more. */
-function fold(value: bigint): bigint {
-  const once = (value >> 256n) * FOLD + (value & MASK);
-  return (once >> 256n) * FOLD + (once & MASK);
-}
-
-/** Algorithm 7. */
-function add(P: Projective, Q: Projective): Projective {
-  const xx = fold(P.X * Q.X);
-  const yy = fold(P.Y * Q.Y);
-  const zz = fold(P.Z * Q.Z);
-  const xy = fold((P.X + P.Y) * (Q.X + Q.Y) - xx - yy);
-  const yz = fold((P.Y + P.Z) * (Q.Y + Q.Z) - yy - zz);
-  const xz = B3 * fold((P.X + P.Z) * (Q.X + Q.Z) - xx - zz);
-  const xx3 = 3n * xx;
-  const sum = yy + B3 * zz;
-  const difference = yy - B3 * zz;
-  return {
-    X: fold(xy * difference - yz * xz),
-    Y: fold(difference * sum + xz * xx3),
-    Z: fold(sum * yz + xx3 * xy),
-  };
-}
-
-/** Algorithm 9. */
-function double({ X, Y, Z }: Projective): Projective {
-  const yy = fold(Y * Y);
-  const zz = B3 * fold(Z * Z);
-  const yy8 = 8n * yy;
-  const difference = yy - 3n * zz;
-  return {
-    X: fold(2n * difference * fold(X * Y)),
-    Y: fold(difference * (yy + zz) + zz * yy8),
-    Z: fold(fold(Y * Z) * yy8),
-  };
-}
+const { BASE, ZERO } = secp256k1.Point;
+const { n: q } = secp256k1.Point.CURVE();
 
 /** λ·(x, y) = (β·x, y), where λ and β are cube roots of 1 modulo q and p. */
-const BETA = 0x7ae96a2b657c07106e64479eac3434e99cf0497512f58995c1396c28719501een;
+const BETA = setBigint(element(), 0x7ae96a2b657c07106e64479eac3434e99cf0497512f58995c1396c28719501een);
 
 /** (A1, −B1) and (A2, A1) are a short basis of the pairs (k_1, k_2) with k_1 + k_2·λ = 0 mod q. */
 const A1 = 0x3086d221a7d46bcde86c90e49284eb15n;
@@ -110,112 +57,170 @@ export function halvesOf(k: bigint, random: Random = randomBytes): readonly [big
   return split(k, first, second);
 }
 
-/** The multiples of a point by −2^(b − 1) … 2^(b − 1) − 1, in this order, for windows of b bits. */
-type Table = readonly Projective[];
+const WINDOW_BITS = 5;
+/** Digits go from −16 to 15. */
+const HALF_WINDOW = 2 ** (WINDOW_BITS - 1);
 
-/** Splits numbers into windows of `bits` bits, whose digits go from −2^(bits − 1) to 2^(bits − 1) − 1. */
+/** Splits numbers of either sign whose magnitude has at most `bits` bits into digits. */
 class Windows {
   readonly count: number;
-  readonly #mask: bigint;
-  /** 2^(bits − 1) in each window. Adding it turns the signed digits into indices of a {@link Table}. */
+  /** 16 in each window. Adding it makes every digit positive, and the length of the number always the same. */
   readonly #offset: bigint;
 
-  constructor(readonly bits: number) {
-    // The offset takes a little more than half of the windows' range, so they hold two bits more than a half has.
-    this.count = Math.ceil((HALF_BITS + 2) / bits);
-    this.#mask = (1n << BigInt(bits)) - 1n;
-    this.#offset = (((1n << BigInt(this.count * bits)) - 1n) / this.#mask) << BigInt(bits - 1);
+  constructor(bits: number) {
+    // The offset takes a little more than half of the windows' range, so they hold two bits more.
+    this.count = Math.ceil((bits + 2) / WINDOW_BITS);
+    this.#offset = (((1n << BigInt(this.count * WINDOW_BITS)) - 1n) / 31n) * BigInt(HALF_WINDOW);
   }
 
-  /** For each window, the lowest first, the index of its digit in a {@link Table}. */
-  digits(k: bigint): number[] {
-    const shifted = k + this.#offset;
-    return Array.from({ length: this.count }, (_, window) =>
-      Number((shifted >> BigInt(window * this.bits)) & this.#mask),
-    );
-  }
-
-  tableOf(P: Projective): Table {
-    const half = 2 ** (this.bits - 1);
-    const multiples = [IDENTITY, P];
-    for (let k = 2; k <= half; k += 1)
-      multiples.push(k % 2 === 0 ? double(multiples[k / 2]!) : add(multiples[k - 1]!, P));
-    // Negated by 2p − Y instead of −Y, to stay positive: Y may be slightly longer than 256 bits.
-    const opposites = multiples.slice(1).map(({ X, Y, Z }) => ({ X, Y: 2n * p - Y, Z }));
-    return [...opposites.reverse(), ...multiples.slice(0, half)];
+  /** The digits of k, the lowest first. The caller wipes them. */
+  digits(k: bigint): Int8Array {
+    const bytes = bigintToBytes(k + this.#offset, Math.ceil((this.count * WINDOW_BITS) / 8) + 1).reverse();
+    const digits = new Int8Array(this.count);
+    for (let window = 0; window < this.count; window += 1) {
+      const at = window * WINDOW_BITS;
+      const bits = (bytes[at >> 3]! | (bytes[(at >> 3) + 1]! << 8)) >> (at & 7);
+      digits[window] = (bits & (2 * HALF_WINDOW - 1)) - HALF_WINDOW;
+    }
+    bytes.fill(0);
+    return digits;
   }
 }
 
-/** λ times the points of a table. */
-const timesLambda = (table: Table): Table => table.map(({ X, Y, Z }) => ({ X: fold(BETA * X), Y, Z }));
+/** The multiples of a point by 0 to 16, coordinate by coordinate. */
+type Table = Readonly<Record<keyof Projective, readonly Element[]>>;
 
-type AddEntry = (sum: Projective, table: Table, digit: number) => Projective;
+const tableOf = (points: readonly Projective[]): Table => ({
+  X: points.map(({ X }) => X),
+  Y: points.map(({ Y }) => Y),
+  Z: points.map(({ Z }) => Z),
+});
 
-/** Reads the whole table, so that neither time nor memory access depends on the digit. */
-const addSecretEntry: AddEntry = (sum, table, digit) => {
-  let chosen = IDENTITY;
-  for (let i = 0; i < table.length; i += 1) chosen = i === digit ? table[i]! : chosen;
-  return add(sum, chosen);
+function setPoint(to: Projective, { X, Y, Z }: NoblePoint): Projective {
+  setBigint(to.X, X);
+  setBigint(to.Y, Y);
+  setBigint(to.Z, Z);
+  return to;
+}
+
+/** The multiple that is being computed, the entry that is added to it, and the factor of its coordinates. Wiped after each multiple. */
+const [sum, entry, factor] = [blank(), blank(), element()];
+
+/** How a multiplication treats its scalar. */
+interface Way {
+  /** Sets the sum to P. */
+  begin(P: Projective): void;
+  /** Adds `digit` times the table's point to the sum. */
+  addEntry(table: Table, digit: number): void;
+}
+
+const SECRET: Way = {
+  begin(P) {
+    // The factor is odd and below p, so not 0.
+    setBigint(factor, bytesToBigint(randomBytes(31)) | 1n);
+    multiply(sum.X, factor, P.X);
+    multiply(sum.Y, factor, P.Y);
+    multiply(sum.Z, factor, P.Z);
+  },
+  addEntry(table, digit) {
+    const minus = digit >> 31;
+    const index = (digit ^ minus) - minus;
+    pick(entry.X, table.X, index);
+    pick(entry.Y, table.Y, index);
+    pick(entry.Z, table.Z, index);
+    times(entry.Y, minus | 1, entry.Y);
+    add(sum, sum, entry);
+  },
 };
 
-const addPublicEntry: AddEntry = (sum, table, digit) =>
-  digit === table.length / 2 ? sum : add(sum, table[digit]!);
+const PUBLIC: Way = {
+  begin(P) {
+    sum.X.set(P.X);
+    sum.Y.set(P.Y);
+    sum.Z.set(P.Z);
+  },
+  addEntry(table, digit) {
+    if (digit === 0) return;
+    const index = Math.abs(digit);
+    times(entry.Y, Math.sign(digit), table.Y[index]!);
+    add(sum, sum, { X: table.X[index]!, Y: entry.Y, Z: table.Z[index]! });
+  },
+};
 
-const nobleOf = ({ X, Y, Z }: Projective): NoblePoint => new secp256k1.Point(mod(X, p), mod(Y, p), mod(Z, p));
+/** The sum. Wipes all that led to it. */
+function finish(...digits: readonly Int8Array[]): NoblePoint {
+  const point = new secp256k1.Point(bigintOf(sum.X), bigintOf(sum.Y), bigintOf(sum.Z));
+  for (const each of [sum.X, sum.Y, sum.Z, entry.X, entry.Y, entry.Z, factor, ...digits]) each.fill(0);
+  wipeIntermediates();
+  return point;
+}
 
-const windows = new Windows(5);
+const IDENTITY = setPoint(blank(), ZERO);
+
+/** The multiples of the point at hand, and those of λ times that point. */
+const multiples = [IDENTITY, ...Array.from({ length: HALF_WINDOW }, blank)];
+const table = tableOf(multiples);
+const lambdaTable: Table = { X: multiples.map(element), Y: table.Y, Z: table.Z };
+
+function fillTables(P: NoblePoint): void {
+  const first = setPoint(multiples[1]!, P);
+  for (let k = 2; k <= HALF_WINDOW; k += 1)
+    if (k % 2 === 0) double(multiples[k]!, multiples[k / 2]!);
+    else add(multiples[k]!, multiples[k - 1]!, first);
+  for (const [k, { X }] of multiples.entries()) multiply(lambdaTable.X[k]!, BETA, X);
+}
+
+const [blindedWindows, shortWindows] = [new Windows(HALF_BITS), new Windows(130)];
 
 /** (k_1 + k_2·λ)·P. */
 function multiple(
-  { X, Y, Z }: NoblePoint,
-  halves: readonly [bigint, bigint],
-  addEntry: AddEntry,
+  P: NoblePoint,
+  [k_1, k_2]: readonly [bigint, bigint],
+  windows: Windows,
+  way: Way,
 ): NoblePoint {
-  const table = windows.tableOf({ X, Y, Z });
-  const lambdaTable = timesLambda(table);
-  const [digits1, digits2] = halves.map((half) => windows.digits(half));
-  let sum = IDENTITY;
+  fillTables(P);
+  const [digits1, digits2] = [windows.digits(k_1), windows.digits(k_2)];
+  way.begin(IDENTITY);
   for (let window = windows.count - 1; window >= 0; window -= 1) {
-    // Until something has been added. If the digits are secret, that is the first window, whatever they are.
-    if (sum !== IDENTITY) for (let i = 0; i < windows.bits; i += 1) sum = double(sum);
-    sum = addEntry(sum, table, digits1![window]!);
-    sum = addEntry(sum, lambdaTable, digits2![window]!);
+    way.addEntry(table, digits1[window]!);
+    way.addEntry(lambdaTable, digits2[window]!);
+    if (window > 0) for (let i = 0; i < WINDOW_BITS; i += 1) double(sum, sum);
   }
-  return nobleOf(sum);
+  return finish(digits1, digits2);
 }
 
-const baseWindows = new Windows(6);
+/** For a scalar plus the blind, both below 2^256. */
+const baseWindows = new Windows(257);
 
-/** For each window w, the tables of 2^(6w)·G and of λ times that. */
-let baseTables: readonly (readonly [Table, Table])[] | undefined;
-
-function makeBaseTables() {
-  const { X, Y, Z } = secp256k1.Point.BASE;
-  let first: Projective = { X, Y, Z };
-  return Array.from({ length: baseWindows.count }, () => {
-    const table = baseWindows.tableOf(first);
-    for (let i = 0; i < baseWindows.bits; i += 1) first = double(first);
-    return [table, timesLambda(table)] as const;
-  });
-}
-
-/** (k_1 + k_2·λ)·G. The first call makes the tables, which takes as long as ten multiples. */
-function baseMultiple(halves: readonly [bigint, bigint], addEntry: AddEntry): NoblePoint {
-  baseTables ??= makeBaseTables();
-  const [digits1, digits2] = halves.map((half) => baseWindows.digits(half));
-  let sum = IDENTITY;
-  for (const [window, [table, lambdaTable]] of baseTables.entries()) {
-    sum = addEntry(sum, table, digits1![window]!);
-    sum = addEntry(sum, lambdaTable, digits2![window]!);
+/** For each window w, the table of 32^w·G; a random blind b; and −b·G. */
+function makeBase(): { tables: readonly Table[]; blind: bigint; start: Projective } {
+  const points: NoblePoint[] = [];
+  for (let first = BASE, window = 0; window < baseWindows.count; window += 1) {
+    points.push(first);
+    for (let k = 2; k <= HALF_WINDOW; k += 1) points.push(points.at(-1)!.add(first));
+    first = points.at(-1)!.double();
   }
-  return nobleOf(sum);
+  const entries = normalizeZ(secp256k1.Point, points).map((P) => setPoint(blank(), P));
+  const tables = Array.from({ length: baseWindows.count }, (_, window) =>
+    tableOf([IDENTITY, ...entries.slice(window * HALF_WINDOW, (window + 1) * HALF_WINDOW)]),
+  );
+  const blind = bytesToBigint(randomBytes(32)) % q;
+  const start = setPoint(blank(), multiple(BASE.negate(), halvesOf(blind), blindedWindows, SECRET));
+  return { tables, blind, start };
 }
 
-const multiplyBaseAll = (scalars: readonly bigint[]): NoblePoint[] =>
-  scalars.map((k) => baseMultiple(halvesOf(k), addSecretEntry));
+let base: ReturnType<typeof makeBase> | undefined;
 
-const multiplyAll = (points: readonly NoblePoint[], scalars: readonly bigint[]): NoblePoint[] =>
-  points.map((P, i) => multiple(P, halvesOf(scalars[i]!), addSecretEntry));
+/** k·G = (k + b)·G − b·G. The first call makes the tables. */
+function baseMultiple(k: bigint, way: Way): NoblePoint {
+  base ??= makeBase();
+  const { tables, blind, start } = base;
+  const digits = baseWindows.digits(way === SECRET ? k + blind : k);
+  way.begin(way === SECRET ? start : IDENTITY);
+  for (let window = 0; window < tables.length; window += 1) way.addEntry(tables[window]!, digits[window]!);
+  return finish(digits);
+}
 
 export const SECP256K1: CurveParameters = {
   name: 'secp256k1',
@@ -253,9 +258,10 @@ export const SECP256K1: CurveParameters = {
       ],
     },
   },
-  multiplyBaseAll,
-  multiplyBasePublic: (scalars) => scalars.map((k) => baseMultiple(split(k), addPublicEntry)),
-  multiplyAll,
+  multiplyBaseAll: (scalars) => scalars.map((k) => baseMultiple(k, SECRET)),
+  multiplyBasePublic: (scalars) => scalars.map((k) => baseMultiple(k, PUBLIC)),
+  multiplyAll: (points, scalars) =>
+    points.map((P, i) => multiple(P, halvesOf(scalars[i]!), blindedWindows, SECRET)),
   multiplyAllPublic: (points, scalars) =>
-    points.map((P, i) => multiple(P, split(scalars[i]!), addPublicEntry)),
+    points.map((P, i) => multiple(P, split(scalars[i]!), shortWindows, PUBLIC)),
 };

@@ -78,3 +78,25 @@ test('a multiple does not depend on the blinds', () => {
   for (const ofBase of SECP256K1.multiplyBaseAll(scalars))
     assert.ok(ofBase.equals(BASE.multiplyUnsafe(q - 6789n)));
 });
+
+test('multiples by special scalars equal noble’s: extreme digits, powers of two, and neighbours of 0 and λ', () => {
+  const repeated = [1n, 15n, 16n, 17n, 31n].map((digit) => (digit * (32n ** 51n - 1n)) / 31n);
+  const powers = [4n, 5n, 127n, 128n, 129n, 130n, 250n, 255n].map((bits) => 2n ** bits);
+  const special = [0n, LAMBDA, LAMBDA * LAMBDA, q / 2n, ...repeated, ...powers]
+    .flatMap((k) => [k - 1n, k, k + 1n, -k])
+    .map((k) => secp256k1.Point.Fn.create(k));
+  const P = BASE.multiply(LAMBDA);
+  for (const k of special) {
+    const ofG = [...SECP256K1.multiplyBaseAll([k]), ...SECP256K1.multiplyBasePublic([k])];
+    for (const multiple of ofG) assert.ok(multiple.equals(BASE.multiplyUnsafe(k)), `${k}`);
+    for (const way of ['multiplyAll', 'multiplyAllPublic'] as const) {
+      const [ofP, ofZero] = SECP256K1[way]([P, ZERO], [k, k]);
+      assert.ok(ofP!.equals(P.multiplyUnsafe(k)) && ofZero!.is0(), `${k}`);
+    }
+  }
+});
+
+test('the coordinates of a secret multiple, which BigInt divides, differ each time', () => {
+  const twice = [SECP256K1.multiplyBaseAll([5n, 5n]), SECP256K1.multiplyAll([BASE, BASE], [5n, 5n])];
+  for (const [first, second] of twice) assert.notEqual(first!.Z, second!.Z);
+});
