@@ -33,7 +33,6 @@ export const allow = condition({
     (wide !== undefined &&
       isSubset(narrow, wide) &&
       (rules.wide.contract !== undefined || !narrow.includes('delegations'))),
-  words: (allowed) => (allowed.length === 0 ? 'with all facts' : `also ${allowed.join(', ')}`),
 });
 
 /** The limits of a rule are about the key's own money, unless the rule says whose else. */
@@ -212,11 +211,6 @@ function coversArgument(wide: Wanted, narrow: Wanted | undefined): boolean {
   );
 }
 
-const wantedText = (allowed: Wanted): string =>
-  Array.isArray(allowed)
-    ? allowed.map(shown).join(' or ')
-    : [allowed.min && `from ${allowed.min}`, allowed.max && `up to ${allowed.max}`].filter(Boolean).join(' ');
-
 export const callArguments = {
   fact: 'arguments' as const,
   example: z.record(argumentName, values).optional(),
@@ -234,10 +228,6 @@ export const callArguments = {
       Object.entries(wide).every(([name, allowed]) =>
         coversArgument(allowed, Object.hasOwn(narrow, name) ? narrow[name] : undefined),
       ),
-    words: (all) =>
-      Object.entries(all)
-        .map(([name, allowed]) => `${name} ${wantedText(allowed)}`)
-        .join(', ') || 'any arguments',
     lists: 'texts',
   }),
 };

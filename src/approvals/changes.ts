@@ -1,88 +1,219 @@
-/** What differs between two approval policies, for people who decide on the change. */
+/** What differs between two approval policies, in words for people who decide on the change. Nothing is left out. */
+import type { Contract, ListedFunction } from '../content/catalog.js';
+import { chainText } from '../content/ethereum/assets.js';
 import type { Field } from '../content/kind.js';
-import { asciiJson, printable } from '../core/untrusted.js';
 import type { Policy } from '../crypto/access/policy.js';
-import type { ApprovalPolicy } from './policy.js';
+import { consolesOf, listedOf } from './checks.js';
+import { type Difference, type Item, itemDifferences, type Sets, setDifferences } from './differences.js';
+import type { ListItem } from './lists.js';
+import { enrolmentId } from './people.js';
+import type { ApprovalPolicy, approvalPolicySchema, Rule } from './policy.js';
+import { phrasesOfRule, textOfRule } from './sentences.js';
+import { rulesOf } from './summary.js';
 import { warningsOf } from './warnings.js';
+import { capital, counted, inQuotes, joined, some, word } from './wording.js';
 
-/** One field for each person, group, list, rule, … that is not the same: what was removed (`-`), and what is new (`+`). */
-export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readonly Field[] {
-  const [old, next] = [partsOf(before), partsOf(after)];
-  return [...new Set([...old.keys(), ...next.keys()])].flatMap((name) => {
-    const lines = difference(old.get(name), next.get(name));
-    return lines.length === 0 ? [] : [{ name, value: lines.join('\n') }];
-  });
+type Section = Exclude<keyof typeof approvalPolicySchema.shape, 'version' | 'previous'>;
+type Comparison = (before: ApprovalPolicy, after: ApprovalPolicy) => Iterable<Difference>;
+
+const ofItems =
+  (plural: string, itemsOf: (policy: ApprovalPolicy) => readonly Item[]): Comparison =>
+  (before, after) =>
+    itemDifferences(plural, itemsOf(before), itemsOf(after));
+
+/** Which rules a group or list concerns. */
+function usedBy(rules: readonly Rule[], isUser: (rule: Rule) => boolean | undefined): string[] {
+  const titles = rules.filter(isUser).map(({ name }) => inQuotes(name));
+  return titles.length === 0
+    ? []
+    : [`this counts for the rule${titles.length === 1 ? '' : 's'} ${some(titles)}`];
 }
 
-/** What the authors of `after` may not have meant, as far as it did not hold before. */
+/** The lists with the name of each item, as the file has them. */
+export function namedLists({ text }: ApprovalPolicy): ReadonlyMap<string, readonly ListItem[]> {
+  const { lists = {} } = JSON.parse(text) as { readonly lists?: Record<string, readonly ListItem[]> };
+  return new Map(Object.entries(lists));
+}
+
+const itemWords = (item: ListItem): string =>
+  typeof item === 'string' ? word(item) : item.address + (item.name === undefined ? '' : ` (${item.name})`);
+
+const listsIn = (policy: ApprovalPolicy): Sets =>
+  new Map(Array.from(namedLists(policy), ([name, items]) => [name, items.map(itemWords)]));
+
+const functionWords = ({ abi, asset, amount, to, units = {} }: ListedFunction): string =>
+  [
+    `calls of ${inQuotes(abi)} can be read`,
+    ...(asset === undefined ? [] : [`the asset is ${word(asset)}`]),
+    ...(amount === undefined ? [] : [`the amount is the argument ${word(amount)}`]),
+    ...(to === undefined ? [] : [`the recipient is the argument ${word(to)}`]),
+    ...Object.entries(units).map(([name, unit]) => `${word(name)} is counted in ${word(unit)}`),
+  ].join('; ');
+
+const contractKey = ({ chain, address }: Contract): string => `${chain} ${address.toLowerCase()}`;
+
+/** The most important section comes first. A section without a row does not compile. */
+const SECTIONS = {
+  people: ofItems('people', (policy) =>
+    Array.from(policy.people, ([name, person]) => ({
+      key: name,
+      title: `the person ${name}`,
+      value: person,
+      phrases: () => [
+        ...person.passkeys.map((passkey) => `passkey with the fingerprint ${enrolmentId(name, passkey)}`),
+        ...person.asks.map((party) => `operates ${party}, and cannot approve its requests`),
+      ],
+      effects: () => [`can approve ${some(rulesOf(name, policy).map(inQuotes)) || 'nothing'}`],
+    })),
+  ),
+  rpId: ({ rpId: old }, { rpId }) =>
+    old === rpId
+      ? []
+      : [{ headline: `changes the domain of passkeys from ${word(old)} to ${word(rpId)}`, details: [] }],
+  consoles: ofItems('consoles', ({ consoles }) =>
+    Array.from(consoles, ([party, origin]) => ({
+      key: party,
+      title: `the console of ${party}`,
+      value: origin,
+      phrases: () => [`at ${word(origin)}`],
+    })),
+  ),
+  rules: ofItems('rules', (policy) =>
+    policy.rules.map((rule) => ({
+      key: rule.name,
+      title: `the rule ${inQuotes(rule.name)}`,
+      value: rule,
+      phrases: () => phrasesOfRule(rule, policy),
+      whole: () => textOfRule(rule, policy),
+    })),
+  ),
+  groups: (before, after) =>
+    setDifferences('group', before.groups, after.groups, (name) =>
+      usedBy(after.rules, ({ of }) => of?.includes(`@${name}`)),
+    ),
+  lists: (before, after) =>
+    setDifferences('list', listsIn(before), listsIn(after), (name) =>
+      usedBy(after.rules, (rule) => listedOf(rule).some(([, texts]) => texts.includes(`@${name}`))),
+    ),
+  tokens: ofItems('tokens', (policy) =>
+    policy.tokens.map((token) => ({
+      key: `${token.chain} ${token.symbol}`,
+      title: `the token ${word(token.symbol)} on ${chainText(token.chain, policy)}`,
+      value: token,
+      phrases: () => [`at ${token.address}`, `with ${counted(token.decimals, 'decimal')}`],
+    })),
+  ),
+  contracts: ofItems('contracts', (policy) =>
+    policy.contracts.map((contract) => ({
+      key: contractKey(contract),
+      title: `the contract ${inQuotes(contract.name)} on ${chainText(contract.chain, policy)}`,
+      value: contract,
+      phrases: () => [
+        `called ${inQuotes(contract.name)}, at ${contract.address}`,
+        ...(contract.delegate ? ['an account may run its code as its own'] : []),
+        ...contract.functions.map(functionWords),
+      ],
+    })),
+  ),
+  chains: ofItems('chains', ({ chains }) =>
+    chains.map((chain) => ({
+      key: String(chain.chain),
+      title: `the chain ${chain.chain}`,
+      value: chain,
+      phrases: () => [`called ${inQuotes(chain.name)}`, `with the coin ${word(chain.coin)}`],
+    })),
+  ),
+  wallets: ofItems('wallets', ({ wallets }) =>
+    wallets.map((wallet) => ({
+      key: wallet.name ?? '',
+      title: wallet.name === undefined ? 'a Bitcoin wallet' : `the Bitcoin wallet ${inQuotes(wallet.name)}`,
+      value: wallet,
+      phrases: () => [`with the descriptor ${inQuotes(wallet.descriptor)}`],
+    })),
+  ),
+  tests: ofItems('tests', ({ tests }) =>
+    tests.map((test) => {
+      const { name, request, approvals, at, spent, feesSpent, expect } = test;
+      return {
+        key: name,
+        title: `the test ${inQuotes(name)}`,
+        value: test,
+        phrases: () => [
+          `expects that the request is ${expect}`,
+          ...Object.entries(request).map(([fact, value]) => `the request has ${fact} ${inQuotes(value)}`),
+          ...Object.entries(approvals).map(([person, at]) => `${person} has approved at ${joined(at)}`),
+          ...(at === undefined ? [] : [`the time is ${at}`]),
+          ...(spent === '0' ? [] : [`${spent} is spent already`]),
+          ...(feesSpent === '0' ? [] : [`fees of ${feesSpent} are spent already`]),
+        ],
+      };
+    }),
+  ),
+} satisfies Record<Section, Comparison>;
+
+/** A difference, with the field of the file that it is in. */
+export interface Change extends Difference {
+  readonly section: Section | 'file';
+}
+
+/** The list is empty only for the same file. */
+export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readonly Change[] {
+  const changes = Object.entries<Comparison>(SECTIONS).flatMap(([section, compare]) =>
+    Array.from(compare(before, after), (difference) => ({ section: section as Section, ...difference })),
+  );
+  if (changes.length > 0 || before.text === after.text) return changes;
+  const details = ['all people, rules and lists stay as they are'];
+  return [{ section: 'file', headline: 'changes only how the file is written', details }];
+}
+
+/** What is dangerous about the change itself, and what the authors of `after` may not have meant, unless it held before. */
 export function newWarnings(
   before: ApprovalPolicy,
   after: ApprovalPolicy,
   signers?: Policy,
 ): readonly string[] {
   const known = new Set(warningsOf(before, signers));
-  return [...warningsOf(after, signers)].filter((warning) => !known.has(warning));
+  return [...dangersOf(before, after), ...[...warningsOf(after, signers)].filter((each) => !known.has(each))];
 }
 
-/** The parts of a file by their names. No two have one name, so that none hides another. */
-function partsOf({ text }: ApprovalPolicy): ReadonlyMap<string, unknown> {
-  const { version: _version, previous: _previous, ...sections } = JSON.parse(text) as Record<string, unknown>;
-  const parts = new Map<string, unknown>();
-  const counts = new Map<string, number>();
-  for (const [section, content] of Object.entries(sections)) {
-    if (typeof content !== 'object' || content === null) parts.set(section, content);
-    else
-      for (const [place, part] of Object.entries(content)) {
-        const name = printable(nameOf(place, part));
-        const count = (counts.get(`${section} ${name}`) ?? 0) + 1;
-        counts.set(`${section} ${name}`, count);
-        parts.set(`${section}${count === 1 ? '' : ` (${count})`}: ${name}`, part);
-      }
+function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
+  if (before.rpId !== after.rpId)
+    yield 'the domain of passkeys changes, so no passkey of today works any more';
+  for (const [name, { passkeys }] of after.people) {
+    const known = before.people.get(name)?.passkeys.map((passkey) => enrolmentId(name, passkey));
+    if (known !== undefined && passkeys.some((passkey) => !known.includes(enrolmentId(name, passkey))))
+      yield `${name} gets a new passkey, whose holder approves as ${name}: ask ${name} for its fingerprint`;
   }
-  return parts;
-}
-
-/** A line for each member or item in which two values differ. `at` leads to them. */
-function difference(was: unknown, is: unknown, at = ''): string[] {
-  const [old, next] = [asciiJson(was ?? null), asciiJson(is ?? null)];
-  if (old === next) return [];
-  if (isObject(was) && isObject(is))
-    return Object.keys({ ...was, ...is }).flatMap((key) =>
-      difference(memberOf(was, key), memberOf(is, key), `${at}${printable(key, Infinity)}: `),
-    );
-  if (Array.isArray(was) && Array.isArray(is)) {
-    const [items, others] = [new Set(was.map(asciiJson)), new Set(is.map(asciiJson))];
-    const lines = [
-      ...[...items].filter((item) => !others.has(item)).map((item) => `- ${at}${item}`),
-      ...[...others].filter((item) => !items.has(item)).map((item) => `+ ${at}${item}`),
-    ];
-    // Else they differ in their order, or in how often something stands there.
-    if (lines.length > 0) return lines;
+  for (const rule of after.rules) {
+    const old = before.rules.find(({ name }) => name === rule.name) ?? rule;
+    if (rule.approvals < old.approvals) yield `"${rule.name}" needs fewer people than before`;
+    else if (consolesOf(rule) < consolesOf(old)) yield `"${rule.name}" needs fewer consoles than before`;
   }
-  return [...wholeLines('-', was, at), ...wholeLines('+', is, at)];
+  const tokens = new Map(before.tokens.map((token) => [`${token.chain} ${token.symbol}`, token]));
+  for (const token of after.tokens) {
+    const { address, decimals } = tokens.get(`${token.chain} ${token.symbol}`) ?? token;
+    if (address.toLowerCase() !== token.address.toLowerCase() || decimals !== token.decimals)
+      yield `${word(token.symbol)} gets another address or other decimals, so its limits mean something else`;
+  }
 }
 
-/** A value that is removed or new. Each named address and each function of a contract has a line of its own. */
-function wholeLines(sign: string, value: unknown, at: string): string[] {
-  if (value === undefined) return [];
-  const line = (each: unknown, to = at): string => `${sign} ${to}${asciiJson(each)}`;
-  if (Array.isArray(value) && value.some(isObject)) return value.map((item) => line(item));
-  if (!isObject(value) || !Array.isArray(value.functions)) return [line(value)];
-  const { functions, ...contract } = value;
-  return [line(contract), ...functions.map((each) => line(each, `${at}functions: `))];
-}
-
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
-const memberOf = (object: Readonly<Record<string, unknown>>, key: string): unknown =>
-  Object.hasOwn(object, key) ? object[key] : undefined;
-
-/** What people call a part. Two contracts may have one name, so their chain and address belong to it. */
-function nameOf(place: string, part: unknown): string {
-  const { name, chain, address, operation } = (part ?? {}) as Readonly<Record<string, unknown>>;
-  if (typeof address === 'string')
-    return `${typeof name === 'string' ? `${name}, ` : ''}${address} on chain ${chain}`;
-  if (typeof name !== 'string') return place;
-  return chain === undefined || operation !== undefined ? name : `${name}, chain ${chain}`;
+/** A change as the reading of a request: one line for lists, and all of it with the warnings first. */
+export function readingOfChange(
+  changes: readonly Change[],
+  warnings: readonly string[],
+): { readonly summary: string; readonly fields: readonly Field[] } {
+  const headlines = changes.slice(0, 5).map(({ headline }) => headline);
+  if (changes.length > headlines.length)
+    headlines.push(counted(changes.length - headlines.length, 'more change'));
+  const warned = warnings.length === 0 ? '' : `${counted(warnings.length, 'warning')}; `;
+  return {
+    summary: warned + (headlines.join('; ') || 'changes nothing'),
+    fields: [
+      ...warnings.map((value) => ({ name: 'warning', value })),
+      ...changes.map(({ section, headline, details }) => ({
+        name: section,
+        value: [capital(headline), ...details.map((line) => `- ${line}`)].join('\n'),
+      })),
+    ],
+  };
 }

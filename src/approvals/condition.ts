@@ -68,10 +68,6 @@ export interface Condition<V, S extends z.ZodType = z.ZodType> {
   refusals(wanted: V, judged: Judged): Iterable<string>;
   /** Whether the value `wide` allows all that `narrow` allows. */
   covers(wide: V, narrow: V, rules: { readonly wide: Neighbours; readonly narrow: Neighbours }): boolean;
-  /** The condition in a summary. By default: the name of the field, and its value. */
-  words?(wanted: NonNullable<V>): string;
-  /** The value is the most that the condition allows. */
-  readonly isLimit?: true;
   /** The value may name lists of this sort. */
   readonly lists?: 'texts' | 'addresses';
   /** The condition limits what a signature is good for. A kind does not, nor does a contract: it may move any amount. */

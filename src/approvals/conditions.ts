@@ -1,6 +1,6 @@
 /**
- * The conditions of rules, one row for each. Schemas, checks, warnings, summaries and the judge are all made from these rows, so
- * no rule can have a condition that nothing judges. A condition does not hold when its fact is not known.
+ * The conditions of rules, one row for each. Schemas, checks, warnings and the judge are all made from these rows, so no rule can have
+ * a condition that nothing judges. sentences.ts must have words for each row. A condition does not hold when its fact is not known.
  */
 import { z } from 'zod';
 import type { Facts } from '../content/kind.js';
@@ -56,7 +56,6 @@ export const REQUEST_CONDITIONS = {
         yield `the rule is for ${hours.days.join(', ')}, ${hours.from} to ${hours.to} (${hours.zone})`;
     },
     covers: (wide, narrow) => wide === undefined || JSON.stringify(narrow) === JSON.stringify(wide),
-    words: ({ days, from, to, zone }) => `${days.join(' ')} ${from} to ${to} (${zone})`,
   }),
 };
 
@@ -167,7 +166,6 @@ export const CONTENT_CONDITIONS = {
           yield `the name ${shown(wildcard)} is a wildcard, and the rule allows none`;
       }),
     covers: (wide, narrow, rules) => rules.wide.names === undefined || wide === true || !narrow,
-    words: () => 'also for wildcards',
   }),
   purposes: {
     fact: 'purposes',
@@ -200,7 +198,6 @@ export const CONTENT_CONDITIONS = {
           facts.ca && !allowed ? ['the certificate makes its holder a CA'] : [],
         ),
       covers: (wide, narrow) => wide || !narrow,
-      words: () => 'also for a CA',
     }),
   },
   days: {
@@ -224,7 +221,6 @@ export const CONTENT_CONDITIONS = {
             yield `the ${subject} is valid for ${days} days${days === (facts.days ?? days) ? '' : ' from now'}, and ${most} are allowed`;
         }),
       covers: (wide, narrow) => wide === undefined || (narrow !== undefined && narrow <= wide),
-      isLimit: true,
       narrowsUse: true,
     }),
   },

@@ -89,7 +89,6 @@ export const SSH_CONDITIONS = {
           yield `the certificate or token ends in ${Math.ceil(left / 60_000)} minutes, and ${most} are allowed`;
       }),
     covers: (wide, narrow) => wide === undefined || (narrow !== undefined && narrow <= wide),
-    isLimit: true,
     narrowsUse: true,
   }),
   criticalOptions: {
@@ -112,7 +111,6 @@ export const SSH_CONDITIONS = {
       covers: (wide = [], narrow = []) =>
         isSubset(wide, narrow) &&
         isSubset(narrow.map(nameOf), [...USUAL_CRITICAL_OPTIONS, ...wide.map(nameOf)]),
-      words: (wanted) => `with ${wanted.join(' and ')}`,
     }),
   },
   forceCommand: {
@@ -159,7 +157,6 @@ export const SSH_CONDITIONS = {
         }),
       covers: (wide, narrow) =>
         wide === undefined ? isSubset(narrow ?? [], USUAL_EXTENSIONS) : isSubset(narrow, wide),
-      words: (allowed) => (allowed.length === 0 ? 'no extensions' : `extensions ${allowed.join(' or ')}`),
       lists: 'texts',
     }),
   },

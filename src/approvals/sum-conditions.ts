@@ -28,7 +28,6 @@ export const limitedSum = <K extends SumName>(fact: K, description: string) => (
     schema: amount.optional().describe(description),
     refusals: (most, judged) => mustNotExceed(fact, most, judged),
     covers: coversAmount,
-    isLimit: true,
   }),
 });
 
@@ -48,7 +47,6 @@ export const dailySum = (fact: SumName, description: string) =>
     },
     // Each rule has a sum of its own.
     covers: (wide) => wide === undefined,
-    isLimit: true,
   });
 
 /** The limits of a rule for a token say nothing of coin. So such a rule allows none beside the token, unless it says how much. */
@@ -75,6 +73,5 @@ export const attachedCoin = {
       wide === undefined
         ? narrow === undefined || rules.wide.asset === undefined
         : coversAmount(wide, narrow),
-    isLimit: true,
   }),
 };

@@ -5,7 +5,6 @@ import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import type { Message } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { type Given, type Judgement, judge } from '#src/approvals/rules.js';
-import { summaryOf } from '#src/approvals/summary.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { GRAVE_READING_NAMES } from '#src/content/grave.js';
 import type { Facts, InnerCall } from '#src/content/kind.js';
@@ -434,14 +433,6 @@ test('a rule for calls is of no use only beside one that allows as much', () => 
   assert.deepEqual([isUseless({}, CALLS), isUseless(CALLS, {})], [true, false]);
   assert.equal(isUseless({ ...CALLS, account: SAFE }, CALLS), false);
   assert.equal(isUseless({ allow: ['delegations'], contract: VAULT }, { allow: ['delegations'] }), false);
-});
-
-test('the summary of a file tells the conditions on calls', () => {
-  const rule = { ...CALLS, value: '1', arguments: { receiver: '@own', minOut: { min: 1, max: 9 } } };
-  assert.equal(
-    summaryOf(policyOf([rule]))[1],
-    '  sign, also calls, value up to 1, receiver @own, minOut from 1 up to 9',
-  );
 });
 
 test('a refusal begins with the rule that is about the request, however many others fail by less', () => {

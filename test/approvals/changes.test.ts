@@ -1,100 +1,228 @@
+// A change of the approval policy in words. Nothing of a change is hidden.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changesOf, newWarnings } from '#src/approvals/changes.js';
+import { isDeepStrictEqual } from 'node:util';
+import fc from 'fast-check';
+import { changesOf, newWarnings, readingOfChange } from '#src/approvals/changes.js';
+import { textsIn } from '#src/approvals/lists.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
+import { enrolmentId } from '#src/approvals/people.js';
+import { type ApprovalPolicy, approvalPolicySchema } from '#src/approvals/policy.js';
+import { Authenticator, PAYEE, PEOPLE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
+import { RULE_VALUES } from '../support/approvals/rule-values.js';
 
-const policyWith = (change: (file: PolicyFile) => void) => {
+const OTHER = `0x${'35'.repeat(20)}`;
+
+const policyWith = (change: (file: PolicyFile) => unknown = () => {}) => {
   const file = policyFile();
   change(file);
   return parseApprovalPolicy(JSON.stringify(file), 'approvals.json');
 };
 
-test('people read what a change adds, removes and replaces, and what it may not have meant', () => {
-  const before = policyWith((file) => file.rules.push({ name: 'old', operation: 'terms', approvals: 0 }));
-  const after = policyWith((file) => {
-    file.groups.treasury = ['ann'];
-    file.lists.others = [PAYEE];
-    file.rules[1]!.approvals = 1;
-    file.rules.push({ name: 'new', operation: 'terms', approvals: 0 });
-  });
-  assert.deepEqual(changesOf(before, before), []);
+const readingOf = (before: ApprovalPolicy, after: ApprovalPolicy) =>
+  readingOfChange(changesOf(before, after), newWarnings(before, after));
+
+const linesOf = (change: (file: PolicyFile) => unknown): string[] =>
+  readingOf(policyWith(), policyWith(change)).fields.map(({ name, value }) => `${name}: ${value}`);
+
+test('a new person comes with the fingerprint of the passkey, and with what the person can approve', () => {
+  const { passkey } = new Authenticator();
   assert.deepEqual(
-    changesOf(before, after).map(({ name, value }) => [name, value.replace(/\{.*\}/g, '{}')]),
+    linesOf((file) => {
+      file.people.dan = { passkeys: [passkey], asks: 'bob' };
+      file.groups.treasury!.push('dan');
+    }),
     [
-      ['groups: treasury', '- "bea"\n- "cleo"'],
-      ['rules: changes of this file', '- approvals: 2\n+ approvals: 1'],
-      ['rules: old', '- {}'],
-      ['lists: others', `+ ["${PAYEE}"]`],
-      ['rules: new', '+ {}'],
+      `people: Adds the person dan\n- passkey with the fingerprint ${enrolmentId('dan', passkey)}\n` +
+        '- operates bob, and cannot approve its requests\n- can approve "payments to known payees" and "changes of this file"',
+      'groups: Adds dan to the group treasury\n- this counts for the rule "payments to known payees"',
     ],
   );
-  assert.deepEqual(newWarnings(before, after), [
-    '"payments to known payees" can never be met: it needs 2 people, and 1 can approve',
-    '"new" lets keys be disabled, or their kinds changed, without a person\'s approval',
-    '"new" needs fewer people than "payments to known payees", and they can enable its key, or change what the key signs',
-    '"changes of this file" lets one person change this file, and so everything',
-    '"changes of this file" needs fewer people than "payments to known payees", and they can remove that rule',
-  ]);
+});
+
+test('warnings come first, also in the summary', () => {
+  const { passkey } = new Authenticator();
+  const after = policyWith((file) => {
+    file.people.ann!.passkeys = [passkey];
+    Object.assign(file.rules[0]!, { consoles: 1, to: undefined, amount: '5000000' });
+    file.rules[1]!.approvals = 1;
+    file.tokens[0]!.address = OTHER;
+  });
+  const { summary, fields } = readingOf(policyWith(), after);
+  assert.deepEqual(
+    fields.slice(0, 5).map(({ name, value }) => `${name}: ${value}`),
+    [
+      'warning: ann gets a new passkey, whose holder approves as ann: ask ann for its fingerprint',
+      'warning: "payments to known payees" needs fewer consoles than before',
+      'warning: "changes of this file" needs fewer people than before',
+      'warning: USDC gets another address or other decimals, so its limits mean something else',
+      'warning: "changes of this file" lets one person change this file, and so everything',
+    ],
+  );
+  assert.match(summary, /^6 warnings; changes the person ann; changes the rule "payments to known payees"; /);
+  const rule = fields.find(({ name }) => name === 'rules')!.value;
+  assert.match(
+    rule,
+    /^- no longer: to an address in the list payees\n- no longer: up to 250,000 USDC at a time$/m,
+  );
+  assert.match(rule, /^- new: up to 5,000,000 USDC at a time\n- in full: Spending USDC .* to anybody, /m);
   assert.deepEqual(newWarnings(after, after), []);
 });
 
-test('of what is there before and after, only what differs is shown, also another order', () => {
-  const lines = (change: (file: PolicyFile) => void): string[] =>
-    changesOf(
-      policyWith(() => {}),
-      policyWith(change),
-    ).map(({ name, value }) => `${name}\n${value}`);
-  const payments = 'rules: payments to known payees\n';
+test('names of payees, orders and mere spelling are told', () => {
   assert.deepEqual(
-    lines((file) => Object.assign(file.rules[0]!, { amount: '5', to: undefined, hours: undefined })),
-    [`${payments}- to: "@payees"\n- amount: "250000"\n+ amount: "5"`],
+    linesOf((file) => Object.assign(file.lists, { payees: [{ address: OTHER, name: 'Acme Ltd' }] })),
+    [
+      `lists: Adds ${OTHER} (Acme Ltd) to the list payees\n- this counts for the rule "payments to known payees"`,
+      `lists: Removes ${PAYEE} from the list payees`,
+    ],
   );
   assert.deepEqual(
-    lines((file) => file.groups.treasury!.reverse()),
-    ['groups: treasury\n- ["ann","bea","cleo"]\n+ ["cleo","bea","ann"]'],
+    linesOf((file) => file.rules.reverse()),
+    [
+      'rules: Changes the order of the rules\n- the rule "changes of this file"\n- the rule "payments to known payees"',
+    ],
   );
   assert.deepEqual(
-    lines((file) => Object.assign(file.people.ann!, { asks: ['alice'] })),
-    ['people: ann\n+ asks: ["alice"]'],
+    linesOf((file) => Object.assign(file.rules[0]!, { key: ['treasury'] })),
+    ['file: Changes only how the file is written\n- all people, rules and lists stay as they are'],
+  );
+  assert.deepEqual(changesOf(policyWith(), policyWith()), []);
+});
+
+// Any two files. They only fit the schema: the words must not depend on further checks.
+
+const one = <T>(...values: T[]) => fc.constantFrom(...values);
+const several = <T>(item: fc.Arbitrary<T>, minLength = 0) => fc.array(item, { minLength, maxLength: 3 });
+const named = <T>(item: fc.Arbitrary<T>) =>
+  fc.dictionary(one('ann', 'bea', 'constructor'), item, { maxKeys: 3 });
+const withAny = (required: Record<string, fc.Arbitrary<unknown>>, optional: typeof required) =>
+  fc.record({ ...required, ...optional }, { requiredKeys: Object.keys(required) });
+const [address, chain, title] = [one(PAYEE, PAYEE.toLowerCase(), OTHER), one(1, 10), one('One', 'Two')];
+const ruleFields = Object.fromEntries(
+  Object.entries(RULE_VALUES).map(([field, values]) => [field, one<unknown>(...values)]),
+);
+
+const SECTIONS = {
+  rpId: one('localhost', 'example.com'),
+  consoles: named(one('http://localhost:1', 'http://localhost:2')),
+  people: named(
+    withAny(
+      { passkeys: several(one(...Object.values(PEOPLE).map(({ passkey }) => passkey)), 1) },
+      { asks: several(one('alice', 'bob'), 1) },
+    ),
+  ),
+  groups: named(several(one('ann', 'bea'))),
+  lists: named(several(fc.oneof(one('a', 'a b', '\u00e9'), fc.record({ address, name: title })))),
+  tokens: several(fc.record({ chain, address, symbol: one('USDC', 'DAI'), decimals: one(6, 18) })),
+  chains: several(fc.record({ chain, name: title, coin: one('ETH', 'POL') })),
+  contracts: several(
+    withAny(
+      { chain, address, name: title },
+      {
+        delegate: fc.boolean(),
+        functions: several(
+          withAny(
+            { abi: one('function a()', 'function b()') },
+            { asset: title, amount: title, to: title, units: named(title) },
+          ),
+        ),
+      },
+    ),
+  ),
+  wallets: several(withAny({ descriptor: one('wsh(a)', 'wsh(b)') }, { name: title })),
+  rules: several(
+    withAny({ name: title }, ruleFields).map((rule) => ({ operation: 'sign', approvals: 3, ...rule })),
+  ),
+  tests: several(
+    withAny(
+      {
+        name: title,
+        request: withAny(
+          { operation: one('sign', 'terms'), from: one('alice', 'bob') },
+          { amount: one('1', '2') },
+        ),
+        expect: one('approved', 'rejected'),
+      },
+      {
+        approvals: named(one('alice', 'bob')),
+        at: one('2026-03-02T09:30:00Z'),
+        spent: one('1'),
+        feesSpent: one('1'),
+      },
+    ),
+  ),
+} satisfies Record<Exclude<keyof typeof approvalPolicySchema.shape, 'version' | 'previous'>, unknown>;
+
+function unchecked(sections: object): {
+  readonly policy: ApprovalPolicy;
+  readonly data: Record<string, unknown>;
+} {
+  const text = JSON.stringify({ version: 1, previous: null, ...sections });
+  const file = approvalPolicySchema.parse(JSON.parse(text));
+  const map = <T>(record: Record<string, T>) => new Map(Object.entries(record));
+  const maps = { consoles: map(file.consoles), people: map(file.people), groups: map(file.groups) };
+  return {
+    data: file,
+    policy: { ...file, ...maps, text, hash: '', lists: textsIn(file.lists), names: new Map() },
+  };
+}
+
+/** Each place of a value at which a text, number or truth value stands. */
+const leavesOf = (value: unknown, path: string[] = []): string[][] =>
+  typeof value === 'object' && value !== null
+    ? Object.entries(value).flatMap(([key, each]) => leavesOf(each, [...path, key]))
+    : [path];
+
+/** Whether a file fits the schema. A rule that needs nobody cannot name people or consoles. */
+const isFit = (sections: object): boolean =>
+  approvalPolicySchema
+    .safeParse({ version: 1, previous: null, ...sections })
+    .data?.rules.every(({ approvals, of, consoles }) => approvals > 0 || (of ?? consoles) === undefined) ??
+  false;
+
+const files = fc.record(SECTIONS).filter(isFit);
+
+test('of any two files, exactly the sections that differ are mentioned, in printable ASCII', () => {
+  const mixed = fc.subarray(Object.keys(SECTIONS) as (keyof typeof SECTIONS)[]);
+  fc.assert(
+    fc.property(files, files, mixed, (first, second, taken) => {
+      const before = unchecked(first);
+      const after = unchecked({ ...first, ...Object.fromEntries(taken.map((name) => [name, second[name]])) });
+      const changes = changesOf(before.policy, after.policy);
+      const differing = taken.filter(
+        (name) => JSON.stringify(before.data[name]) !== JSON.stringify(after.data[name]),
+      );
+      const mentioned = new Set(
+        changes.map(({ section }) => section).filter((section) => section !== 'file'),
+      );
+      assert.deepEqual([...mentioned].sort(), differing.sort());
+      assert.equal(changes.length === 0, before.policy.text === after.policy.text);
+      for (const { value } of readingOfChange(changes, []).fields) assert.match(value, /^[ -~\n]+$/);
+    }),
+    { numRuns: 200 },
   );
 });
 
-test('a change of the catalog or of a name is shown whole, also among entries of one name', () => {
-  const vault = (chain: number, ...functions: string[]) => ({
-    chain,
-    address: PAYEE,
-    name: 'Vault',
-    functions,
-  });
-  const [pause, sweep] = ['function pause()', 'function sweep(address to)'];
-  const lines = (before: object, after: object): string[] =>
-    changesOf(
-      policyWith((file) => Object.assign(file, before)),
-      policyWith((file) => Object.assign(file, after)),
-    ).map(({ name, value }) => `${name}\n${value}`);
-  const first = `contracts: Vault, ${PAYEE} on chain 1\n`;
-  assert.deepEqual(
-    lines({ contracts: [vault(1, pause), vault(10)] }, { contracts: [vault(1, pause, sweep), vault(10)] }),
-    [`${first}+ functions: "${sweep}"`],
+test('no value hides among other changes: another value anywhere in the new file gives other words', () => {
+  const at = (value: unknown, path: readonly string[]) =>
+    path.reduce((inner, key) => (inner as Record<string, unknown> | undefined)?.[key], value);
+  let compared = 0;
+  fc.assert(
+    fc.property(files, files, files, (first, second, donor) => {
+      const before = unchecked(first).policy;
+      const words = changesOf(before, unchecked(second).policy);
+      for (const path of leavesOf(second)) {
+        const [value, other] = [at(second, path), at(donor, path)];
+        if (typeof other !== typeof value || other === value) continue;
+        const third = JSON.parse(JSON.stringify(second));
+        Object.assign(at(third, path.slice(0, -1))!, { [path.at(-1)!]: other });
+        if (!isFit(third)) continue;
+        compared += 1;
+        assert.ok(!isDeepStrictEqual(changesOf(before, unchecked(third).policy), words), path.join('.'));
+      }
+    }),
+    { numRuns: 20 },
   );
-  assert.deepEqual(lines({ contracts: [vault(10)] }, { contracts: [vault(1, pause, sweep), vault(10)] }), [
-    `${first}+ {"chain":1,"address":"${PAYEE}","name":"Vault"}\n+ functions: "${pause}"\n+ functions: "${sweep}"`,
-  ]);
-  const chain = (coin: string) => ({ chains: [{ chain: 777001, name: 'Ours', coin }] });
-  assert.deepEqual(lines(chain('A'), chain('B')), ['chains: Ours, chain 777001\n- coin: "A"\n+ coin: "B"']);
-  const named = (name: string) => ({ lists: { payees: [{ address: PAYEE, name }] } });
-  assert.deepEqual(lines(named('Acme'), named('Bolt')), [
-    `lists: payees\n- {"address":"${PAYEE}","name":"Acme"}\n+ {"address":"${PAYEE}","name":"Bolt"}`,
-  ]);
-  const tests = (from: string) => ({
-    tests: [from, 'bob'].map((from) => ({
-      name: 'same',
-      request: { operation: 'sign', from },
-      expect: 'rejected',
-    })),
-  });
-  assert.deepEqual(lines(tests('alice'), tests('carol')), [
-    'tests: same\n- request: from: "alice"\n+ request: from: "carol"',
-  ]);
+  assert.ok(compared > 20, `${compared} values were compared`);
 });

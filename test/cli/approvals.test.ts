@@ -64,12 +64,14 @@ test('check says who can do what, and what is wrong', async () => {
     stdout.replace(/^hash [0-9a-f]{64}/, 'hash'),
     `hash, 0 tests hold
 payments to known payees
-  sign, key treasury, kind ethereum, chain 1, asset USDC, function transfer, to
-    >  @payees, amount up to 250000, fee up to 0.05
-  needs 2 of @treasury, at 2 consoles: ann, bea, cleo
+  Spending USDC on Ethereum (chain 1) with the key treasury to an address in the
+    >  list payees, up to 250,000 USDC at a time, needs the approval of 2 of the
+    >  group treasury (ann, bea and cleo), at 2 different consoles. Only if the
+    >  message is of the kind ethereum; the function is transfer; the fee is at
+    >  most 0.05 ETH.
 changes of this file
-  approvals
-  needs 2 of everybody, at 2 consoles: ann, bea, cleo
+  Changing the approval policy or lifting a freeze needs the approval of 2 of
+    >  all people (ann, bea and cleo), at 2 different consoles.
 ann can approve: payments to known payees; changes of this file
 bea can approve: payments to known payees; changes of this file
 cleo can approve: payments to known payees; changes of this file

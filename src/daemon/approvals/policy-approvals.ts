@@ -4,7 +4,8 @@
  */
 
 import type { PersonalApproval } from '../../approvals/assertion.js';
-import { changesOf, newWarnings } from '../../approvals/changes.js';
+import { changesOf, newWarnings, readingOfChange } from '../../approvals/changes.js';
+import type { SumName } from '../../approvals/condition.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import { type FirstUse, People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -13,7 +14,6 @@ import { type Counted, NOTHING_COUNTED, Spending } from '../../approvals/spendin
 import type { Followed } from '../../approvals/suspensions.js';
 import { isForPeopleOnly } from '../../config/operations.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
-import type { Field } from '../../content/kind.js';
 import { fromHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
@@ -180,12 +180,18 @@ export class PolicyApprovals {
     this.#changes.checkNext(text);
   }
 
-  changes(text: string): readonly Field[] {
-    return changesOf(this.#policy(), this.file.next(text));
+  /** The file `text` as a change of the one in force here, in words. */
+  readChange(text: string): ReturnType<typeof readingOfChange> {
+    const [before, after] = [this.#policy(), this.file.next(text)];
+    return readingOfChange(
+      changesOf(before, after),
+      newWarnings(before, after, this.#context.cluster.policy),
+    );
   }
 
-  warnings(text: string): readonly string[] {
-    return newWarnings(this.#policy(), this.file.next(text), this.#context.cluster.policy);
+  /** What counts for a limit per day of a rule in force, as a decimal number. */
+  spent(rule: string, sum: SumName): string {
+    return this.#spending.spent(this.#policy(), rule, this.#context.clock.now(), sum);
   }
 
   /** Puts in force what an approved request wants. A peer that was faster may have sent it already. */

@@ -70,11 +70,7 @@ export const approvals: OrderedOperation<
   }),
 
   async read({ text }, party) {
-    const policy = policyOf(party);
-    const changes = policy.changes(text);
-    const summary = `a change of ${changes.map(({ name }) => name).join(', ') || 'nothing'}`;
-    const warnings = policy.warnings(text).map((value) => ({ name: 'warning', value }));
-    const fields = [...warnings, ...changes];
+    const { summary, fields } = policyOf(party).readChange(text);
     const message = new TextEncoder().encode(text);
     return [{ kind: 'approvals', path: [], message, summary, fields, facts: {}, digests: [] }];
   },

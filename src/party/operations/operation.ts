@@ -121,10 +121,8 @@ export interface KeyHolder {
 export interface ChangeablePolicy {
   /** Throws `CONFIG` or `DISAGREEMENT` unless `text` is a sound file that can follow the one in force. */
   checkNext(text: string): void;
-  /** The changes that a file with this text would make. */
-  changes(text: string): readonly Field[];
-  /** Warnings about what the authors of the text may not have meant. */
-  warnings(text: string): readonly string[];
+  /** The changes that a file with this text would make, in words, and the warnings about them. */
+  readChange(text: string): { readonly summary: string; readonly fields: readonly Field[] };
 }
 
 /** A daemon knows its peers. A one-shot command does not yet. */

@@ -85,7 +85,7 @@ test('people change the approval policy of all parties, as the one in force allo
   const changed = propose(alice, text);
   const id = await waitingAt(bob);
   const [message] = bob.daemon.participant.list()[0]!.valid!.messages;
-  assert.equal(message?.summary, 'a change of rules: two people');
+  assert.equal(message?.summary, 'adds the rule "two people"');
   await approveAt(alice, bob);
   await changed;
   await inForce(daemons, text);

@@ -1,0 +1,120 @@
+/** Compares the items of one section of two approval policies, and words each difference. changes.ts has the sections. */
+import { counted, inQuotes } from './wording.js';
+
+/** One difference between two files. */
+export interface Difference {
+  /** Such as `adds the person dan`. */
+  readonly headline: string;
+  readonly details: readonly string[];
+}
+
+/** An item of a section, such as a person or a rule. */
+export interface Item {
+  /** What finds the item in the other file. */
+  readonly key: string;
+  /** Such as `the person dan`. */
+  readonly title: string;
+  /** The item as data. Items differ if these do, whatever their words say. */
+  readonly value: unknown;
+  /** One phrase for each thing that the item says. */
+  readonly phrases: () => readonly string[];
+  /** The item as a whole, if that reads better than its phrases. */
+  readonly whole?: () => string;
+  /** What follows from a new item. */
+  readonly effects?: () => readonly string[];
+}
+
+const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
+
+/** The texts of `all` that `others` lacks. A text that stands twice must stand twice there, too. */
+export function without(all: readonly string[], others: readonly string[]): string[] {
+  const counts = new Map<string, number>();
+  for (const text of others) counts.set(text, (counts.get(text) ?? 0) + 1);
+  return all.filter((text) => {
+    const left = counts.get(text) ?? 0;
+    counts.set(text, left - 1);
+    return left <= 0;
+  });
+}
+
+/** Items by their keys. Items with the same key are told apart by their order. */
+function byKey(items: readonly Item[]): ReadonlyMap<string, Item> {
+  const counts = new Map<string, number>();
+  return new Map(
+    items.map((item) => {
+      const count = (counts.get(item.key) ?? 0) + 1;
+      counts.set(item.key, count);
+      return [`${count} ${item.key}`, item];
+    }),
+  );
+}
+
+const told = ({ whole, phrases }: Item): readonly string[] => (whole === undefined ? phrases() : [whole()]);
+
+/** New, changed and removed items, and then their order. `plural` names the section. */
+export function* itemDifferences(
+  plural: string,
+  before: readonly Item[],
+  after: readonly Item[],
+): Generator<Difference> {
+  const [old, next] = [byKey(before), byKey(after)];
+  for (const [key, item] of next) {
+    const was = old.get(key);
+    if (was === undefined)
+      yield { headline: `adds ${item.title}`, details: [...told(item), ...(item.effects?.() ?? [])] };
+    else if (!isSame(was.value, item.value))
+      yield { headline: `changes ${was.title}`, details: detailsOf(was, item) };
+  }
+  for (const [key, item] of old)
+    if (!next.has(key)) yield { headline: `removes ${item.title}`, details: told(item) };
+  const kept = (one: typeof old, other: typeof old): string[] =>
+    [...one.keys()].filter((key) => other.has(key));
+  if (!isSame(kept(old, next), kept(next, old)))
+    yield { headline: `changes the order of the ${plural}`, details: after.map(({ title }) => title) };
+}
+
+function detailsOf(was: Item, item: Item): string[] {
+  const [old, next] = [was.phrases(), item.phrases()];
+  const lines = [
+    ...without(old, next).map((phrase) => `no longer: ${phrase}`),
+    ...without(next, old).map((phrase) => `new: ${phrase}`),
+  ];
+  // The words are the same where only an order or a default differs. Nothing may be hidden, so the data is shown.
+  if (lines.length === 0)
+    lines.push(`written before: ${inQuotes(was.value)}`, `written anew: ${inQuotes(item.value)}`);
+  return item.whole === undefined ? lines : [...lines, `in full: ${item.whole()}`];
+}
+
+/** The members of each group, or the items of each list, in words and by its name. */
+export type Sets = ReadonlyMap<string, readonly string[]>;
+
+/** What joins and leaves groups or lists. `effects` says what follows from a new member of one. */
+export function* setDifferences(
+  noun: 'group' | 'list',
+  before: Sets,
+  after: Sets,
+  effects: (name: string) => readonly string[],
+): Generator<Difference> {
+  const items = (sets: Sets): Item[] =>
+    Array.from(sets, ([key, members]) => ({
+      key,
+      title: `the ${noun} ${key}`,
+      value: undefined,
+      phrases: () => (members.length === 0 ? [`the ${noun} is empty`] : members),
+      effects: () => effects(key),
+    }));
+  const many = (members: readonly string[]): string =>
+    members.length === 1 ? members[0]! : counted(members.length, noun === 'list' ? 'item' : 'member');
+  const each = (members: readonly string[]): readonly string[] => (members.length === 1 ? [] : members);
+  for (const [name, next] of after) {
+    const old = before.get(name) ?? next;
+    const [added, removed, title] = [without(next, old), without(old, next), `the ${noun} ${name}`];
+    if (added.length > 0)
+      yield { headline: `adds ${many(added)} to ${title}`, details: [...each(added), ...effects(name)] };
+    if (removed.length > 0)
+      yield { headline: `removes ${many(removed)} from ${title}`, details: each(removed) };
+    if (!isSame(without(old, removed), without(next, added)))
+      yield { headline: `changes the order in ${title}`, details: next };
+  }
+  yield* itemDifferences(`${noun}s`, items(before), items(after));
+}

@@ -1,0 +1,238 @@
+/** A rule as a sentence for people who know no JSON. The compiler sees to it that every condition has words. */
+import type { RuleOperation } from '../config/operations.js';
+import { plainAddress } from '../content/addresses.js';
+import { chainText, coinName } from '../content/ethereum/assets.js';
+import type { GraveReading } from '../content/grave.js';
+import { approversOf, consolesOf } from './checks.js';
+import { meansOwn } from './comparisons.js';
+import type { ConditionName } from './conditions.js';
+import type { Hours } from './fields.js';
+import type { ApprovalPolicy, Rule } from './policy.js';
+import { capital, counted, joined, separated, some, word } from './wording.js';
+
+/** A rule in its file. */
+interface Place {
+  readonly rule: Rule;
+  readonly policy: ApprovalPolicy;
+}
+
+const ACTIONS = {
+  sign: 'signing',
+  keygen: 'making a new key',
+  import: 'importing a key',
+  refresh: 'renewing the shares of a key',
+  reshare: 'giving a key to other holders',
+  terms: 'changing the name, kinds or state of a key',
+  delete: 'deleting a key',
+  approvals: 'changing the approval policy or lifting a freeze',
+} satisfies Record<RuleOperation, string>;
+
+const GRAVE = {
+  calls: 'calls of listed contracts',
+  deployments: 'new contracts',
+  delegations: 'giving code to the account',
+  delegatecalls: "running another contract's code in a smart account",
+  'self-calls': 'a smart account that calls itself, which can change its owners',
+  'unread-bytes': 'bytes that nobody can read',
+  'other-scripts': 'unusual Bitcoin scripts',
+  'other-extensions': 'parts of certificates that nobody can read',
+  'key-headers': 'tokens that say where to fetch their key',
+  'unbound-logins': 'SSH logins that name no server',
+} satisfies Record<GraveReading, string>;
+
+const DAYS = {
+  mon: 'Monday',
+  tue: 'Tuesday',
+  wed: 'Wednesday',
+  thu: 'Thursday',
+  fri: 'Friday',
+  sat: 'Saturday',
+  sun: 'Sunday',
+} satisfies Record<Hours['days'][number], string>;
+
+function daysOf(days: Hours['days']): string {
+  if (days.join() === Object.keys(DAYS).join()) return 'any day';
+  return days.join() === 'mon,tue,wed,thu,fri'
+    ? 'Monday to Friday'
+    : joined(
+        days.map((day) => DAYS[day]),
+        'or',
+      );
+}
+
+const either = (texts: readonly string[]): string => joined(texts.map(word), 'or');
+
+/** Texts that may name lists, or the key's own address. Addresses have their names. */
+const listed = (texts: readonly string[], { policy }: Place, item = 'one'): string =>
+  joined(
+    texts.map((text) => {
+      if (meansOwn(text, policy.lists)) return "the key's own address";
+      if (text.startsWith('@') && policy.lists.has(text.slice(1)))
+        return `${item} in the list ${text.slice(1)}`;
+      const name = policy.names.get(plainAddress(text) ?? '');
+      return name === undefined ? word(text) : `${text} (${name})`;
+    }),
+    'or',
+  );
+
+/** The words for a fact that must be one of some texts. */
+const is =
+  (subject: string) =>
+  (texts: readonly string[], place: Place): string =>
+    `${subject} is ${listed(texts, place)}`;
+
+/** What the amounts of a rule are counted in. */
+export const unitOf = (rule: Rule, policy: ApprovalPolicy, sum: 'amount' | 'fee'): string =>
+  sum === 'fee' && rule.chain !== undefined ? coinName(rule.chain, policy) : word(rule.asset ?? 'coins');
+
+const money = (amount: string, { rule, policy }: Place, sum: 'amount' | 'fee'): string =>
+  `${separated(amount)} ${unitOf(rule, policy, sum)}`;
+
+type Words<K extends ConditionName> = (value: NonNullable<Rule[K]>, place: Place) => string;
+
+/** Conditions that stand at the beginning of the sentence, in this order. */
+const LEADING = {
+  asset: (asset) => word(asset),
+  chain: (chain, { policy }) => `on ${chainText(chain, policy)}`,
+  key: (keys) => `with the key ${either(keys)}`,
+  to: (texts, place) => `to ${listed(texts, place, 'an address')}`,
+  amount: (most, place) => `up to ${money(most, place, 'amount')} at a time`,
+  perDay: (most, place) => `up to ${money(most, place, 'amount')} in 24 hours`,
+} satisfies { readonly [K in ConditionName]?: Words<K> };
+
+/** Conditions that widen a rule: "The rule also allows …". */
+const WIDENING = {
+  allow: (names) =>
+    names.length === 0
+      ? 'messages of which only the full reading meets these conditions, such as calls inside a batch'
+      : joined(names.map((name) => `${GRAVE[name]} (${name})`)),
+  ca: () => 'certificates that make their holder a CA',
+  wildcards: () => 'certificates for wildcards',
+} satisfies { readonly [K in ConditionName]?: Words<K> };
+
+/** All other conditions: "Only if …". */
+const CLAUSES = {
+  from: (parties) => `${either(parties)} asks`,
+  client: (clients) => `the client is ${either(clients)}`,
+  kind: (kinds) => `the message is of the kind ${either(kinds)}`,
+  path: (paths) => `the derived key has the path ${either(paths)}`,
+  account: is('the account that pays'),
+  contract: is('the contract'),
+  function: (names) => `the function is ${either(names)}`,
+  arguments: (all, place) =>
+    joined(
+      Object.entries(all).map(([name, wanted]) => {
+        if (Array.isArray(wanted)) return is(`the argument ${name}`)(wanted, place);
+        const { min, max } = wanted;
+        const ends = [min && `at least ${separated(min)}`, max && `at most ${separated(max)}`];
+        return `the argument ${name} is ${ends.filter(Boolean).join(' and ')}`;
+      }),
+    ) || 'the call has any arguments',
+  value: (most, place) => `at most ${money(most, place, 'fee')} is attached to the calls`,
+  fee: (most, place) => `the fee is at most ${money(most, place, 'fee')}`,
+  feesPerDay: (most, place) => `the fees of 24 hours are at most ${money(most, place, 'fee')}`,
+  codeHash: (hashes) =>
+    `the message makes a new contract whose code has ${joined(
+      hashes.map((hash) => (hash === '*' ? 'any hash' : `the hash ${hash}`)),
+      'or',
+    )}`,
+  domain: is('the site of the login'),
+  type: is('the type'),
+  names: is('each name'),
+  purposes: (purposes) => `each purpose of the certificate is ${either(purposes)}`,
+  days: (most) => `what is signed is valid for at most ${counted(most, 'day')}`,
+  minutes: (most) => `what is signed ends within ${counted(most, 'minute')}`,
+  statuses: (statuses) => `each certificate is said to be ${either(statuses)}`,
+  user: is('the user of the login'),
+  host: is('the server of the login'),
+  claimedHost: is('the claimed server of the login'),
+  criticalOptions: (options) => `the certificate has the critical option ${joined(options.map(word))}`,
+  forceCommand: is('the forced command'),
+  sourceAddress: (networks, place) => `each source address lies within ${listed(networks, place)}`,
+  extensions: (names, place) =>
+    names.length === 0 ? 'the certificate has no extensions' : is('each extension')(names, place),
+  namespace: is('the namespace'),
+  issuer: is('the issuer of the token'),
+  subject: is('the subject of the token'),
+  audience: is('each audience of the token'),
+  hours: ({ days, from, to, zone }) => `the time is ${from} to ${to} (${word(zone)}) on ${daysOf(days)}`,
+} satisfies {
+  readonly [K in Exclude<ConditionName, keyof typeof LEADING | keyof typeof WIDENING>]: Words<K>;
+};
+
+/** The words of the conditions in `table` that the rule has. */
+const wordsIn = (table: { readonly [K in ConditionName]?: Words<K> }, place: Place): string[] =>
+  Object.entries(table).flatMap(([field, words]) => {
+    const value = place.rule[field as ConditionName];
+    return value === undefined || value === false ? [] : [words(value as never, place)];
+  });
+
+/** Who must approve. `hasMembers`: with the people for whom groups stand. */
+function peopleOf({ rule, policy }: Place, hasMembers: boolean): string {
+  const { approvals, of } = rule;
+  if (approvals === 0) return 'no approval by a person';
+  const who = of?.map((name) => (name.startsWith('@') ? `the group ${word(name.slice(1))}` : word(name)));
+  const isNamed = of !== undefined && !of.some((name) => name.startsWith('@'));
+  const members = hasMembers && !isNamed ? ` (${some(approversOf(rule, policy)) || 'nobody'})` : '';
+  const consoles = consolesOf(rule);
+  const places = consoles === 1 ? 'at any console' : `at ${consoles} different consoles`;
+  return `the approval of ${approvals} of ${joined(who ?? ['all people'])}${members}, ${places}`;
+}
+
+const actionOf = ({ operation, asset }: Rule): string =>
+  operation === 'sign' && asset !== undefined ? 'spending' : ACTIONS[operation];
+
+/** A rule in words. */
+export interface RuleWords {
+  /** What the rule is about, and who must approve. */
+  readonly sentence: string;
+  /** All that must hold beside that. */
+  readonly onlyIf: readonly string[];
+  /** What other rules do not allow. */
+  readonly also: readonly string[];
+}
+
+export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleWords {
+  const place = { rule, policy };
+  const { operation, asset, key, to, amount, perDay } = rule;
+  const [onlyIf, also] = [wordsIn(CLAUSES, place), wordsIn(WIDENING, place)];
+  const { amount: atATime, perDay: aDay, ...object } = LEADING;
+  const limits = joined(wordsIn({ amount: atATime, perDay: aDay }, place));
+  // What a rule leaves open matters as much as what it names.
+  const open = [
+    operation === 'sign' && key === undefined && 'with any key',
+    asset !== undefined && to === undefined && 'to anybody',
+    asset !== undefined && (amount ?? perDay) === undefined && 'without a limit',
+  ].filter((words) => words !== false);
+  const isAnything = operation === 'sign' && onlyIf.length === 0 && (asset ?? to) === undefined;
+  const subject = [
+    actionOf(rule),
+    ...(isAnything ? ['any readable message'] : []),
+    ...wordsIn(object, place),
+  ];
+  const needs = `${limits && `, ${limits},`} needs ${peopleOf(place, true)}.`;
+  return { sentence: capital([...subject, ...open].join(' ')) + needs, onlyIf, also };
+}
+
+/** All of a rule as running text. */
+export function textOfRule(rule: Rule, policy: ApprovalPolicy): string {
+  const { sentence, onlyIf, also } = wordsOfRule(rule, policy);
+  return [
+    sentence,
+    ...(onlyIf.length > 0 ? [`Only if ${onlyIf.join('; ')}.`] : []),
+    ...(also.length > 0 ? [`The rule also allows ${also.join('; ')}.`] : []),
+  ].join(' ');
+}
+
+/** One phrase for each thing that a rule says, by which two versions of the rule are compared. */
+export function phrasesOfRule(rule: Rule, policy: ApprovalPolicy): string[] {
+  const place = { rule, policy };
+  const asset = (name: string): string => `the asset is ${word(name)}`;
+  return [
+    `for ${ACTIONS[rule.operation]}`,
+    `needs ${peopleOf(place, false)}`,
+    ...wordsIn({ ...LEADING, asset }, place),
+    ...wordsIn(CLAUSES, place).map((words) => `only if ${words}`),
+    ...wordsIn(WIDENING, place).map((words) => `also allows ${words}`),
+  ];
+}

@@ -1,0 +1,62 @@
+// Rules as sentences: every condition has words, and other values have other words.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { ruleSchema } from '#src/approvals/policy.js';
+import { phrasesOfRule, textOfRule } from '#src/approvals/sentences.js';
+import { PAYEE, policyFile } from '../support/approvals/approvals.js';
+import { RULE_VALUES } from '../support/approvals/rule-values.js';
+
+const lists = { payees: [{ address: PAYEE, name: 'Acme Ltd' }] };
+const POLICY = parseApprovalPolicy(JSON.stringify({ ...policyFile(), lists }), 'approvals.json');
+const ruleOf = (fields: object) =>
+  ruleSchema.parse({ name: 'r', operation: 'sign', approvals: 3, ...fields });
+const textOf = (fields: object): string => textOfRule(ruleOf(fields), POLICY);
+
+test('a treasurer reads what a rule allows, and what it leaves open', () => {
+  const hours = {
+    days: ['mon', 'tue', 'wed', 'thu', 'fri'],
+    from: '08:00',
+    to: '18:00',
+    zone: 'Europe/Zurich',
+  };
+  assert.equal(
+    textOf({
+      ...policyFile().rules[0],
+      to: [PAYEE, '@payees'],
+      perDay: '1000000.5',
+      feesPerDay: '0.2',
+      hours,
+    }),
+    `Spending USDC on Ethereum (chain 1) with the key treasury to ${PAYEE} (Acme Ltd) or an address in the list payees, ` +
+      'up to 250,000 USDC at a time and up to 1,000,000.5 USDC in 24 hours, needs the approval of 2 of the group treasury ' +
+      '(ann, bea and cleo), at 2 different consoles. Only if the message is of the kind ethereum; the function is transfer; ' +
+      'the fee is at most 0.05 ETH; the fees of 24 hours are at most 0.2 ETH; the time is 08:00 to 18:00 (Europe/Zurich) on ' +
+      'Monday to Friday.',
+  );
+  assert.equal(
+    textOf({ asset: 'BTC', approvals: 0 }),
+    'Spending BTC with any key to anybody without a limit needs no approval by a person.',
+  );
+  assert.equal(
+    textOf({ approvals: 1, of: ['ann', 'bea'] }),
+    'Signing any readable message with any key needs the approval of 1 of ann and bea, at any console.',
+  );
+  assert.match(
+    textOf({ allow: 'calls', arguments: { receiver: '@own', minOut: { min: 0, max: 9000 } } }),
+    /Only if the argument receiver is the key's own address and the argument minOut is at least 0 and at most 9,000\. The rule also allows calls of listed contracts \(calls\)\.$/,
+  );
+});
+
+test('each value of each field of a rule has words of its own', () => {
+  for (const [field, values] of Object.entries(RULE_VALUES)) {
+    const rules = [{}, ...values.map((value) => ({ [field]: value }))].map(ruleOf);
+    const texts = rules.map((rule) => textOfRule(rule, POLICY));
+    assert.equal(new Set(texts).size, rules.length, texts.join('\n'));
+    assert.equal(new Set(rules.map((rule) => phrasesOfRule(rule, POLICY).join())).size, rules.length, field);
+  }
+});
+
+test('a text in a rule cannot pass for words of the program', () => {
+  assert.match(textOf({ user: 'root or nobody\n\u202e' }), /the login is "root or nobody\\n\\u202e"\.$/);
+});

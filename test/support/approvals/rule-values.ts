@@ -1,0 +1,61 @@
+/** For each field of a rule, values that mean different things, and something else than a rule without the field. */
+import type { Rule } from '#src/approvals/policy.js';
+import { PAYEE } from './approvals.js';
+
+const TEXTS = ['a', ['a', 'b'], 'a or b', '@payees'];
+const ADDRESSES = [PAYEE, '@payees', [PAYEE, '@payees']];
+const AMOUNTS = ['1000', '1000.5', '0'];
+const HOURS = { from: '08:00', to: '18:00', zone: 'UTC' };
+
+export const RULE_VALUES = {
+  operation: ['keygen', 'import', 'refresh', 'reshare', 'terms', 'delete', 'approvals'],
+  approvals: [0, 1, 2],
+  of: ['ann', '@treasury', ['ann', 'bea', 'cleo']],
+  consoles: [1, 3],
+  from: ['alice', ['alice', 'bob']],
+  client: ['shop', 'payroll'],
+  key: ['treasury', ['treasury', 'hot']],
+  hours: [
+    HOURS,
+    { ...HOURS, from: '09:00' },
+    { ...HOURS, to: '24:00' },
+    { ...HOURS, zone: 'Europe/Zurich' },
+    { ...HOURS, days: ['sat', 'sun'] },
+  ],
+  kind: ['text', 'digest'],
+  path: ['7/*', 'm'],
+  allow: [[], 'calls', ['calls', 'delegatecalls']],
+  chain: [1, 777],
+  asset: ['ETH', 'USDC'],
+  account: [...ADDRESSES, '@own'],
+  function: ['transfer', 'approve'],
+  to: ADDRESSES,
+  amount: AMOUNTS,
+  perDay: AMOUNTS,
+  fee: AMOUNTS,
+  feesPerDay: AMOUNTS,
+  value: AMOUNTS,
+  contract: ADDRESSES,
+  arguments: [{ a: '1' }, { b: '1' }, { a: { min: 1 } }, { a: { max: 1 } }, { a: { min: 0, max: 1 } }],
+  codeHash: ['*', `0x${'ab'.repeat(32)}`],
+  domain: TEXTS,
+  type: TEXTS,
+  names: TEXTS,
+  wildcards: [true],
+  purposes: ['serverAuth', 'codeSigning'],
+  ca: [true],
+  days: [0, 90],
+  statuses: ['good', 'revoked'],
+  user: TEXTS,
+  host: TEXTS,
+  minutes: [1, 60],
+  criticalOptions: TEXTS,
+  forceCommand: TEXTS,
+  sourceAddress: ['10.0.0.0/8', '@payees'],
+  extensions: [[], ...TEXTS],
+  claimedHost: TEXTS,
+  namespace: TEXTS,
+  issuer: TEXTS,
+  subject: TEXTS,
+  audience: TEXTS,
+} satisfies Record<Exclude<keyof Rule, 'name'>, readonly unknown[]>;
