@@ -104,7 +104,7 @@ function fieldRows({ properties, required = [] }, prefix) {
 
 /** From the types of the events: what they and their fields mean stands in the comments there. */
 function events() {
-  const source = ['party/events.ts', 'core/errors.ts', 'cli/ui.ts']
+  const source = ['party/events.ts', 'core/errors.ts', 'cli/narrator.ts']
     .map((name) => readFileSync(join(root, 'src', name), 'utf8'))
     .join('\n');
   const rows = [...source.matchAll(/readonly event: '([a-z-]+)'/g)].map(({ 1: name, index }) => {

@@ -133,7 +133,9 @@ export function* mustAllBe(
 /** Texts of others. */
 export const shown = (text: string): string => (/^[-\w.:*/=@]{1,100}$/.test(text) ? text : quoted(text, 60));
 export const shownAll = (texts: readonly string[]): string =>
-  texts.length > 5 ? `one of ${texts.length}` : texts.map(shown).join(', ');
+  texts.length > 5
+    ? `${texts.slice(0, 3).map(shown).join(', ')} or any of the rule's ${texts.length - 3} others`
+    : texts.map(shown).join(', ');
 
 const DAY_MILLIS = 24 * 60 * 60 * 1000;
 

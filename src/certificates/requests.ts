@@ -208,9 +208,14 @@ function certificateFor(
     : undefined;
 }
 
-/** `path` with the time before its ending: the new name of a file that is replaced. */
-export const asidePath = (path: string, now: Date): string =>
-  path.replace(/(\.[^./\\]+)?$/, `-until-${now.toISOString().replace(/[-:]|\.\d+/g, '')}$1`);
+/** `path` with the time before its ending: the new name of a file that is replaced. A name that is taken gets a number. */
+export function asidePath(path: string, now: Date): string {
+  const time = now.toISOString().replace(/[-:]|\.\d+/g, '');
+  for (let count = 1; ; count++) {
+    const aside = path.replace(/(\.[^./\\]+)?$/, `-until-${time}${count === 1 ? '' : `-${count}`}$1`);
+    if (!exists(aside)) return aside;
+  }
+}
 
 /** The CA of this cluster. Throws `CERTIFICATE` unless it is in force and can sign. */
 function loadSigner(cluster: ClusterConfig, now: Date): Signer {

@@ -24,3 +24,21 @@ export function policyWords(formula: string): string {
     .replaceAll('Or(', '(1 of ');
   return words.startsWith('(') ? words.slice(1, -1) : words;
 }
+
+/** `text` with each policy in {@link policyWords}. */
+export function withPolicyWords(text: string): string {
+  let [done, from, depth] = ['', 0, 0];
+  for (const { 0: token, index } of text.matchAll(/\b(?:Threshold|And|Or|Leaf)\(|\)/g)) {
+    if (token !== ')' && depth++ === 0) [done, from] = [done + text.slice(from, index), index];
+    if (token === ')' && depth > 0 && --depth === 0)
+      [done, from] = [done + policyWords(text.slice(from, index + 1)), index + 1];
+  }
+  return done + text.slice(from);
+}
+
+/**
+ * The summary of a request with its policy in words, and the name that this party has stored for its key. A key without a
+ * name keeps its whole id: people decide by these words.
+ */
+export const briefSummary = (summary: string, key: string | undefined, name: string | undefined): string =>
+  withPolicyWords(key === undefined || name === undefined ? summary : summary.replace(key, name));

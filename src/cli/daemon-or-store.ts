@@ -14,6 +14,7 @@ import { findDaemon, whenDaemonIsUp } from './daemon.js';
 import { detach, requestLasting } from './lasting.js';
 import type { SharedOptions } from './options.js';
 import type { FindKey, PartyAccess, PartyKeys } from './party-keys.js';
+import { WaitingTeller } from './waiting.js';
 
 /** Runs `body` with the keys of the party: at its daemon if one is up, and else in its state folder. */
 export async function withDaemonOrStore<T>(
@@ -42,11 +43,15 @@ function keysAt(socket: string, access: PartyAccess): PartyKeys {
   return {
     run: (name, order) => runCommand(client, name, order),
     async operate(name, order) {
-      if (!isDetached && idempotencyKey === undefined)
-        return await requestOperation(client, name, order, asking);
-      if (!isDetached) return await requestLasting({ client, name, order, asking }, access);
-      await detach({ client, name, order, asking }, access);
-      return undefined;
+      if (isDetached) return void (await detach({ client, name, order, asking }, access));
+      using waiting = new WaitingTeller(socket, access);
+      const emit: EventSink = (event) => {
+        if (event.event === 'request' || event.event === 'lasting') waiting.follow(event.id);
+        access.emit?.(event);
+      };
+      return idempotencyKey === undefined
+        ? await requestOperation({ ...client, emit }, name, order, asking)
+        : await requestLasting({ client: { ...client, emit }, name, order, asking }, access);
     },
     findKey: findKeyAt(client),
   };

@@ -79,7 +79,8 @@ export async function requestLasting<N extends OperationName>(
     const left = Math.min(connectTimeout, began + timeout - performance.now());
     result = resultOfEnded<N>(await follow(client.socket, id, access, { connectTimeout: left }));
   }
-  if (!isTold && name !== 'sign' && !access.options.json) tellResult(result, doneLines(result), {});
+  if (!isTold && name !== 'sign' && !access.options.json)
+    tellResult(result, doneLines(result, access.options), {});
   return result;
 }
 
@@ -109,8 +110,12 @@ export async function follow(
 }
 
 /** The result of an operation other than `sign`, for somebody who has not seen its progress. */
-export const doneLines = ({ command, keyId, epoch, publicKey, backup }: OperationResult): string[] => [
+export const doneLines = (
+  { command, keyId, epoch, publicKey, backup }: OperationResult,
+  { verbose }: Pick<SharedOptions, 'verbose'>,
+): string[] => [
   `✓ Request done: ${command}`,
-  ...(keyId === undefined ? [] : [`  Public Key: ${publicKey}`, `  Key ID: ${keyId}`, `  Epoch: ${epoch}`]),
+  ...(keyId === undefined ? [] : [`  Public Key: ${publicKey}`, `  Key ID: ${keyId}`]),
+  ...(keyId !== undefined && verbose ? [`  Epoch: ${epoch}`] : []),
   ...(command === 'refresh' || command === 'reshare' ? [voidBackups(backup !== undefined)] : []),
 ];

@@ -184,6 +184,13 @@ export function requestOption(text: string): string {
   return id;
 }
 
+/** The id of a request for a command that decides nothing. */
+export function digitsOption(text: string): string {
+  if (!/^[0-9a-f]{4,64}$/i.test(text))
+    throw new InvalidArgumentError('give the id of a request, or at least 4 of its first hex digits');
+  return text.toLowerCase();
+}
+
 /** `requests` lists at most so many requests of one party, so that no party can hide the requests of others. */
 export const LISTED_REQUESTS = 5;
 

@@ -1,4 +1,5 @@
 /** Helpers of the commands that run one party, `--self`. */
+
 import { createRequire } from 'node:module';
 import type { ClusterConfig } from '../config/cluster.js';
 import { asMpcError, describeError, MpcError, type PartyName } from '../core/errors.js';
@@ -6,6 +7,7 @@ import { asciiOnly } from '../core/untrusted.js';
 import { limitedLogger, type TransportLogger } from '../network/log.js';
 import type { EventSink } from '../party/events.js';
 import type { PartyOptions } from '../party/party.js';
+import { BriefNarrator, type NameOfKey } from './brief-narrator.js';
 import { type CommandContext, LOG_LEVELS, type LogLevel, type SharedOptions } from './options.js';
 import { printToStandardError, type Severity } from './standard-error.js';
 import { humanSink, isRead, jsonSink, type OutputSink } from './ui.js';
@@ -27,16 +29,20 @@ export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''
   });
 }
 
-/** Runs `body` with a sink for the events of `self`. If it fails, the sink gets an `error` event. Text goes to `talk`. */
+/** Runs `body` with a sink for the events of `self`. If it fails, the sink gets an `error` event. Text goes to `talk`. `nameKeys` tells the sink where the names of keys are. */
 export async function asParty(
   self: PartyName,
-  { json, detach }: SharedOptions,
-  body: (emit: OutputSink) => Promise<void>,
+  { json, detach, verbose }: SharedOptions,
+  body: (emit: OutputSink, nameKeys: (nameOf: NameOfKey) => void) => Promise<void>,
   talk: NodeJS.WriteStream = detach ? process.stderr : process.stdout,
 ): Promise<void> {
-  const emit = json ? jsonSink : humanSink(self, talk);
+  let nameOf: NameOfKey | undefined;
+  const brief = verbose ? undefined : new BriefNarrator(self, (keyId) => nameOf?.(keyId));
+  const emit = json ? jsonSink : humanSink(self, talk, brief);
   try {
-    await body(emit);
+    await body(emit, (given) => {
+      nameOf = given;
+    });
   } catch (cause) {
     const error = asMpcError(cause);
     emit({ event: 'error', party: self, ...describeError(error) });

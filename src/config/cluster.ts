@@ -2,10 +2,12 @@
  * `cluster.json`: the parties, their addresses and certificates, and how they compute. The file is parsed once, into a
  * {@link ClusterConfig} with absolute paths and all defaults.
  */
+
 import { dirname, normalize, resolve } from 'node:path';
 import { z } from 'zod';
 import { type Catalog, catalogOf } from '../content/catalog.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import { didYouMean } from '../core/similar.js';
 import { allOf, isPartyName, MAX_PARTIES, type Policy, parsePolicy } from '../crypto/access/policy.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import { CURVE_NAMES } from '../crypto/curve/parameters.js';
@@ -318,6 +320,6 @@ export function clusterParty(cluster: ClusterConfig, name: PartyName): ClusterPa
   if (party !== undefined) return party;
   const names = cluster.parties.map((candidate) => candidate.name).join(', ');
   throw new MpcError('USAGE', `${show(name)} is not a party of ${displayPath(cluster.path)}`, {
-    hint: `say --self with one of: ${names}`,
+    hint: `${didYouMean(name, partiesOf(cluster))}say --self with one of: ${names}`,
   });
 }

@@ -40,8 +40,15 @@ export function printable(text: string, max = QUOTE_MAX): string {
     end = index + hidden.length;
   }
   safe += text.slice(end);
-  return safe.length <= max ? safe : `${safe.slice(0, max - 3).replace(/\\u\{[^}]*$/, '')}...`;
+  if (safe.length <= max) return safe;
+  const space = max < SENTENCE ? -1 : safe.lastIndexOf(' ', max - 3);
+  const cut = space >= 0 && max - space <= LONGEST_WORD ? space : max - 3;
+  return `${safe.slice(0, cut).replace(/\\u\{[^}]*$/, '')}...`;
 }
+
+/** A text with room for so many characters is cut between words, unless the last word is very long. */
+const SENTENCE = 200;
+const LONGEST_WORD = 70;
 
 /**
  * A line of this program, ready for a terminal. Texts of others in it are {@link printable} or {@link visible} already; this

@@ -1,6 +1,9 @@
 /** Finds the stored key that a user means, and checks that it can be used. */
+
 import type { ClusterConfig } from '../config/cluster.js';
+import { fromHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import { didYouMean } from '../core/similar.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import { displayPath } from '../storage/files/files.js';
 import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
@@ -40,8 +43,15 @@ export function chooseKey(store: Keystore, wanted: string | undefined): StoredKe
   const shown = keys.slice(0, MAX_SHOWN).map(nameOf);
   const more = keys.length > MAX_SHOWN ? `, and ${keys.length - MAX_SHOWN} more` : '';
   const unread = damaged > 0 ? `; ${damaged} cannot be read: see \`ecdsa-mpc keys\`` : '';
-  throw new MpcError('USAGE', what, { hint: `the keys in ${folder}: ${shown.join(', ')}${more}${unread}` });
+  const meant = wanted === undefined || only !== undefined ? '' : didYouMean(wanted, keys.map(nameOf));
+  throw new MpcError('USAGE', what, {
+    hint: `${meant}the keys in ${folder}: ${shown.join(', ')}${more}${unread}`,
+  });
 }
+
+/** The name that this party has stored for the key with that id in hex. Unlike `key`, `list` does not throw for a damaged key. */
+export const storedName = (store: Pick<Keystore, 'list'>, keyId: string | undefined): string | undefined =>
+  keyId === undefined ? undefined : (store.list([fromHex(keyId)!])[0]?.terms.name ?? undefined);
 
 /** The most keys that are named in an error. */
 const MAX_SHOWN = 20;

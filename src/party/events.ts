@@ -57,6 +57,8 @@ export type PartyEvent =
       /** Of a stored key; its epoch as far as this party knows. */
       readonly keyId?: string | undefined;
       readonly epoch?: number | undefined;
+      /** The name that this party has stored for the key. */
+      readonly keyName?: string | undefined;
       /** Of a signature. */
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;

@@ -11,6 +11,7 @@ import { systemClock } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
+import { storedName } from './choose-key.js';
 import type { PartyEvent } from './events.js';
 import { CommandLog } from './key-log.js';
 import { KeyRing } from './key-ring.js';
@@ -98,7 +99,7 @@ export async function runOneShot<N extends OperationName>(
 
 /** Tells the user of `self` what is about to be done. */
 export function commandEvent(
-  { cluster, self }: Pick<PartyOptions, 'cluster' | 'self'>,
+  { cluster, self, store }: Pick<OneShotOptions, 'cluster' | 'self' | 'store'>,
   command: OperationName,
   { parties, curve, policy, sharing }: Participants,
   { key: keyId, summary, quorum, receivers, items }: RequestFacts,
@@ -116,6 +117,7 @@ export function commandEvent(
     policy: formatPolicy(policy),
     keyId,
     epoch: sharing?.epoch,
+    keyName: storedName(store, keyId),
     quorum,
     receivers,
     items,

@@ -1,6 +1,7 @@
 /** Chooses who signs and who gets the signature, as the policy of the key allows. */
 
 import { MpcError, type PartyName } from '../core/errors.js';
+import { didYouMean } from '../core/similar.js';
 import {
   formatPolicy,
   isSatisfied,
@@ -32,7 +33,7 @@ export function resolveQuorum(
   const strangers = wanted.filter((name) => !parties.includes(name));
   if (strangers.length > 0) {
     throw new MpcError('USAGE', `--quorum names ${strangers.join(', ')}, not a party of the cluster`, {
-      hint: `choose among ${parties.join(', ')}`,
+      hint: `${didYouMean(strangers[0]!, parties)}choose among ${parties.join(', ')}`,
     });
   }
   const reduced = reduceQuorum(policy, new Set(wanted));
@@ -45,7 +46,7 @@ export function resolveQuorum(
   const receivers = receiver === 'all' ? quorum : [receiver ?? quorum[0]!];
   if (!receivers.every((name) => quorum.includes(name))) {
     throw new MpcError('USAGE', `--receiver ${receiver} does not sign: the quorum is ${quorum.join(', ')}`, {
-      hint: 'name a member of the quorum, or "all"',
+      hint: `${didYouMean(receivers[0]!, [...parties, 'all'])}name a member of the quorum, or "all"`,
     });
   }
   return { quorum, receivers };

@@ -1,6 +1,8 @@
 /** The commands on the approval policy, and on what people decide by it. */
+
 import { partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import { didYouMean } from '../core/similar.js';
 import { quoted } from '../core/untrusted.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext } from '../daemon/context.js';
@@ -135,7 +137,7 @@ export function suspend(
   const stranger = ignore.find((name) => name === self || !partiesOf(cluster).includes(name));
   if (stranger !== undefined)
     throw new MpcError('USAGE', `${quoted(stranger, 40)} is no peer of ${self}`, {
-      hint: 'see who has suspended the person: ecdsa-mpc approvals show --json',
+      hint: `${didYouMean(stranger, partiesOf(cluster))}see who has suspended the person: ecdsa-mpc approvals show --json`,
     });
   policyApprovals.suspend(person, on, [...new Set(ignore)]);
   return { event: 'suspended', party: self, person, suspended: on };

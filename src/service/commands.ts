@@ -26,10 +26,12 @@ import {
 import { freezeByOperator, giveFreeze } from './freezes.js';
 import { keptRequest, searchHistory } from './history.js';
 import { cancel, listAllLasting, requestState } from './lasting.js';
-import { findRequest, idBeginningWith, listRequests } from './open-requests.js';
+import { findRequest, idBeginningWith, idsBeginningWith, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { ServiceParts, User } from './parts.js';
 import { COMMANDS, type CommandName, type CommandOrder, type CommandResult } from './schemas.js';
+import { MAX_IDS } from './waiting-schemas.js';
+import { waitsFor } from './waits-for.js';
 
 type Handler<N extends CommandName> = (
   parts: ServiceParts,
@@ -80,6 +82,12 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     party: context.self,
     id: idBeginningWith(daemon, digits),
   }),
+  'request-ids': ({ context, daemon }, { digits }) => ({
+    event: 'request-ids',
+    party: context.self,
+    ids: idsBeginningWith(daemon, digits).slice(0, MAX_IDS),
+  }),
+  'waits-for': waitsFor,
   'request-state': requestState,
   cancel,
   'lasting-requests': listAllLasting,

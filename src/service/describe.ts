@@ -4,7 +4,7 @@ import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
 import { watchedKeyOf } from '../content/descriptors.js';
 import { signingKeyOf } from '../content/signing-key.js';
-import { equalBytes, fromHex, toHex } from '../core/bytes.js';
+import { equalBytes, toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
@@ -15,7 +15,7 @@ import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
 import type { PeerFacts } from '../network/tls-transport.js';
 import type { MadeBackupFile } from '../party/backups/stored-backup.js';
-import { checkComplete } from '../party/choose-key.js';
+import { checkComplete, storedName } from '../party/choose-key.js';
 import { networkOfSharing } from '../party/key-network.js';
 import { inForce, isPending } from '../party/key-ring.js';
 import type { Outcome } from '../party/operations/operation.js';
@@ -223,10 +223,7 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
 
 /** A request with the name that this party has stored for its key. The asker has no say in that name. */
 export function describeWithKeyName({ store }: DaemonContext, listed: ListedRequest): RequestDescription {
-  const { key } = listed.request.facts;
-  // Unlike `key`, `list` does not throw for a damaged key.
-  const [stored] = key === undefined ? [] : store.list([fromHex(key)!]);
-  return { ...describeRequest(listed), keyName: stored?.terms.name ?? undefined };
+  return { ...describeRequest(listed), keyName: storedName(store, listed.request.facts.key) };
 }
 
 /** A request for those who decide on it at this party. Clients are not told what people have rejected. */

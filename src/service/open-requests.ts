@@ -1,5 +1,7 @@
 /** The requests that have not ended at this party: its own and those of its peers, in one form. */
+
 import { MpcError, type PartyName } from '../core/errors.js';
+import { severalRequests } from '../core/several-requests.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
@@ -36,21 +38,24 @@ export function findRequest(
   return other && ofPeer(other, self);
 }
 
-/** The id of the open or lasting request that begins with `digits`. Throws `USAGE` unless there is exactly one. */
-export function idBeginningWith({ initiator, participant, lasting }: Daemon, digits: string): string {
+/** The ids of the open and lasting requests that begin with `digits`. */
+export function idsBeginningWith({ initiator, participant, lasting }: Daemon, digits: string): string[] {
   const open = [...initiator.list(), ...participant.list()].map(({ request }) => request);
   const ids = new Set<string>();
   for (const requests of [open, lasting.after()])
     for (const { id } of requests) if (id.startsWith(digits)) ids.add(id);
+  return [...ids];
+}
+
+/** The id of the open or lasting request that begins with `digits`. Throws `USAGE` unless there is exactly one. */
+export function idBeginningWith(daemon: Daemon, digits: string): string {
+  const ids = idsBeginningWith(daemon, digits);
   const [id, another] = ids;
   if (id === undefined)
     throw new MpcError('USAGE', `no open or lasting request has an id that begins with ${digits}`, {
       hint: `see what became of the request: ecdsa-mpc history ${digits}`,
     });
-  if (another !== undefined)
-    throw new MpcError('USAGE', `the ids of several requests begin with ${digits}`, {
-      hint: 'give more digits',
-    });
+  if (another !== undefined) throw severalRequests(digits, ids);
   return id;
 }
 

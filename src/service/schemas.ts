@@ -15,6 +15,7 @@ import { newClient } from './clients/clients-file.js';
 import { FREEZE_COMMANDS, frozenDescription } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
 import { requestIdField as id, LASTING_COMMANDS } from './lasting-schemas.js';
+import { WAITING_COMMANDS } from './waiting-schemas.js';
 
 export type { DescribedSignature } from '../party/operations/sign.js';
 export type { OperationResult } from './operation-result.js';
@@ -278,6 +279,7 @@ export const COMMANDS = {
     }),
   },
   ...LASTING_COMMANDS,
+  ...WAITING_COMMANDS,
   ...historyCommands(id, messageDescription),
   /** A link that opens the console once. */
   console: {
@@ -297,6 +299,8 @@ export const COMMANDS = {
           /** Names of keys, or their ids. */
           keys: z.array(z.string()),
           kinds: z.array(z.string()),
+          /** Set when the client may also sign every kind of the keys that it makes. */
+          allKindsOfMade: z.literal(true).optional(),
           may: z.array(z.string()),
           /** The derived keys to which it is restricted. */
           path: z.array(z.string()).optional(),

@@ -3,6 +3,7 @@
 import { terminalSafe } from '../../core/untrusted.js';
 import { askDaemon } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
+import { findRequest, printEnded } from '../find-request.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { printFolded, printJson, printLine } from '../ui.js';
 
@@ -48,10 +49,12 @@ export async function suspendPerson(
 }
 
 export async function explainRequest(
-  id: string,
+  digits: string,
   options: SharedOptions,
   context: CommandContext,
 ): Promise<void> {
+  const { id, ended } = await findRequest(digits, options, context);
+  if (ended !== undefined) return printEnded(ended, options);
   const found = await askDaemon('explain', { id }, options, context);
   if (options.json) return printJson(found);
   printLine(found.decision);

@@ -3,6 +3,7 @@
 import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
 import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
+import { severalRequests } from '../../core/several-requests.js';
 import { Chain, readLog } from '../../storage/audit/chain.js';
 import { auditFiles } from '../../storage/audit/log.js';
 import type { AuditEventOf, AuditRecord } from '../../storage/audit/record.js';
@@ -13,7 +14,7 @@ import {
   type Verdict,
   verifyLogs,
 } from '../../storage/audit/verify.js';
-import { displayPath } from '../../storage/files/files.js';
+import { displayPath, exists } from '../../storage/files/files.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { stateFolder } from '../party-files.js';
@@ -138,22 +139,44 @@ export async function show(
   options: ShowOptions,
   { signal }: CommandContext,
 ): Promise<void> {
-  const { request, json } = options;
-  for (const path of logFiles(files, options)) {
+  const named = options.request ?? files.find((file) => /^[0-9a-f]{4,64}$/i.test(file) && !exists(file));
+  const paths = logFiles(
+    files.filter((file) => file !== named || options.request !== undefined),
+    options,
+  );
+  const print = (record: AuditRecord): void => (options.json ? printJson(record) : printLine(lineOf(record)));
+  if (named === undefined) return await eachRecord(paths, signal, print);
+  // The records wait until it is certain that they are of one request.
+  const [records, ids] = [[] as AuditRecord[], new Set<string>()];
+  try {
+    await eachRecord(paths, signal, (record) => {
+      if (!('id' in record && record.id.startsWith(named.toLowerCase()))) return;
+      if (ids.size < MAX_CANDIDATES && ids.add(record.id).size === 1) records.push(record);
+    });
+  } finally {
+    if (ids.size === 1) records.forEach(print);
+  }
+  if (ids.size > 1) throw severalRequests(named, [...ids]);
+}
+
+const MAX_CANDIDATES = 10;
+
+/** Throws `FILE` at the first faulty line. */
+async function eachRecord(
+  paths: readonly string[],
+  signal: AbortSignal,
+  take: (record: AuditRecord) => void,
+): Promise<void> {
+  for (const path of paths) {
     for await (const { number, record, fault } of readLog(path, new Chain(), signal)) {
       if (fault !== undefined)
         throw new MpcError('FILE', `${displayPath(path)}, line ${number}: ${fault}`, {
           hint: `see all faults with \`ecdsa-mpc audit verify ${displayPath(path)}\``,
         });
-      if (record === undefined || !isOf(record, request)) continue;
-      if (json) printJson(record);
-      else printLine(lineOf(record));
+      if (record !== undefined) take(record);
     }
   }
 }
-
-const isOf = (record: AuditRecord, request: string | undefined): boolean =>
-  request === undefined || ('id' in record && record.id.startsWith(request.toLowerCase()));
 
 /** Fields for programs: with --json they are shown. */
 const LONG: ReadonlySet<string> = new Set([

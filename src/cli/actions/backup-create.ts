@@ -19,6 +19,10 @@ export async function create(options: CreateOptions, context: CommandContext): P
     const result = await withDaemonOrStore({ self, options, context, emit }, (party) =>
       party.run('backup', order),
     );
-    tellResult(result, [`  Backup of epoch ${result.epoch} written to ${out}`], options);
+    tellResult(
+      result,
+      [`  Backup${options.verbose ? ` of epoch ${result.epoch}` : ''} written to ${out}`],
+      options,
+    );
   });
 }

@@ -14,6 +14,7 @@ export const backupPlace = (to: string, out: string): Place => ({
 
 /** The options of commands that make a new share, and back it up before it is in force. */
 export interface NewShareOptions {
+  readonly verbose?: boolean;
   readonly backupTo?: string;
   readonly backupOut?: string;
 }
@@ -30,6 +31,8 @@ export function backupOf({ backupTo, backupOut }: NewShareOptions): Place | unde
 /** Tells where the new share was backed up: as the user has named the file, or as the settings of the daemon have. */
 export const backupLines = (
   { epoch, backup }: OperationResult<'refresh' | 'reshare'>,
-  { backupOut }: NewShareOptions,
+  { backupOut, verbose }: NewShareOptions,
 ): string[] =>
-  backup === undefined ? [] : [`  Backup of epoch ${epoch} written to ${backupOut ?? backup.file}`];
+  backup === undefined
+    ? []
+    : [`  Backup${verbose ? ` of epoch ${epoch}` : ''} written to ${backupOut ?? backup.file}`];

@@ -49,8 +49,9 @@ const clientLine = ({
   accessKeyId,
   keys,
   kinds,
+  allKindsOfMade,
   may,
   path,
   webhook,
 }: CommandResult<'clients'>['clients'][number]) =>
-  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ')}${path ? `; path ${path.join(', ')}` : ''}${webhook ? `; webhook ${webhook}` : ''}`;
+  `${name}  ${accessKeyId}  may ${may.join(', ')}; keys ${keys.join(', ') || 'none'}; kinds ${kinds.join(', ') || 'none'}${allKindsOfMade ? ', and all kinds of the keys that it makes' : ''}${path ? `; path ${path.join(', ')}` : ''}${webhook ? `; webhook ${webhook}` : ''}`;

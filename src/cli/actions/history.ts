@@ -2,6 +2,7 @@
 
 import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
+import { severalRequests } from '../../core/several-requests.js';
 import { asciiJson, terminalSafe } from '../../core/untrusted.js';
 import { auditFiles } from '../../storage/audit/log.js';
 import { displayPath, exists } from '../../storage/files/files.js';
@@ -87,17 +88,16 @@ export async function history(
   if (count === 0 && !json && !csv) await write('no requests\n');
 }
 
+const MAX_CANDIDATES = 10;
+
 async function onlyOne(found: AsyncIterable<Entry>, id: string): Promise<Entry | undefined> {
-  let first: Entry | undefined;
+  const all = new Map<string, Entry>();
   for await (const entry of found) {
     if (entry.id === id) return entry;
-    first ??= entry;
-    if (entry.id !== first.id)
-      throw new MpcError('USAGE', `the ids of several requests begin with ${id}`, {
-        hint: 'give more digits',
-      });
+    if (!all.has(entry.id) && all.set(entry.id, entry).size === MAX_CANDIDATES) break;
   }
-  return first;
+  if (all.size > 1) throw severalRequests(id, [...all.keys()]);
+  return all.values().next().value;
 }
 
 /** `hidden` is the request of that id, if only the filters hide it. */

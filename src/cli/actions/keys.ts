@@ -4,8 +4,10 @@ import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import type { PartyName } from '../../core/errors.js';
 import type { CommandOrder, CommandResult, KeyDescription } from '../../service/schemas.js';
 import { displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
+import { policyWords } from '../brief.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
 import { frozenLines } from '../frozen-text.js';
+import { byName, FEW_KEYS, keysTable } from '../keys-table.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import type { PartyKeys } from '../party-keys.js';
@@ -32,7 +34,11 @@ export async function keys(options: ListOptions, context: CommandContext): Promi
 }
 
 /** Prints all keys. The command `keys` gives them page by page. */
-async function printAll(self: PartyName, { json, all }: ListOptions, party: PartyKeys): Promise<void> {
+async function printAll(
+  self: PartyName,
+  { json, all, verbose = false }: ListOptions,
+  party: PartyKeys,
+): Promise<void> {
   const keys: KeyDescription[] = [];
   let list: CommandResult<'keys'>;
   do {
@@ -41,12 +47,16 @@ async function printAll(self: PartyName, { json, all }: ListOptions, party: Part
   } while (list.moreKeys !== undefined);
   const { damagedKeys = [] } = list;
   const listed: ListedKey[] = [];
-  for (const key of keys) if (all || key.state !== 'archived') listed.push(await withWallet(key, party));
+  const wanted = keys.filter(({ state }) => all || state !== 'archived');
+  const isTable = !json && !verbose && wanted.length > FEW_KEYS;
+  for (const key of wanted) listed.push(isTable ? key : await withWallet(key, party));
   if (json) return printJson({ event: 'keys', party: self, keys: listed, damagedKeys: list.damagedKeys });
   if (keys.length + damagedKeys.length === 0)
     printLine(withSelf('no keys yet: make one with `ecdsa-mpc keygen`', self));
   if (keys.length > 0 && listed.length === 0) printLine('all keys are archived: list them with --all');
-  printKeys(listed, self);
+  if (isTable)
+    [...keysTable(listed), `${listed.length} keys; for more, add --key NAME or --verbose`].forEach(printLine);
+  else printKeys(verbose ? listed : byName(listed), self, verbose);
   for (const fault of damagedKeys) printLine(`${'Damaged:'.padEnd(14)} ${fault}`);
 }
 
@@ -103,11 +113,11 @@ async function showKey(
   for (const line of textOf(fields)) printLine(line);
 }
 
-function printKeys(keys: readonly ListedKey[], self: PartyName): void {
+function printKeys(keys: readonly ListedKey[], self: PartyName, verbose: boolean): void {
   for (const [index, key] of keys.entries()) {
     if (index > 0) printLine('');
     const backups = key.backups.map((backup) => ({ ...backup, file: displayPath(backup.file) }));
-    for (const line of keyLines({ ...key, backups })) printLine(withSelf(line, self));
+    for (const line of keyLines({ ...key, backups }, verbose)) printLine(withSelf(line, self));
   }
 }
 
@@ -118,7 +128,7 @@ const SHARES: Readonly<Record<KeyDescription['share'], string | undefined>> = {
   recovered: 'recovered from a backup; run `ecdsa-mpc refresh` at all parties',
 };
 
-const keyLines = (key: ListedKey): string[] =>
+const keyLines = (key: ListedKey, verbose: boolean): string[] =>
   textOf([
     ['Key ID', key.keyId],
     ['Name', key.name],
@@ -127,12 +137,12 @@ const keyLines = (key: ListedKey): string[] =>
     ['Share', SHARES[key.share]],
     ['Public key', key.publicKey],
     ['Curve', key.curve],
-    ['Policy', key.policy],
+    ['Policy', verbose ? key.policy : policyWords(key.policy)],
     ['Signs', key.kinds.join(', ')],
     networkLine(key),
-    ['Epoch', epochText(key)],
+    verbose ? ['Epoch', epochText(key)] : ['Refresh', key.unfinished === undefined ? undefined : CUT_OFF],
     ['Once whole', key.onceWhole ? 'yes: whoever has a copy of the private key signs alone' : undefined],
-    ...backupTexts(key).map((text): Line => ['Backup', text]),
+    ...(verbose ? backupTexts(key) : validBackupTexts(key)).map((text): Line => ['Backup', text]),
     ...walletLines(key),
   ]);
 
@@ -146,6 +156,14 @@ const epochText = ({ epoch, unfinished }: KeyDescription): string =>
   unfinished === undefined
     ? String(epoch)
     : `${epoch}; a refresh to epoch ${unfinished} was cut off, and the next command will find which epoch is in force`;
+
+const CUT_OFF = 'was cut off; the next command will find which shares are in force';
+
+function validBackupTexts({ backups }: KeyDescription): string[] {
+  const valid = backups.filter((backup) => !backup.void);
+  if (valid.length > 0) return valid.map(({ file, madeAt }) => `${file} (made ${madeAt.slice(0, 10)})`);
+  return [backups.length === 0 ? 'none is known here' : 'none: all are void since a refresh'];
+}
 
 function backupTexts({ backups }: KeyDescription): string[] {
   if (backups.length === 0) return ['none is known here'];

@@ -1,9 +1,11 @@
 /** `ecdsa-mpc requests --lasting`, `requests cancel`, and ended requests: what this party has asked for, and what became of it. */
+
 import { MpcError } from '../../core/errors.js';
 import { folded, printable, quoted } from '../../core/untrusted.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { LastingDescription } from '../../service/lasting-schemas.js';
 import type { CommandResult } from '../../service/schemas.js';
+import { briefSummary } from '../brief.js';
 import { askDaemon, wholeId } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { askerOf, noteLines, printJson, printLine } from '../ui.js';
@@ -30,7 +32,8 @@ export async function listLasting(
   } while (page.more);
   if (options.json) return printJson({ ...page, requests });
   if (requests.length === 0) printLine('no requests');
-  for (const request of requests) lastingLines(page.party, request).forEach(printLine);
+  for (const request of await shortened(requests, options, context))
+    lastingLines(page.party, request).forEach(printLine);
 }
 
 export async function cancel(digits: string, options: CancelOptions, context: CommandContext): Promise<void> {
@@ -54,12 +57,38 @@ export async function findLasting(
   }
 }
 
-export function printLasting(found: CommandResult<'request-state'>): void {
+export async function printLasting(
+  found: CommandResult<'request-state'>,
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<void> {
   const { id, party, result, error } = found;
-  lastingLines(party, found).forEach(printLine);
+  for (const request of await shortened([found], options, context))
+    lastingLines(party, request).forEach(printLine);
   if (error !== undefined)
     folded(printable(error.message, 1000), `  ${error.code}: `, '    > ').forEach(printLine);
   if (result !== undefined) printLine(`  for the result: ecdsa-mpc requests ${id} --wait --self ${party}`);
+}
+
+/** The requests with keys by name in their summaries, unless `--verbose` is given. */
+async function shortened(
+  requests: readonly LastingDescription[],
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<readonly LastingDescription[]> {
+  if (options.verbose) return requests;
+  const names = new Map<string | undefined, string | undefined>();
+  // Keys come in the order of their ids, so one page serves many requests.
+  for (const { key } of requests.toSorted((a, b) => ((a.key ?? '') < (b.key ?? '') ? -1 : 1))) {
+    if (key === undefined || names.has(key)) continue;
+    const { keys } = await askDaemon('keys', { after: key.slice(0, -1) }, options, context);
+    names.set(key, undefined);
+    for (const { keyId, name } of keys) names.set(keyId, name);
+  }
+  return requests.map((each) => ({
+    ...each,
+    summary: briefSummary(each.summary, each.key, names.get(each.key)),
+  }));
 }
 
 function lastingLines(from: string, request: LastingDescription): string[] {

@@ -1,19 +1,26 @@
 /** `ecdsa-mpc requests ID --wait`: the result of a lasting request, as the command that made it would have given it. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { KindName } from '../../content/content.js';
-import { MpcError } from '../../core/errors.js';
+import { formatDuration } from '../../core/duration.js';
+import { ERROR_CODES, type ErrorCode, MpcError, throwIfAborted } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
 import { runCommand } from '../../doors/control/client.js';
 import { type RequestFacts, resultOfEnded } from '../../doors/control/lasting.js';
 import { signatureEvent } from '../../party/one-message.js';
-import { whenDaemonIsUp, wholeId } from '../daemon.js';
+import { askDaemon, whenDaemonIsUp } from '../daemon.js';
 import { findKeyAt } from '../daemon-or-store.js';
+import { endedRequests, findRequest, printEnded } from '../find-request.js';
 import { doneLines, follow } from '../lasting.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import type { FindKey } from '../party-keys.js';
+import type { FindKey, PartyAccess } from '../party-keys.js';
 import { checkOutputFiles, talkOf, tellSignatures } from '../signature-output.js';
 import { type Format, signatureWriter, signedWriter, type Writer } from '../signing.js';
 import { tellResult } from '../ui.js';
+import { WaitingTeller } from '../waiting.js';
 import { backupLines } from './backup-place.js';
+import { findLasting } from './requests-lasting.js';
 
 interface WaitOptions extends SharedOptions {
   readonly format?: Format;
@@ -29,11 +36,24 @@ export async function wait(digits: string, given: WaitOptions, context: CommandC
     options,
     async (emit) => {
       const access = { self, options, context };
-      const { client, request } = await whenDaemonIsUp(access, async (socket) => {
+      const { client, id, request } = await whenDaemonIsUp(access, async (socket) => {
         const client = { socket, signal: context.signal };
-        const id = await wholeId(digits, options, context);
-        return { client, request: await runCommand(client, 'request-state', { id, messages: true }) };
+        const { id } = await findRequest(digits, options, context);
+        const isLasting = (await findLasting(id, options, context)) !== undefined;
+        // The daemon has the error for a whole id that nobody knows.
+        const isKnown = isLasting || id !== digits || (await isOpenOrEnded(id, options, context));
+        return {
+          client,
+          id,
+          request:
+            isLasting || !isKnown
+              ? await runCommand(client, 'request-state', { id, messages: true })
+              : undefined,
+        };
       });
+      using waiting = new WaitingTeller(client.socket, access);
+      if (request?.ended === undefined) waiting.follow(id);
+      if (request === undefined) return await watch(id, given, access);
       const end = async (): Promise<RequestFacts> =>
         request.ended === undefined ? await follow(client.socket, request.id, access, options) : request;
       if (request.operation !== 'sign') {
@@ -42,7 +62,7 @@ export async function wait(digits: string, given: WaitOptions, context: CommandC
             hint: 'leave out --format and --out',
           });
         const result = resultOfEnded<'refresh'>(await end());
-        return tellResult(result, [...doneLines(result), ...backupLines(result, {})], options);
+        return tellResult(result, [...doneLines(result, options), ...backupLines(result, options)], options);
       }
       const write =
         format === 'signed' ? await writerOf(request, findKeyAt(client)) : signatureWriter(format);
@@ -54,6 +74,48 @@ export async function wait(digits: string, given: WaitOptions, context: CommandC
       await tellSignatures(result, write, options);
     },
     talkOf(options),
+  );
+}
+
+const isOpen = async (id: string, options: SharedOptions, context: CommandContext): Promise<boolean> =>
+  (await askDaemon('request-ids', { digits: id }, options, context)).ids.length > 0;
+
+const isOpenOrEnded = async (id: string, options: SharedOptions, context: CommandContext): Promise<boolean> =>
+  (await isOpen(id, options, context)) || (await endedRequests(id, options, context)).length > 0;
+
+const PAUSE_MILLIS = 250;
+
+/** Waits for a request whose result goes to another command or party. Prints its end from the history, and throws its error. */
+async function watch(id: string, options: WaitOptions, { self, context }: PartyAccess): Promise<void> {
+  const { format, out, timeout = Number.POSITIVE_INFINITY } = options;
+  if (format !== undefined || out !== undefined)
+    throw new MpcError(
+      'USAGE',
+      `the request is no lasting request of ${self}, so its result is not kept here`,
+      {
+        hint: 'leave out --format and --out; a request lasts if it is made with --detach or --idempotency-key',
+      },
+    );
+  const began = performance.now();
+  while (await isOpen(id, options, context)) {
+    if (performance.now() - began >= timeout)
+      throw new MpcError('TIMEOUT', `the request has not ended within ${formatDuration(timeout)}`, {
+        hint: 'the request goes on',
+      });
+    await sleep(PAUSE_MILLIS, undefined, { signal: context.signal }).catch(() =>
+      throwIfAborted(context.signal),
+    );
+  }
+  const [entry] = await endedRequests(id, options, context);
+  if (entry === undefined)
+    throw new MpcError('FILE', 'the request has ended, and the history does not say how', {
+      hint: `see ecdsa-mpc audit show --request ${id}`,
+    });
+  if (entry.state === 'done') return printEnded(entry, options);
+  const { state, code = '', reason } = entry;
+  throw new MpcError(
+    Object.hasOwn(ERROR_CODES, code) ? (code as ErrorCode) : 'PEER_ABORTED',
+    `the request has ended as ${state}${reason === undefined ? '' : `: ${printable(reason)}`}`,
   );
 }
 

@@ -1,13 +1,17 @@
 /** `ecdsa-mpc requests`, `approve`, `reject`: what waits at this party's daemon, and its user's decisions. */
 
+import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { describe } from '../../content/content.js';
 import { graveLines } from '../../content/grave-words.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { asciiJson, folded } from '../../core/untrusted.js';
+import { didYouMean } from '../../core/similar.js';
+import { asciiJson, folded, quoted } from '../../core/untrusted.js';
 import type { CommandResult, RequestDescription } from '../../service/schemas.js';
 import { Answers } from '../answers.js';
-import { askDaemon, wholeId } from '../daemon.js';
+import { briefSummary } from '../brief.js';
+import { askDaemon } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
+import { findRequest, printEnded } from '../find-request.js';
 import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
 import { askerOf, noteLines, printJson, printLine } from '../ui.js';
 import { findLasting, printLasting } from './requests-lasting.js';
@@ -24,12 +28,13 @@ export async function list(options: FromOptions, context: CommandContext): Promi
   const { from } = options;
   const found = await askDaemon('requests', { from }, options, context);
   if (options.json) return await printWhole(found, (id) => askDaemon('request', { id }, options, context));
-  if (found.requests.length === 0) return printLine('no requests');
+  if (found.requests.length === 0)
+    return printLine(`no requests${from === undefined ? '' : strangerText(from, options)}`);
   const counts = new Map<PartyName, number>();
   for (const request of found.requests) {
     const count = (counts.get(request.from) ?? 0) + 1;
     counts.set(request.from, count);
-    if (count <= LISTED_REQUESTS || from !== undefined) requestLines(request).forEach(printLine);
+    if (count <= LISTED_REQUESTS || from !== undefined) requestLines(request, options).forEach(printLine);
   }
   if (from !== undefined) return;
   for (const [asker, count] of counts)
@@ -37,6 +42,14 @@ export async function list(options: FromOptions, context: CommandContext): Promi
       printLine(
         `${count - LISTED_REQUESTS} more of ${asker}: ecdsa-mpc requests --from ${asker} --self ${found.party}`,
       );
+}
+
+/** A former party may still have requests, so an unknown name is no error. */
+function strangerText(name: string, { config }: SharedOptions): string {
+  const parties = partiesOf(loadCluster(config));
+  return parties.includes(name)
+    ? ''
+    : `: ${quoted(name, 40)} is not a party; ${didYouMean(name, parties)}`.replace(/;? $/, '');
 }
 
 /**
@@ -63,14 +76,15 @@ async function printWhole(
 }
 
 export async function show(digits: string, options: SharedOptions, context: CommandContext): Promise<void> {
-  const id = await wholeId(digits, options, context);
+  const { id, ended, isAtDaemon } = await findRequest(digits, options, context);
+  if (ended !== undefined && !isAtDaemon) return printEnded(ended, options);
   const found = await askDaemon('request', { id }, options, context).catch((error) => {
     if (error instanceof MpcError && error.code === 'USAGE') return undefined;
     throw error;
   });
   const lasting = await findLasting(id, options, context);
   if (lasting !== undefined && (found === undefined || lasting.ended !== undefined))
-    return options.json ? printJson(lasting) : printLasting(lasting);
+    return options.json ? printJson(lasting) : await printLasting(lasting, options, context);
   if (found === undefined)
     throw new MpcError('USAGE', 'there is no open request of that id, and no lasting one of this party', {
       hint: `list the open requests: ecdsa-mpc requests; or see what became of it: ecdsa-mpc audit show --request ${id.slice(0, 16)}`,
@@ -78,7 +92,9 @@ export async function show(digits: string, options: SharedOptions, context: Comm
   // A script that polls a lasting request finds `state` in the same place before and after the end.
   if (options.json)
     return printJson({ ...found, state: lasting?.state, idempotencyKey: lasting?.idempotencyKey });
-  requestLines({ ...found.request, contents: [], more: undefined, cut: undefined }).forEach(printLine);
+  requestLines({ ...found.request, contents: [], more: undefined, cut: undefined }, options).forEach(
+    printLine,
+  );
   if (lasting !== undefined) printLine('  lasts through restarts, until it ends or is cancelled');
   for (const { kind, path, summary, fields, grave } of found.messages) {
     printLine(`  ${kind}${path === undefined ? '' : `, signed by the derived key ${path}`}`);
@@ -92,7 +108,7 @@ export async function approve(id: string, options: SharedOptions, context: Comma
   if (options.json) return printJson(approved);
   printLine(`approved ${id}`);
   const { request } = approved;
-  if (request !== undefined) [...askedLines(request), ...contentLines(request)].forEach(printLine);
+  if (request !== undefined) [...askedLines(request, options), ...contentLines(request)].forEach(printLine);
 }
 
 /** Shows the one request that waits for this party, and approves it if the user says so. */
@@ -132,30 +148,29 @@ export async function reject(
   const order = id === undefined ? { from: from!, reason } : { id, reason };
   const rejected = await askDaemon('reject', order, options, context);
   if (options.json) return printJson(rejected);
-  if (rejected.ids.length === 0) printLine(`no request of ${from} waits for a decision`);
+  if (rejected.ids.length === 0)
+    printLine(
+      `no request of ${from} waits for a decision${from === undefined ? '' : strangerText(from, options)}`,
+    );
   for (const each of rejected.ids) printLine(`rejected ${each}`);
 }
 
-const requestLines = (request: RequestDescription): string[] => [
+const requestLines = (request: RequestDescription, options: SharedOptions): string[] => [
   request.id,
-  ...askedLines(request),
+  ...askedLines(request, options),
   `  ${stateText(request)}, since ${request.since}`,
   ...earlierRejectionLines(request, '  '),
   ...contentLines(request),
 ];
 
-const askedLines = ({
-  summary,
-  keyName,
-  quorum,
-  receivers,
-  grave,
-  ...asker
-}: RequestDescription): string[] => [
+const askedLines = (
+  { summary, key, keyName, quorum, receivers, grave, ...asker }: RequestDescription,
+  { verbose }: SharedOptions,
+): string[] => [
   ...graveLines(grave),
-  `  ${askerOf(asker)} asks to ${summary}`,
+  `  ${askerOf(asker)} asks to ${verbose ? summary : briefSummary(summary, key, keyName)}`,
   ...(quorum === undefined ? [] : [`  to be signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
-  ...(keyName === undefined ? [] : [`  name of the key: ${keyName}`]),
+  ...(keyName === undefined || !verbose ? [] : [`  name of the key: ${keyName}`]),
   ...noteLines(asker).flatMap((line) => folded(line, '', '    > ')),
 ];
 

@@ -20,7 +20,7 @@ import type { OutputSink } from '../ui.js';
 
 export async function run(options: CeremonyOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options, ', or run all parties on this machine: ecdsa-mpc demo');
-  await asParty(self, options, (emit) => takePart(self, options, context, emit));
+  await asParty(self, { ...options, verbose: true }, (emit) => takePart(self, options, context, emit));
 }
 
 async function takePart(

@@ -1,6 +1,7 @@
 /** `ecdsa-mpc serve`: one party as a daemon. */
 
 import { writeTogether } from '../../network/write-together.js';
+import { storedName } from '../../party/choose-key.js';
 import type { EventSink } from '../../party/events.js';
 import { steerHeapGrowth } from '../heap-growth.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -12,7 +13,7 @@ import { programVersion } from '../version.js';
 
 export async function serve(options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
-  await asParty(self, options, async (emit) => {
+  await asParty(self, options, async (emit, nameKeys) => {
     const read = () => readFiles(options, self);
     // The files are checked before the user is asked for a passphrase.
     const { settings } = read();
@@ -23,6 +24,7 @@ export async function serve(options: SharedOptions, context: CommandContext): Pr
       if (isRead(process.stdout)) emit(event);
     };
     await withStore(options, { self, tellsDue: false, ...context }, async (store, cluster) => {
+      nameKeys((keyId) => storedName(store, keyId));
       // The daemon is loaded last: faulty files and a wrong passphrase are reported sooner.
       const { serve: run } = await import('../../doors/serve.js');
       steerHeapGrowth();

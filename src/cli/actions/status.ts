@@ -9,6 +9,7 @@ import { findDaemon, noDaemon } from '../daemon.js';
 import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
+import { briefStatus } from '../status-brief.js';
 import { printJson, printLine } from '../ui.js';
 import { withSelf } from '../with-self.js';
 
@@ -21,7 +22,9 @@ export async function status(options: SharedOptions, { signal }: CommandContext)
   }
   const found = await runCommand({ socket, signal }, 'status', {});
   if (options.json) printJson(found);
-  else for (const line of statusLines(found)) printLine(withSelf(line, self));
+  else
+    for (const line of options.verbose ? statusLines(found) : briefStatus(found, statusLines(found)))
+      printLine(withSelf(line, self));
 }
 
 function offline(options: SharedOptions, self: PartyName): void {

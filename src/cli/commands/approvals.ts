@@ -3,7 +3,7 @@
 import { Command } from 'commander';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
-import { type CommandContext, namesOption, requestOption } from '../options.js';
+import { type CommandContext, digitsOption, namesOption } from '../options.js';
 
 const actions = () => import('../actions/approvals.js');
 const changeActions = () => import('../actions/approvals-change.js');
@@ -52,7 +52,7 @@ export function approvalsCommand(context: CommandContext): Command {
   const explain = new Command('explain')
     .summary('say what each rule says of a request')
     .description('Say for each rule whether it allows an open request, what it waits for, or why it refuses.')
-    .argument('<id>', 'the whole id of the request', requestOption)
+    .argument('<id>', 'the id of the request, or its first digits', digitsOption)
     .action(async (id: string, _options, self: Command) =>
       (await actions()).explainRequest(id, self.optsWithGlobals(), context),
     );

@@ -1,10 +1,16 @@
 /** Flags and help of `ecdsa-mpc requests`, `approve` and `reject`. */
 
 import { existsSync } from 'node:fs';
-import { Command, InvalidArgumentError } from 'commander';
+import { Command } from 'commander';
 import { MpcError } from '../../core/errors.js';
 import { addExamples } from '../help.js';
-import { type CommandContext, LISTED_REQUESTS, requestOption, type SharedOptions } from '../options.js';
+import {
+  type CommandContext,
+  digitsOption,
+  LISTED_REQUESTS,
+  requestOption,
+  type SharedOptions,
+} from '../options.js';
 import type { Format } from '../signing.js';
 import { stateFilter } from '../state-option.js';
 import { formatOption, outOption } from './sign.js';
@@ -14,9 +20,8 @@ const lastingActions = () => import('../actions/requests-lasting.js');
 
 const EXAMPLES = `  $ ecdsa-mpc requests --self bob
   9c41…e07b
-    alice asks to sign a message (text) with the key 1f6c…
+    alice asks to sign a message (text) with the key notes
     to be signed by alice, bob, for alice
-    name of the key: notes
     waits for bob, since 2026-11-22T10:02:03.456Z
     - 14 characters: "first of March"
   123 more of dave: ecdsa-mpc requests --from dave --self bob
@@ -36,12 +41,6 @@ interface RequestsOptions extends SharedOptions {
   readonly out?: string;
 }
 
-function digitsOption(text: string): string {
-  if (!/^[0-9a-f]{4,64}$/i.test(text))
-    throw new InvalidArgumentError('give the id of a request, or at least 4 of its first hex digits');
-  return text.toLowerCase();
-}
-
 export function requestsCommand(program: Command, context: CommandContext): Command {
   const command = new Command('requests')
     .summary('list requests, show one, or wait for its result')
@@ -49,7 +48,7 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
     .description(
       `List the open requests of this party and its peers, and which parties still have to approve them: ${LISTED_REQUESTS} of ` +
         'each party, or with --from all requests of one party. With an id, show the whole request, as this party has ' +
-        'read it, or how a lasting request has ended. --wait gives the result and the exit status of the command that ' +
+        'read it, or how it has ended. --wait gives the result and the exit status of the command that ' +
         'has made the request. --timeout then ends the waiting, and not the request; --connect-timeout is how long the ' +
         'daemon may be away. Without that flag the daemon must be up at first, and may then be away for 5 minutes.',
     )
@@ -136,7 +135,7 @@ export function approveCommand(context: CommandContext): Command {
     `  $ ecdsa-mpc approve ID --self bob
   $ ecdsa-mpc approve --self bob
   9c41…e07b
-    alice asks to sign a message (text) with the key 1f6c…
+    alice asks to sign a message (text) with the key notes
     …
   Approve this request? Type yes or no: yes
   approved 9c41…e07b`,

@@ -7,8 +7,10 @@
  * - plain data in messages and files, nested less deeply: `["threshold", 2, "alice", ["and", "bob", "carol"]]`
  * - text for users: `Threshold(2, Leaf(alice), And(Leaf(bob), Leaf(carol)))`
  */
+
 import { encode, type Plain, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { didYouMean } from '../../core/similar.js';
 
 export interface Leaf {
   readonly kind: 'leaf';
@@ -41,7 +43,11 @@ export function parsePolicy(json: unknown, parties: readonly PartyName[], ofSome
   const { policy, places } = parse(json);
   for (const [name, path] of places)
     if (!parties.includes(name))
-      throw refusal(path, `names "${name}", which is not a party of the cluster`, 'correct the name');
+      throw refusal(
+        path,
+        `names "${name}", which is not a party of the cluster`,
+        `${didYouMean(name, parties)}correct the name`,
+      );
   const missing = parties.find((name) => !places.has(name));
   if (missing !== undefined && !ofSome)
     throw refusal('policy', `leaves out "${missing}"`, 'name every party of the cluster once');

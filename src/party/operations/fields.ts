@@ -13,6 +13,7 @@ import {
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { didYouMean } from '../../core/similar.js';
 import { quoted } from '../../core/untrusted.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 import { isKeyName } from '../../storage/keystore/terms.js';
@@ -84,7 +85,7 @@ export function orderedNetwork(text: string = MAIN_NETWORK): OnNetwork {
   const network = networkNamed(text);
   if (network !== undefined) return onNetwork(network);
   throw new MpcError('USAGE', `${quoted(text)} is not a Bitcoin network`, {
-    hint: `choose from ${NETWORK_NAMES.join(', ')}`,
+    hint: `${didYouMean(text, NETWORK_NAMES)}choose from ${NETWORK_NAMES.join(', ')}`,
   });
 }
 

@@ -10,6 +10,7 @@ import { z } from 'zod';
 import { isKindName } from '../../content/content.js';
 import { equalBytes, fromHex, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
+import { didYouMean } from '../../core/similar.js';
 import { chooseKey } from '../../party/choose-key.js';
 import type { KeyMaker } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
@@ -50,11 +51,12 @@ export class Clients implements Disposable {
 
   /** All clients, without their secrets. */
   describe() {
-    return this.#clients.map(({ name, accessKeyId, keys, made, kinds, may, path, webhook }) => ({
+    return this.#clients.map(({ name, accessKeyId, keys, made, kinds, limitsMade, may, path, webhook }) => ({
       name,
       accessKeyId,
       keys: [...keys, ...made].map((keyId) => this.#store.list([keyId])[0]?.terms.name ?? printId(keyId)),
       kinds,
+      allKindsOfMade: !limitsMade && may.includes('keygen') ? (true as const) : undefined,
       may,
       path: path ?? undefined,
       webhook: webhook?.url,
@@ -130,7 +132,12 @@ export class Clients implements Disposable {
   remove(name: string): void {
     const client = this.#clients.find((each) => each.name === name);
     if (client === undefined)
-      throw new MpcError('USAGE', `there is no client ${name}`, { hint: 'see `ecdsa-mpc clients list`' });
+      throw new MpcError('USAGE', `there is no client ${name}`, {
+        hint: `${didYouMean(
+          name,
+          this.#clients.map((each) => each.name),
+        )}see \`ecdsa-mpc clients list\``,
+      });
     this.#write(this.#clients.filter((each) => each !== client));
     this.#removals.get(client.accessKeyId)?.abort(removed(client));
     this.#removals.delete(client.accessKeyId);

@@ -91,6 +91,8 @@ const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NE
   'remove-client': NEVER,
   request: NEVER,
   'request-id': NEVER,
+  'request-ids': NEVER,
+  'waits-for': NEVER,
   suspend: NEVER,
 };
 

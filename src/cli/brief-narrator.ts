@@ -1,0 +1,80 @@
+/** The everyday lines of operations and of a daemon: keys by name, policies in words, no epochs and no inner steps. */
+import type { PartyName } from '../core/errors.js';
+import type { PartyEvent } from '../party/events.js';
+import { briefSummary, policyWords, shortId } from './brief.js';
+import {
+  askerOf,
+  type CommandEvent,
+  type DoneEvent,
+  Narrator,
+  voidBackups,
+  WITHOUT_SHARES,
+} from './narrator.js';
+
+/** The name that this party has stored for a key, by its id. */
+export type NameOfKey = (keyId: string) => string | undefined;
+
+/** An event that is not named here has the lines of {@link Narrator}. */
+export class BriefNarrator extends Narrator {
+  readonly #nameOf: NameOfKey;
+  #command: CommandEvent | undefined;
+  #request: string | undefined;
+
+  constructor(party: PartyName, nameOf: NameOfKey = () => undefined) {
+    super(party);
+    this.#nameOf = nameOf;
+  }
+
+  protected override tell(event: PartyEvent | DoneEvent): string[] {
+    switch (event.event) {
+      case 'command':
+        this.#command = event;
+        return this.#tellCommand(event);
+      case 'request': {
+        const summary = briefSummary(event.summary, event.key, this.#name(event.key));
+        const [line = '', ...note] = super.tell({ ...event, summary });
+        if (this.#command === undefined) return [line, ...note];
+        // The asker has read the summary already. The event comes again with each other quorum.
+        const isTold = this.#request === event.id;
+        this.#request = event.id;
+        return isTold ? [] : [`Request ${shortId(event.id)} of ${askerOf(event)}`, ...note];
+      }
+      case 'connected':
+        super.tell(event);
+        return [];
+      case 'settled':
+      case 'setup':
+      case 'backup':
+        return [];
+      case 'backup-verified':
+        return ['✓ Backup made and verified'];
+      case 'refreshed':
+        return super.tell(event).toSpliced(1, 1);
+      case 'reshared':
+        return [
+          `✓ Key ${this.#name(event.keyId) ?? event.keyId} is held by ${event.parties.join(', ')} now`,
+          event.holds ? voidBackups(event.backedUp) : '  This party has erased its share',
+        ];
+      case 'freeze':
+      case 'setup-void':
+        return super.tell({ ...event, keyId: this.#name(event.keyId) ?? event.keyId });
+      default:
+        return super.tell(event);
+    }
+  }
+
+  #tellCommand(event: CommandEvent): string[] {
+    const summary = briefSummary(event.summary, event.keyId, event.keyName);
+    const hasPolicy = WITHOUT_SHARES.includes(event.command) || /\bLeaf\(/.test(event.summary);
+    const lines = super.tell({
+      ...event,
+      summary: hasPolicy ? summary : `${summary} (${policyWords(event.policy)})`,
+    });
+    return lines.filter((line) => !/^ {2}(Participants|Key): /.test(line));
+  }
+
+  #name(keyId: string | undefined): string | undefined {
+    if (keyId === undefined) return undefined;
+    return keyId === this.#command?.keyId ? this.#command.keyName : this.#nameOf(keyId);
+  }
+}

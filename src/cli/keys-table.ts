@@ -1,0 +1,50 @@
+/** Many keys as a table, with one line for each. */
+import type { KeyDescription } from '../service/schemas.js';
+import { policyWords } from './brief.js';
+
+/** So many keys are listed one by one. More keys get a table in `keys`, and a count in `status`. */
+export const FEW_KEYS = 10;
+
+/** Keys with names come first, by their names. */
+export const byName = <Key extends Pick<KeyDescription, 'name'>>(keys: readonly Key[]): Key[] =>
+  keys.toSorted(
+    (a, b) =>
+      Number(a.name === undefined) - Number(b.name === undefined) ||
+      ORDER.compare(a.name ?? '', b.name ?? ''),
+  );
+
+const ORDER = new Intl.Collator('en', { numeric: true });
+
+/** What is unusual about a key. */
+export const remarksOf = ({ state, deletedAt, frozen, share, unfinished }: KeyDescription): string[] =>
+  [
+    frozen !== undefined && 'frozen',
+    deletedAt !== undefined ? `deleted on ${deletedAt.slice(0, 10)}` : state !== 'enabled' && state,
+    share !== 'complete' && share,
+    unfinished !== undefined && 'refresh cut off',
+  ].filter((remark) => remark !== false);
+
+export function keysTable(keys: readonly KeyDescription[]): string[] {
+  const rows = [
+    ['NAME', 'KEY ID', 'CURVE', 'SIGNS', 'POLICY', 'REMARKS'],
+    ...byName(keys).map((key) => [
+      key.name ?? '-',
+      key.keyId,
+      key.curve,
+      key.kinds.join(','),
+      policyWords(key.policy),
+      [
+        ...remarksOf(key),
+        ...(key.onceWhole ? ['once whole'] : []),
+        ...(key.backedUp ? [] : ['no backup']),
+      ].join(', '),
+    ]),
+  ];
+  const widths = rows[0]!.map((_, at) => rows.reduce((most, row) => Math.max(most, row[at]!.length), 0));
+  return rows.map((row) =>
+    row
+      .map((cell, at) => cell.padEnd(widths[at]!))
+      .join('  ')
+      .trimEnd(),
+  );
+}

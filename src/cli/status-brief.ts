@@ -1,0 +1,49 @@
+/** The everyday form of `status`: keys by name, and what is in order in few words. */
+import type { Status } from '../service/schemas.js';
+import { policyWords } from './brief.js';
+import { byName, FEW_KEYS, remarksOf } from './keys-table.js';
+
+const field = (name: string, text: string): string => `${`${name}:`.padEnd(14)} ${text}`;
+
+/** Shortens the `lines` of `--verbose`. A field that is not named here stays, with names in the place of key ids. */
+export function briefStatus(status: Status, lines: readonly string[]): string[] {
+  const instead = new Map([
+    ['Address', []],
+    ['Link', status.links.map((link) => field('Link', linkText(link, status.version)))],
+    ['Key', keyLines(status)],
+    ['Keys', []],
+    ['Presignatures', presignatureLines(status)],
+    ['Audit log', []],
+  ]);
+  const names = new Map(status.keys.map(({ keyId, name }) => [keyId, name]));
+  return lines.flatMap((line) => {
+    const name = line.slice(0, line.indexOf(':'));
+    const other = instead.get(name);
+    if (other === undefined) return [line.replace(/\b[0-9a-f]{32}\b/g, (id) => names.get(id) ?? id)];
+    instead.set(name, []);
+    return other;
+  });
+}
+
+function linkText({ peer, up, version, problem }: Status['links'][number], own: string): string {
+  if (!up) return `${peer} is down: ${problem ?? 'no connection yet'}`;
+  return `${peer} is up${version === own ? '' : version === undefined ? ', no daemon' : `, version ${version}`}`;
+}
+
+/** Of many keys, the count and the first unusual ones. */
+function keyLines({ keys, moreKeys = 0 }: Status): string[] {
+  const lineOf = (key: Status['keys'][number]): string =>
+    field('Key', [`${key.name ?? key.keyId}, ${policyWords(key.policy)}`, ...remarksOf(key)].join('; '));
+  if (keys.length <= FEW_KEYS) return byName(keys).map(lineOf);
+  const unusual = byName(keys.filter((key) => remarksOf(key).length > 0));
+  const more = unusual.length > FEW_KEYS ? `, of which ${unusual.length} or more need attention` : '';
+  return [
+    field('Keys', `${keys.length + moreKeys}${more}: see \`ecdsa-mpc keys\``),
+    ...unusual.slice(0, FEW_KEYS).map(lineOf),
+  ];
+}
+
+function presignatureLines({ presignatures }: Status): string[] {
+  const sum = (name: 'ready' | 'wanted'): number => presignatures.reduce((all, each) => all + each[name], 0);
+  return [field('Presignatures', `${sum('ready')} of ${sum('wanted')}`)];
+}

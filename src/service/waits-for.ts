@@ -1,0 +1,33 @@
+/** Says for whom an open request waits: people, or other parties. */
+import type { DaemonContext } from '../daemon/context.js';
+import type { Daemon } from '../daemon/daemon.js';
+import { approvalRequest } from '../daemon/requests/validate-request.js';
+import { findRequest, notOpen } from './open-requests.js';
+import type { CommandOrder, CommandResult } from './schemas.js';
+
+/** Throws `USAGE` for an id that is not open. */
+export function waitsFor(
+  { context, daemon }: { readonly context: DaemonContext; readonly daemon: Daemon },
+  { id }: CommandOrder<'waits-for'>,
+): CommandResult<'waits-for'> {
+  const { self, policyApprovals, isUp } = context;
+  const listed = findRequest(daemon, self, id);
+  if (listed === undefined) throw notOpen();
+  const { valid, waitingFor, keyTakenBy } = listed;
+  const isForPeople = valid !== undefined && policyApprovals.isWaiting(id);
+  const verdicts = isForPeople ? policyApprovals.judge(approvalRequest(valid)).verdicts : [];
+  return {
+    event: 'waits-for',
+    party: self,
+    id,
+    rules: verdicts.flatMap(({ rule, state, reasons }) =>
+      state === 'waits' ? [{ rule, reasons: [...reasons] }] : [],
+    ),
+    parties: waitingFor.map((name) => ({
+      name,
+      up: name === self || isUp(name),
+      hasPolicy: name === self ? isForPeople : Boolean(daemon.exchange.greetingOf(name)?.policy),
+    })),
+    keyTakenBy,
+  };
+}
