@@ -15,6 +15,7 @@ import { fileURLToPath } from 'node:url';
  */
 const SLOW = [
   'cli/demo',
+  'cli/everyday',
   'cli/getting-started',
   'cli/grave-readings',
   'cli/one-message',

@@ -1,5 +1,8 @@
 /** What help, completion and errors need to know of the tree of commands. */
+
 import type { Command, Option } from 'commander';
+import { MpcError } from '../core/errors.js';
+import { didYouMean } from '../core/similar.js';
 
 /** `keys freeze`; empty for the program. */
 export const pathOf = (command: Command): string =>
@@ -32,7 +35,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   init: [...OF_FOLDER, '--passphrase-file', '--multiplication'],
   serve: [...OF_KEYS, '--multiplication'],
   status: OF_DAEMON,
-  'keys export-public': OF_KEYS,
+  'keys export-public': [...OF_KEYS, '--key', '--derive'],
   'keys freeze': OF_KEYS,
   'keys erase': OF_KEYS,
   'keys forget': OF_DAEMON,
@@ -65,6 +68,25 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
 export const sharedFlagsOf = (command: Command): readonly string[] =>
   SHARED_FLAGS[pathOf(command)] ?? (command.parent ? sharedFlagsOf(command.parent) : ALL);
 
-/** The options of the program that have an effect on `command`. Every command accepts the others, too. */
-export const sharedOptionsOf = (command: Command): Option[] =>
-  programOf(command).options.filter(({ long = '' }) => sharedFlagsOf(command).includes(long));
+/** The options of the commands above that have an effect on `command`. Every command accepts the others, too. */
+export function sharedOptionsOf(command: Command): Option[] {
+  const [program, flags] = [programOf(command), sharedFlagsOf(command)];
+  const isOwn = (long: string, { options }: Command): boolean =>
+    options.some((option) => option.long === long);
+  const ofParent = command.parent?.options.filter(({ long = '' }) => !isOwn(long, program)) ?? [];
+  return [...ofParent, ...program.options].filter(
+    ({ long = '' }) => flags.includes(long) && !isOwn(long, command),
+  );
+}
+
+/** The error for a `word` that is no subcommand of `parent`. */
+export function unknownCommand(parent: Command, word: string): MpcError {
+  const names = parent.commands.map((each) => each.name());
+  const below = parent.commands.flatMap(({ commands }) => commands.filter((each) => each.name() === word));
+  const meant =
+    didYouMean(word, names) || (below.length === 0 ? '' : `did you mean ${below.map(pathOf).join(' or ')}? `);
+  const help = `${`ecdsa-mpc ${pathOf(parent)}`.trimEnd()} --help`;
+  return new MpcError('USAGE', `unknown command '${word}'`, {
+    hint: `${meant || `use one of: ${names.join(', ')}; `}see \`${help}\``,
+  });
+}

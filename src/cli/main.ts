@@ -19,6 +19,8 @@ let service: ServiceControl | undefined;
 let command: 'serve' | 'other' | undefined;
 /** Whether the command only prints a long list, whose reader may leave early, as `head` does. */
 let mayLoseReader = false;
+/** The ceremony has no short output. */
+let isCeremony = false;
 /** A SIGHUP has come, and waits until the command is known or the service has started. */
 let isHungUp = false;
 const program = buildProgram({
@@ -32,6 +34,7 @@ const program = buildProgram({
 program.hook('preAction', (_program, chosen) => {
   command = chosen.name() === 'serve' ? 'serve' : 'other';
   mayLoseReader = chosen.name() === 'history';
+  isCeremony = ['run', 'demo'].includes(chosen.name());
   if (isHungUp) hangUp();
 });
 
@@ -58,8 +61,8 @@ function fail(cause: unknown): number {
   const { aborted, reason } = interruption.signal;
   const hasHint = cause instanceof MpcError && cause.cause === reason && cause.code === reason?.code;
   const error = asMpcError(aborted && !hasHint ? reason : cause);
-  const { logLevel, self } = program.opts<SharedOptions>();
-  printError(error, isForDevelopers(logLevel), self);
+  const { logLevel, self, verbose } = program.opts<SharedOptions>();
+  printError(error, isForDevelopers(logLevel), self, !verbose && !isCeremony);
   return error.exitStatus;
 }
 

@@ -210,7 +210,7 @@ export const kindsOption = (otherwise: string): Option =>
   ).argParser(kindsArgument);
 
 /** Help needs the names only, and loads no table for them. */
-const NETWORK_NAMES = Object.keys({
+export const NETWORK_NAMES = Object.keys({
   mainnet: true,
   testnet: true,
   testnet4: true,

@@ -2,7 +2,7 @@
  * The command line: all commands, and errors for a faulty command line. The files in `commands` declare flags and help, and
  * import nothing heavy. Each command loads its module of `actions` when it runs.
  */
-import { Command, CommanderError, Help, type Option } from 'commander';
+import { Command, CommanderError } from 'commander';
 import { MpcError } from '../core/errors.js';
 import { treeOf } from './command-tree.js';
 import { approvalsCommand } from './commands/approvals.js';
@@ -10,6 +10,7 @@ import { auditCommand } from './commands/audit.js';
 import { backupCommand } from './commands/backup.js';
 import { certsCommand } from './commands/certs.js';
 import { clientsCommand } from './commands/clients.js';
+import { completionCommand } from './commands/completion.js';
 import { consoleCommand } from './commands/console.js';
 import { contractsCommand } from './commands/contracts.js';
 import { demoCommand } from './commands/demo.js';
@@ -25,39 +26,23 @@ import { runCommand } from './commands/run.js';
 import { serveCommand } from './commands/serve.js';
 import { signCommand } from './commands/sign.js';
 import { statusCommand } from './commands/status.js';
-import { addExamples } from './help.js';
 import { implySelf } from './implied-self.js';
-import { addSharedOptions, type CommandContext, ceremonyOptions } from './options.js';
+import { addSharedOptions, type CommandContext } from './options.js';
+import { HELP_CONFIGURATION, helpCommand } from './program-help.js';
+import { usageError } from './usage-error.js';
 import { programVersion } from './version.js';
-
-const EXAMPLES = `  $ ecdsa-mpc certs                         make certificates for the parties of cluster.json
-  $ ecdsa-mpc demo                          run all parties on this machine
-  $ ecdsa-mpc --self alice                  run one party; the others run theirs
-  $ ecdsa-mpc --self=bob --message="Sign this message"
-  $ ecdsa-mpc keygen --self alice           make and store a key, with the other parties
-  $ ecdsa-mpc sign --self alice --message "first of March" --quorum alice,bob
-  $ ecdsa-mpc backup verify backup-alice.hex`;
 
 /** The program with all its commands. */
 export function buildProgram(context: CommandContext): Command {
   const program: Command = new Command('ecdsa-mpc')
-    .description(
-      'Threshold ECDSA among separate machines: key generation, signing, verifiable backup, recovery, ' +
-        'refresh.\nWithout a command: run one party, --self, of the cluster.',
-    )
+    .description('Threshold ECDSA: separate machines share keys, and sign together.')
     .usage('[options] [command]')
     .version(programVersion())
     .exitOverride()
     // main.ts prints all errors.
     .configureOutput({ outputError: () => {} })
-    .configureHelp({
-      showGlobalOptions: true,
-      // Without a command the program is `run`: its help also shows the options of `run`.
-      visibleOptions: (command): Option[] => [
-        ...Help.prototype.visibleOptions.call(new Help(), command),
-        ...(command === program ? ceremonyOptions() : []),
-      ],
-    });
+    .helpCommand(false)
+    .configureHelp(HELP_CONFIGURATION);
   addSharedOptions(program);
   program.addCommand(inherit(program, runCommand(context)), { isDefault: true });
   for (const command of [
@@ -82,10 +67,12 @@ export function buildProgram(context: CommandContext): Command {
     backupCommand(context),
     auditCommand(context),
     historyCommand(context, program),
+    completionCommand(program),
+    helpCommand(program),
   ])
     program.addCommand(inherit(program, command));
   for (const command of treeOf(program).slice(1)) implySelf(program, command);
-  return addExamples(program, EXAMPLES);
+  return program;
 }
 
 /** Gives `command` and its subcommands the settings of the program. `addCommand` does not do that. */
@@ -115,27 +102,4 @@ export async function runProgram(program: Command, args: readonly string[]): Pro
     if (error.code === 'commander.help') return 2;
     throw usageError(program, error);
   }
-}
-
-/** The error for a faulty command line. */
-function usageError(program: Command, error: CommanderError): MpcError {
-  const [first] = program.args;
-  const known = program.commands.map((command) => command.name());
-  // Commander would take an unknown command for a superfluous argument of the default command.
-  if (first !== undefined && !first.startsWith('-') && !known.includes(first))
-    return new MpcError('USAGE', `unknown command '${first}'`, {
-      hint: `use one of: ${known.join(', ')}; see \`ecdsa-mpc --help\``,
-    });
-  const command = program.commands.find((candidate) => candidate.name() === first);
-  const subcommands = command?.commands.map((each) => each.name()) ?? [];
-  const [second] = command?.args ?? [];
-  // Likewise for an unknown subcommand of a command that works without one.
-  if (error.code === 'commander.excessArguments' && subcommands.length > 0 && !subcommands.includes(second!))
-    return new MpcError('USAGE', `unknown command '${second}'`, {
-      hint: `use one of: ${subcommands.join(', ')}; see \`ecdsa-mpc ${first} --help\``,
-    });
-  // "error: <what>. <advice>" or "error: <what>\n(Did you mean <suggestion>?)"
-  const [, what = '', advice = 'see `ecdsa-mpc --help`'] =
-    /^error: (.*?)(?:\.?$|\. (.*?)\.?$|\n\((.*)\)$)/s.exec(error.message)?.filter(Boolean) ?? [];
-  return new MpcError('USAGE', what, { hint: advice.charAt(0).toLowerCase() + advice.slice(1) });
 }

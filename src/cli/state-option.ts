@@ -2,7 +2,16 @@
 import { type Command, Option } from 'commander';
 import { MpcError } from '../core/errors.js';
 
-const STATES = /^(waiting|running|done|rejected|cancelled|expired|failed|undecided)$/i;
+export const STATE_NAMES: readonly string[] = [
+  'waiting',
+  'running',
+  'done',
+  'rejected',
+  'cancelled',
+  'expired',
+  'failed',
+  'undecided',
+];
 
 /**
  * Gives `command` the filter `--state`. The program takes that flag first. So a hook leaves only the folder to the
@@ -20,7 +29,7 @@ export function stateFilter(
   command.hook('preAction', (_command, chosen) => {
     if (chosen !== command) return;
     const [states, folders] = [true, false].map((isState) =>
-      values.filter((value) => STATES.test(value) === isState),
+      values.filter((value) => STATE_NAMES.includes(value.toLowerCase()) === isState),
     ) as [string[], string[]];
     if (states.length > 1 || folders.length > 1)
       throw new MpcError('USAGE', '--state is given too often, or names no state', {

@@ -4,6 +4,7 @@ import { inspect } from 'node:util';
 import type { MpcError, PartyName } from '../core/errors.js';
 import { asciiJson, folded, terminalSafe, WIDTH } from '../core/untrusted.js';
 import type { PartyEvent } from '../party/events.js';
+import { withPolicyWords } from './brief.js';
 import { type DoneEvent, Narrator } from './narrator.js';
 import { printToStandardError } from './standard-error.js';
 import { withSelf } from './with-self.js';
@@ -27,7 +28,7 @@ export const printJson = (value: object): void => {
 };
 
 /** The last lines of a program that fails: what, and what to do; with `debug`, details for developers follow. */
-export function printError(error: MpcError, debug: boolean, self?: PartyName): void {
+export function printError(error: MpcError, debug: boolean, self?: PartyName, isBrief = false): void {
   const hint =
     error.hint ??
     (error.code === 'BUG'
@@ -36,7 +37,12 @@ export function printError(error: MpcError, debug: boolean, self?: PartyName): v
   // Errors with these statuses involve peers, and may quote their words. The message is folded, also in a file that somebody
   // reads later: a terminal would break the line where a peer wants, and so draw false lines.
   const width = error.exitStatus === 3 || error.exitStatus === 4 ? WIDTH : Number.POSITIVE_INFINITY;
-  const lines = folded(terminalSafe(error.message), 'ecdsa-mpc: ', '  > ', width);
+  const lines = folded(
+    terminalSafe(isBrief ? withPolicyWords(error.message) : error.message),
+    'ecdsa-mpc: ',
+    '  > ',
+    width,
+  );
   if (hint !== undefined) lines.push(`hint: ${terminalSafe(withSelf(hint, self))}`);
   if (debug) lines.push(inspect(error, { depth: 4 }));
   printToStandardError('error', lines.join('\n'));

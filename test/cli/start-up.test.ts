@@ -28,6 +28,7 @@ test('help loads nothing but the command line', async () => {
     'core/errors',
     'core/json',
     'core/saved-text',
+    'core/similar',
     'core/untrusted',
   ]);
 });

@@ -19,10 +19,44 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   [
     'foo',
     "unknown command 'foo'",
-    /^use one of: run, demo, certs, keygen, keys, sign, import, refresh, reshare, init, serve, status, requests, approve, reject, approvals, contracts, console, clients, backup, audit, history; /,
+    /^use one of: run, demo, certs, keygen, keys, sign, import, refresh, reshare, init, serve, status, requests, approve, reject, approvals, contracts, console, clients, backup, audit, history, completion, help; /,
   ],
   ['foo --bar', "unknown command 'foo'", /--help/],
   ['--json foo --self alice', "unknown command 'foo'", /--help/],
+  ['sgin --key x', "unknown command 'sgin'", /^did you mean sign\? /],
+  ['--message x stauts', "unknown command 'stauts'", /^did you mean status\? /],
+  ['freeze treasury', "unknown command 'freeze'", /^did you mean keys freeze\? /],
+  ['keys freez treasury', "unknown command 'freez'", /^did you mean freeze\? /],
+  ['requests cancle', "unknown command 'cancle'", /^did you mean cancel\? /],
+  ['help sgin', "unknown command 'sgin'", /^did you mean sign\? /],
+  ['help optoins', "unknown topic 'optoins'", /^did you mean options\? /],
+  [
+    'sign --slef=alice',
+    "unknown option '--slef=alice'",
+    /^did you mean --self\? see `ecdsa-mpc sign --help`/,
+  ],
+  ['sign -json', "unknown option '-json'", /^did you mean --json\? /],
+  ['status --mesage x', "unknown option '--mesage'", /^see /],
+  [
+    'sign --kind etherium',
+    "option '--kind <kind>' argument 'etherium' is invalid",
+    /^did you mean ethereum\? /,
+  ],
+  [
+    'keygen --kinds text,jtw',
+    "option '--kinds <kinds>' argument 'text,jtw' is invalid",
+    /^did you mean jwt\? /,
+  ],
+  [
+    'completion bsah',
+    "command-argument value 'bsah' is invalid for argument 'shell'",
+    /^did you mean bash\? /,
+  ],
+  [
+    'requests --state wating',
+    '--state wating names no state of requests, and no folder',
+    /^did you mean waiting\? /,
+  ],
   ['run foo', "too many arguments for 'run'", /expected 0/],
   ['backup foo', "unknown command 'foo'", /--help/],
   ['backup verfy x', "unknown command 'verfy'", /did you mean verify\?/],
@@ -129,7 +163,7 @@ test('an error is one line of what and one of what to do on standard error', asy
     status: 2,
     stdout: '',
     stderr:
-      "ecdsa-mpc: unknown command 'foo'\nhint: use one of: run, demo, certs, keygen, keys, sign, import, refresh, reshare, init, serve, status, requests, approve, reject, approvals, contracts, console, clients, backup, audit, history; see `ecdsa-mpc --help`\n",
+      "ecdsa-mpc: unknown command 'foo'\nhint: use one of: run, demo, certs, keygen, keys, sign, import, refresh, reshare, init, serve, status, requests, approve, reject, approvals, contracts, console, clients, backup, audit, history, completion, help; see `ecdsa-mpc --help`\n",
   });
 });
 
@@ -147,7 +181,6 @@ test('a missing subcommand prints help, as an error', async () => {
 });
 
 const COMMANDS = [
-  '',
   'run',
   'demo',
   'certs',
@@ -184,7 +217,7 @@ test('help of every command has its usage, the shared options, and for those tha
     const { status, stdout, stderr } = await command([...name.split(' ').filter(Boolean), '--help']);
     assert.deepEqual([status, stderr], [0, ''], name);
     assert.ok(stdout.startsWith(`Usage: ecdsa-mpc ${name}`), name);
-    for (const option of SHARED) assert.ok(stdout.includes(`\n  ${option}`), `${name} ${option}`);
+    assert.ok(stdout.includes('\n  --json'), name);
     if (name === 'backup') continue;
     assert.match(stdout, /\nExamples:\n {2}\$ (SAVE_BACKUP=1 )?ecdsa-mpc /, name);
     assert.match(stdout, /\nExit status:\n {2}0 +done\n/, name);
@@ -197,10 +230,52 @@ test('help of every command has its usage, the shared options, and for those tha
   }
 });
 
-test('help without a command shows the options of the default command, too', async () => {
+test('the help of the program fits a screen, and has every command before the options', async () => {
   const { stdout } = await command(['--help']);
-  for (const option of ['--message', '--quorum', '--receiver', '--backup-key', '--threads'])
-    assert.ok(stdout.includes(`\n  ${option}`), option);
+  const lines = stdout.trimEnd().split('\n');
+  assert.ok(lines.length <= 50, `${lines.length} lines`);
+  assert.deepEqual(
+    lines.filter((line) => line.length > 80),
+    [],
+  );
+  const [commands = ''] = stdout.split('\nOptions:');
+  const program = buildProgram({ signal: new AbortController().signal, becomeService: () => {} });
+  assert.deepEqual(
+    commands.match(/(?<=^ {2})\S+/gm)?.sort(),
+    program.commands.map((each) => each.name()).sort(),
+  );
+  assert.equal((await command(['help'])).stdout, stdout);
+});
+
+test('topics have what the help of the program leaves out, and `help` takes subcommands', async () => {
+  const help = async (...words: string[]): Promise<string> => (await command(['help', ...words])).stdout;
+  const options = await help('options');
+  for (const option of [
+    ...SHARED,
+    '--settings',
+    '--message',
+    '--quorum',
+    '--receiver',
+    '--backup-key',
+    '--threads',
+  ])
+    assert.ok(options.includes(`\n  ${option} `), option);
+  const statuses = await help('exit-status');
+  for (const { meaning } of Object.values(ERROR_CODES)) assert.ok(statuses.includes(meaning), meaning);
+  assert.match(await help('examples'), /ecdsa-mpc demo/);
+  assert.match(await help('environment'), /ECDSA_MPC_SELF/);
+  assert.equal(await help('keys', 'freeze'), (await command(['keys', 'freeze', '--help'])).stdout);
+});
+
+test('the help of a command lists the shared options that have an effect on it', async () => {
+  const flags = async (name: string): Promise<string[]> =>
+    (await command([...name.split(' '), '--help'])).stdout.match(/(?<=^ {2})--[\w-]+/gm) ?? [];
+  const ofSign = await flags('sign');
+  for (const option of SHARED) assert.ok(ofSign.includes(option), option);
+  assert.deepEqual(await flags('backup inspect'), ['--json', '--log-level']);
+  assert.ok(!(await flags('demo')).includes('--self'));
+  assert.ok((await flags('keys export-public')).includes('--derive'));
+  assert.ok(!(await flags('keys freeze')).includes('--derive'));
 });
 
 test('help loads no library but the parser of command lines', async () => {

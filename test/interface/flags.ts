@@ -30,9 +30,11 @@ function flagsOf(entry: string): [string, object][] {
 export async function noteFlags(product: Product, command = ''): Promise<void> {
   const { status: code, stdout: help } = await product.output(`${command} --help`);
   const usage = help.split('\n')[0]!.replace(/ \[(options|command)\]/g, '');
-  const flags = Object.fromEntries(entriesOf(help, /^Options.*:\n/).flatMap(flagsOf));
+  // The short help of the program leaves most options to a topic.
+  const options = /\| options \|/.test(help) ? (await product.output('help options')).stdout : help;
+  const flags = Object.fromEntries(entriesOf(options, /^Options.*:\n/).flatMap(flagsOf));
   product.note(`${command} --help`.trim(), [{ usage: unnamed(usage), flags }], code);
-  for (const entry of entriesOf(help, /^Commands:\n/)) {
+  for (const entry of entriesOf(help, /^(Commands|\w+ commands):\n/)) {
     const [name] = entry.split(' ');
     if (name !== 'help') await noteFlags(product, `${command} ${name}`);
   }

@@ -3,6 +3,7 @@
 import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
 import { severalRequests } from '../../core/several-requests.js';
+import { didYouMean } from '../../core/similar.js';
 import { asciiJson, terminalSafe } from '../../core/untrusted.js';
 import { auditFiles } from '../../storage/audit/log.js';
 import { displayPath, exists } from '../../storage/files/files.js';
@@ -46,7 +47,7 @@ function folderOf(options: SharedOptions): string {
       'USAGE',
       `--state ${displayPath(folder)} is neither the state of a request nor a folder`,
       {
-        hint: `use one of ${END_STATES.join(', ')}, or name a state folder`,
+        hint: `${didYouMean(folder, END_STATES)}use one of ${END_STATES.join(', ')}, or name a state folder`,
       },
     );
   if (exists(historyFolder(folder)) || auditFiles(folder).length > 0) return folder;

@@ -15,7 +15,7 @@ const EXAMPLES = `  $ ecdsa-mpc clients add shop --self alice --keys treasury --
   $ ecdsa-mpc clients remove shop --self alice`;
 
 /** All rights of clients, without the daemon's code: help needs the names only. */
-const RIGHTS: readonly string[] = Object.keys({
+export const RIGHTS: readonly string[] = Object.keys({
   sign: true,
   keygen: true,
   refresh: true,

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { Command } from 'commander';
 import { MpcError } from '../../core/errors.js';
+import { didYouMean } from '../../core/similar.js';
 import { addExamples } from '../help.js';
 import {
   type CommandContext,
@@ -12,7 +13,7 @@ import {
   type SharedOptions,
 } from '../options.js';
 import type { Format } from '../signing.js';
-import { stateFilter } from '../state-option.js';
+import { STATE_NAMES, stateFilter } from '../state-option.js';
 import { formatOption, outOption } from './sign.js';
 
 const actions = () => import('../actions/requests.js');
@@ -86,7 +87,7 @@ function checkFlags(
 ): void {
   if (state !== undefined && !/[/.]/.test(state) && !existsSync(state))
     throw new MpcError('USAGE', `--state ${state} names no state of requests, and no folder`, {
-      hint: `use one of ${STATES}; without a flag, \`requests\` lists the open requests`,
+      hint: `${didYouMean(state, STATE_NAMES)}use one of ${STATES}; without a flag, \`requests\` lists the open requests`,
     });
   if (wait && id === undefined)
     throw new MpcError('USAGE', '--wait needs the id of a request', {

@@ -1,0 +1,76 @@
+/** What can be typed after each command, as the tree of commands says. */
+import type { Argument, Command, Option } from 'commander';
+import { pathOf, sharedOptionsOf, treeOf } from '../command-tree.js';
+import { RIGHTS } from '../commands/clients.js';
+import { KIND_NAMES, NETWORK_NAMES } from '../options.js';
+import { TOPIC_NAMES } from '../program-help.js';
+import { STATE_NAMES } from '../state-option.js';
+
+/** What a shell offers for a value: these words, and perhaps files or folders. */
+export interface Values {
+  readonly words: readonly string[];
+  readonly paths: 'files' | 'folders' | '';
+}
+
+export interface Flag {
+  readonly name: string;
+  readonly description: string;
+  /** Missing for a flag without a value. */
+  readonly values: Values | undefined;
+}
+
+export interface Place {
+  /** `/keys/freeze`; empty before the first command. */
+  readonly path: string;
+  readonly commands: readonly { readonly name: string; readonly description: string }[];
+  readonly flags: readonly Flag[];
+  readonly values: Values;
+}
+
+/** The words of options that have a parser of their own, by the names of their values. */
+const WORDS: Readonly<Record<string, readonly string[]>> = {
+  kinds: KIND_NAMES,
+  network: NETWORK_NAMES,
+  commands: RIGHTS,
+  state: STATE_NAMES,
+};
+
+function valuesOf(name: string, { argChoices }: Argument | Option): Values {
+  const isFile = /^(files?|prefix|program|backups?)\b/.test(name);
+  return {
+    words: argChoices ?? WORDS[name] ?? [],
+    paths: isFile ? 'files' : name === 'folder' ? 'folders' : '',
+  };
+}
+
+function flagOf(option: Option): Flag {
+  const [, value] = /[<[]([\w-]+)/.exec(option.flags) ?? [];
+  const description = option.description.split(/ \(|[:;]/)[0]!;
+  return {
+    name: option.long!,
+    description,
+    values: value === undefined ? undefined : valuesOf(value, option),
+  };
+}
+
+const HELP: Flag = { name: '--help', description: 'show the help', values: undefined };
+
+function placeOf(command: Command): Place {
+  const { parent, commands, options, registeredArguments } = command;
+  const run = commands.find((each) => each.name() === 'run');
+  const all = parent ? [...options, ...sharedOptionsOf(command)] : [...options, ...(run?.options ?? [])];
+  const path = pathOf(command);
+  const values = registeredArguments.map((argument) => valuesOf(argument.name(), argument));
+  const topics = path === 'help' ? [...parent!.commands.map((each) => each.name()), ...TOPIC_NAMES] : [];
+  return {
+    path: path === '' ? '' : `/${path.replaceAll(' ', '/')}`,
+    commands: commands.map((each) => ({ name: each.name(), description: each.summary() })),
+    flags: [...all.map(flagOf), HELP],
+    values: {
+      words: [...topics, ...values.flatMap(({ words }) => words)],
+      paths: values.find(({ paths }) => paths !== '')?.paths ?? '',
+    },
+  };
+}
+
+export const placesOf = (program: Command): Place[] => treeOf(program).map(placeOf);

@@ -1,0 +1,139 @@
+/**
+ * The scripts of `ecdsa-mpc completion`. Each script finds the command among the typed words, passing over the values of options,
+ * and then looks in tables. No script runs the program.
+ */
+import type { Command } from 'commander';
+import { type Place, placesOf, type Values } from './places.js';
+
+export const completionScript = (program: Command, shell: 'bash' | 'zsh' | 'fish'): string =>
+  ({ bash, zsh, fish })[shell](placesOf(program));
+
+/** The tables of bash and zsh. The function sets `names`, `flags`, `offers` and `paths` for a command, or a command and its option. */
+function tables(places: readonly Place[]): string {
+  const set = ({ words, paths }: Values): string => `offers='${words.join(' ')}' paths='${paths}'`;
+  const namesOf = (all: readonly { readonly name: string }[]): string =>
+    all.map(({ name }) => name).join(' ');
+  const byValues = new Map<string, string[]>();
+  for (const { path, flags } of places)
+    for (const { name, values } of flags)
+      if (values !== undefined)
+        byValues.set(set(values), [...(byValues.get(set(values)) ?? []), `'${path} ${name}'`]);
+  const rows = [
+    ...places.map(
+      ({ path, commands, flags, values }) =>
+        `'${path}') names='${namesOf(commands)}' flags='${namesOf(flags)}' ${set(values)}`,
+    ),
+    ...Array.from(byValues, ([values, keys]) => `${keys.join(' | ')}) names='' flags='' ${values}`),
+  ];
+  return `_ecdsa_mpc_table() {
+  case $1 in
+${rows.map((row) => `    ${row} ;;`).join('\n')}
+    *) return 1 ;;
+  esac
+}
+
+# Looks up what may follow the words that are given.
+_ecdsa_mpc_place() {
+  local place='' option='' word
+  for word in "$@"; do
+    if [[ -n $option ]]; then [[ $word == '=' ]] || option=''
+    elif [[ $word == -* ]]; then _ecdsa_mpc_table "$place $word" && option=" $word"
+    elif _ecdsa_mpc_table "$place/$word"; then place=$place/$word
+    fi
+  done
+  _ecdsa_mpc_table "$place$option"
+}`;
+}
+
+const bash = (places: readonly Place[]): string => `# bash completion for ecdsa-mpc
+${tables(places)}
+
+_ecdsa_mpc() {
+  local names flags offers paths line head='' current=\${COMP_WORDS[COMP_CWORD]}
+  [[ $current == '=' ]] && current=''
+  _ecdsa_mpc_place "\${COMP_WORDS[@]:1:COMP_CWORD-1}"
+  COMPREPLY=()
+  if [[ $current == -* ]]; then names=$flags offers='' paths=''; fi
+  if [[ -n $offers && $current == *,* ]]; then head=\${current%,*}, current=\${current##*,}; fi
+  for line in $names $offers; do [[ $line == "$current"* ]] && COMPREPLY+=("$head$line"); done
+  [[ -n $paths ]] || return 0
+  compopt -o filenames 2>/dev/null
+  current=\${current#[\\"\\']}
+  while IFS= read -r line; do COMPREPLY+=("$line"); done < <(
+    if [[ $paths == files ]]; then compgen -f -- "$current"; else compgen -d -- "$current"; fi
+  )
+}
+
+complete -F _ecdsa_mpc ecdsa-mpc
+`;
+
+const zsh = (places: readonly Place[]): string => `#compdef ecdsa-mpc
+${tables(places)}
+
+_ecdsa_mpc() {
+  local names flags offers paths
+  local -a before=("\${(@)words[2,CURRENT-1]}")
+  if [[ $PREFIX == --*=* ]]; then
+    before+=("\${PREFIX%%=*}")
+    compset -P 1 '*='
+  fi
+  _ecdsa_mpc_place "\${before[@]}"
+  if [[ $PREFIX == -* ]]; then names=$flags offers='' paths=''; fi
+  [[ -n $offers ]] && compset -P '*,'
+  compadd -- \${=names} \${=offers}
+  case $paths in
+    files) _files ;;
+    folders) _files -/ ;;
+  esac
+  (( compstate[nmatches] > 0 ))
+}
+
+# As a file in fpath this script is the function itself.
+if [[ $funcstack[1] == _ecdsa-mpc ]]; then _ecdsa_mpc "$@"; else compdef _ecdsa_mpc ecdsa-mpc; fi
+`;
+
+const fishText = (text: string): string => `'${text.replace(/['\\]/g, '\\$&')}'`;
+
+function fishValues({ words, paths }: Values): string {
+  const offers = [...words, ...(paths === 'folders' ? ['(__fish_complete_directories)'] : [])];
+  return `${paths === 'files' ? '-F' : '-f'}${offers.length === 0 ? '' : ` -a ${fishText(offers.join(' '))}`}`;
+}
+
+function fishLines({ path, commands, flags, values }: Place): string[] {
+  const begin = `complete -c ecdsa-mpc -n '__ecdsa_mpc_at "${path}"'`;
+  return [
+    ...commands.map(({ name, description }) => `${begin} -a ${name} -d ${fishText(description)}`),
+    ...flags.map(
+      ({ name, description, values: own }) =>
+        `${begin} -l ${name.slice(2)}${own === undefined ? '' : ` -r ${fishValues(own)}`} -d ${fishText(description)}`,
+    ),
+    ...(values.words.length > 0 || values.paths !== '' ? [`${begin} ${fishValues(values)}`] : []),
+  ];
+}
+
+function fish(places: readonly Place[]): string {
+  const valued = places.flatMap(({ flags }) => flags.flatMap(({ name, values }) => (values ? [name] : [])));
+  return `# fish completion for ecdsa-mpc
+function __ecdsa_mpc_at
+    set -l place ''
+    set -l is_value 0
+    for word in (commandline -opc)[2..-1]
+        if test $is_value = 1
+            set is_value 0
+        else if contains -- $word ${[...new Set(valued)].join(' ')}
+            set is_value 1
+        else if contains -- "$place/$word" ${places
+          .map(({ path }) => path)
+          .join(' ')
+          .trim()}
+            set place "$place/$word"
+        end
+    end
+    test "$place" = "$argv[1]"
+end
+
+complete -c ecdsa-mpc -e
+complete -c ecdsa-mpc -f
+${places.flatMap(fishLines).join('\n')}
+`;
+}

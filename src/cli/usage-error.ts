@@ -1,0 +1,58 @@
+/** The error for a faulty command line: what is wrong, and what may have been meant. */
+import type { Command, CommanderError } from 'commander';
+import { MpcError } from '../core/errors.js';
+import { didYouMean, similarNames } from '../core/similar.js';
+import { pathOf, sharedOptionsOf, unknownCommand } from './command-tree.js';
+
+export function usageError(program: Command, error: CommanderError): MpcError {
+  const { command, word } = lastCommand(program);
+  const isOfWords = ['commander.excessArguments', 'commander.unknownCommand'].includes(error.code);
+  if (word !== undefined && command.commands.length > 0) {
+    const names = command.commands.map((each) => each.name());
+    // Commander takes an unknown command for an argument: of the default command, or of a command that works without a subcommand.
+    const takesArgument = command.registeredArguments.length > 0;
+    if (command === program || (takesArgument ? similarNames(word, names).length > 0 : isOfWords))
+      return unknownCommand(command, word);
+  }
+  // "error: <what>. <advice>" or "error: <what>\n(Did you mean <suggestion>?)"
+  const see = `see \`${`ecdsa-mpc ${pathOf(command)}`.trimEnd()} --help\``;
+  const [, what = '', advice = see] =
+    /^error: (.*?)(?:\.?$|\. (.*?)\.?$|\n\((.*)\)$)/s.exec(error.message)?.filter(Boolean) ?? [];
+  const hint =
+    error.code === 'commander.unknownOption'
+      ? `${meantOption(what, command.parent ? command : defaultOf(program))}${see}`
+      : `${meantChoice(what, advice)}${advice.charAt(0).toLowerCase()}${advice.slice(1)}`;
+  return new MpcError('USAGE', what, { hint });
+}
+
+const defaultOf = (program: Command): Command => program.commands.find((each) => each.name() === 'run')!;
+
+/** The last command that the line names, and the word after it. */
+function lastCommand(command: Command): { readonly command: Command; readonly word: string | undefined } {
+  const [first] = command.args;
+  const next = command.commands.find((each) => each.name() === first);
+  if (next !== undefined) return lastCommand(next);
+  // Options of the default command may stand before the word.
+  const [word] = !command.parent && first?.startsWith('-') ? defaultOf(command).args : command.args;
+  return { command, word: word?.startsWith('-') ? undefined : word };
+}
+
+function meantOption(what: string, command: Command): string {
+  const [, typed = ''] = /'-+([^=']*)/.exec(what) ?? [];
+  const flags = [...command.options, ...sharedOptionsOf(command)].flatMap(({ long }) => long ?? []);
+  const names = [...flags, '--help', '--version'].map((flag) => flag.slice(2));
+  const similar = names.includes(typed) ? [typed] : similarNames(typed, names);
+  return similar.length === 0 ? '' : `did you mean ${similar.map((name) => `--${name}`).join(' or ')}? `;
+}
+
+/** The value may be a list, separated by commas. */
+function meantChoice(what: string, advice: string): string {
+  const [, typed = ''] = /'([^']*)' is invalid/.exec(what) ?? [];
+  const choices = /(?:Allowed choices are|choose from) ([^;]*)/.exec(advice)?.[1]?.split(', ') ?? [];
+  return (
+    typed
+      .split(',')
+      .map((each) => didYouMean(each.trim(), choices))
+      .find(Boolean) ?? ''
+  );
+}

@@ -1,0 +1,65 @@
+/** The words of everyday output. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { briefSummary, policyWords, withPolicyWords } from '#src/cli/brief.js';
+import { waitingLines } from '#src/cli/waiting.js';
+import { similarNames } from '#src/core/similar.js';
+import { printable } from '#src/core/untrusted.js';
+import { formatPolicy, parseTrusteePolicy } from '#src/crypto/access/policy.js';
+
+test('a policy is told in words, with inner gates in brackets', () => {
+  for (const [policy, words] of [
+    [{ threshold: 3, of: ['alice', 'bob', 'charlie', 'dave'] }, '3 of alice, bob, charlie, dave'],
+    [{ and: ['a', 'b'] }, 'all of a, b'],
+    [
+      { or: [{ and: ['a', 'b'] }, { threshold: 2, of: ['c', 'd', 'e'] }] },
+      '1 of (all of a, b), (2 of c, d, e)',
+    ],
+  ] as const) {
+    const formula = formatPolicy(parseTrusteePolicy(policy));
+    assert.equal(policyWords(formula), words);
+    assert.equal(
+      withPolicyWords(`a key (new), policy ${formula}, (which) signs`),
+      `a key (new), policy ${words}, (which) signs`,
+    );
+  }
+  assert.equal(withPolicyWords('cut And(Leaf(a), Le...'), 'cut And(Leaf(a), Le...');
+});
+
+test('a key without a name keeps its whole id', () => {
+  const id = 'ab'.repeat(16);
+  assert.equal(briefSummary(`refresh the key ${id}`, id, 'treasury'), 'refresh the key treasury');
+  assert.equal(briefSummary(`refresh the key ${id}`, id, undefined), `refresh the key ${id}`);
+});
+
+test('a request waits for people, operators, links, or the key', () => {
+  const party = (name: string, up = true, hasPolicy = false) => ({ name, up, hasPolicy });
+  const parties = [party('bob'), party('charlie', true, true), party('dave', false)];
+  assert.deepEqual(waitingLines({ rules: [], parties }), [
+    'Waiting for the operator of bob to approve',
+    'Waiting for approval at charlie',
+    'Waiting for dave to connect',
+  ]);
+  assert.deepEqual(waitingLines({ rules: [], parties: [] }), []);
+  assert.match(
+    waitingLines({ rules: [], parties: [], keyTakenBy: 'a'.repeat(64) })[0]!,
+    /request a{16} is done/,
+  );
+});
+
+test('a typing error gets the nearest names, and another word gets none', () => {
+  const names = ['sign', 'serve', 'treasury', 'key-1', 'key-2'];
+  assert.deepEqual(similarNames('sgin', names), ['sign']);
+  assert.deepEqual(similarNames('Tresaury', names), ['treasury']);
+  assert.deepEqual(similarNames('tre', names), ['treasury']);
+  assert.deepEqual(similarNames('key-3', names), ['key-1', 'key-2']);
+  for (const word of ['foo', 'sign', '', 's'.repeat(10_000)]) assert.deepEqual(similarNames(word, names), []);
+});
+
+test('a long reason is cut between words, and stays so when it is passed on', () => {
+  for (let shift = 0; shift < 12; shift++) {
+    const cut = printable(`${'x'.repeat(shift + 1)}${' the amount 1000000'.repeat(30)}`, 300);
+    assert.match(cut, / (the|amount|1000000)\.\.\.$/);
+    assert.ok(cut.length <= 300 && printable(cut, 300) === cut);
+  }
+});

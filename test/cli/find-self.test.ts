@@ -1,0 +1,72 @@
+/** Which party a command without `--self` acts as. */
+import assert from 'node:assert/strict';
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { command, type Ended } from '../support/processes/command.js';
+import { openKeystore } from '../support/storage/stored-keys.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const clusterFolder = clusterFolders();
+
+type Run = (line: string, named?: string) => Promise<Ended>;
+
+/** A folder with the private TLS keys of `keys`, and the state folders of `states`. */
+async function folder(
+  name: string,
+  keys: readonly string[],
+  states: readonly string[],
+): Promise<Run & { cwd: string }> {
+  const { cwd } = await clusterFolder(name, PARTIES);
+  for (const party of PARTIES) if (!keys.includes(party)) rmSync(join(cwd, 'certs', `${party}-key.pem`));
+  for (const party of states) (await openKeystore(join(cwd, 'state', party), { party }))[Symbol.dispose]();
+  const run: Run = (line, named = '') =>
+    command(line.split(' '), { cwd, env: { ...process.env, ECDSA_MPC_SELF: named } });
+  return Object.assign(run, { cwd });
+}
+
+/** No daemon is up, and the error names the party. */
+const actsAs = ({ stderr }: Ended, party: string): void =>
+  assert.match(stderr, new RegExp(`no daemon of ${party} is up`));
+
+function isRefused({ status, stderr }: Ended, words: RegExp): void {
+  assert.match(stderr, words);
+  assert.equal(status, 2);
+}
+
+test('one private TLS key names the party, unless the command line points at the folder of another', async () => {
+  const run = await folder('key', ['bob'], []);
+  actsAs(await run('status'), 'bob');
+  actsAs(await run('requests --state waiting'), 'bob');
+  assert.match((await run('certs check')).stdout, /bob-cert\.pem is valid/);
+  isRefused(await run('keygen --state state/alice'), /several parties: alice, bob\n/);
+  assert.ok(!existsSync(join(run.cwd, 'state')));
+});
+
+test('one state folder names the party, but not for a command that would begin another party', async () => {
+  const run = await folder('state', PARTIES, ['charlie']);
+  actsAs(await run('status'), 'charlie');
+  for (const line of ['init', 'run', 'keygen --state other'])
+    isRefused(await run(line), /several parties: alice, bob, charlie\n/);
+});
+
+test('the key of one party beside the state folder of another names nobody', async () => {
+  isRefused(await (await folder('mixed', ['bob'], ['alice']))('status'), /several parties: alice, bob\n/);
+});
+
+test('among several parties the flag decides, then the environment or the state folder, which must agree', async () => {
+  const run = await folder('several', PARTIES, ['alice', 'bob']);
+  isRefused(await run('status'), /--self is missing.*: alice, bob, charlie\nhint: .*ECDSA_MPC_SELF/);
+  actsAs(await run('status', 'bob'), 'bob');
+  actsAs(await run('status --self alice', 'bob'), 'alice');
+  actsAs(await run('status --state state/bob'), 'bob');
+  isRefused(
+    await run('status --state state/bob', 'alice'),
+    /names "alice", but .* is the state folder of bob/,
+  );
+  isRefused(await run('status', 'alcie'), /ECDSA_MPC_SELF names "alcie".*\nhint: did you mean alice\?/);
+  isRefused(await run('status --self bbo'), /hint: did you mean bob\?/);
+  // `demo` refuses --self before it reads the cluster file.
+  isRefused(await run('demo --config none.json', 'bob'), /none\.json does not exist/);
+});
