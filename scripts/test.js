@@ -28,6 +28,7 @@ const SLOW = [
   'daemon/upgrade',
   'doors/console/approvals',
   'doors/console/page',
+  'doors/console/team',
   'doors/ethereum/tools',
   'doors/ssh-authority',
   'faults/',

@@ -27,6 +27,7 @@ export function* warningsOf(policy: ApprovalPolicy, signers?: Policy): Generator
       ...warningsOfRule(rule, policy, signers),
       ...warningsWithoutPeople(rule),
       ...warningsOfSideDoor(rule, policy),
+      ...warningsOfOneConsole(rule),
     ];
     for (const warning of warnings) yield `"${rule.name}" ${warning}`;
     const wider = policy.rules.find((other) => other !== rule && isWithin(rule, other, people));
@@ -134,6 +135,14 @@ function* warningsOfSideDoor(
     .filter((rule) => keys === undefined || rule.key === undefined || mayMeet(keys, rule.key))
     .toSorted((a, b) => b.approvals - a.approvals);
   if (strictest !== undefined) yield `needs fewer people than "${strictest.name}", and they can ${danger}`;
+}
+
+/** {@link warningsOfChanges} has stronger words for changes of the file. */
+function* warningsOfOneConsole(rule: Rule): Generator<string> {
+  const { unseen, sideDoor } = OPERATION_ROWS[rule.operation];
+  const canHarm = rule.operation === 'sign' || unseen !== null || sideDoor !== null;
+  if (consolesOf(rule) === 1 && canHarm && rule.operation !== 'approvals')
+    yield 'can be met at one console: if that console lies, it can ask for an approval in the place of a sign-in';
 }
 
 /** Whether two conditions may be about the same key. The file does not say which name an id has. */

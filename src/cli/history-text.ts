@@ -3,60 +3,21 @@ import { graveLines } from '../content/grave-words.js';
 import { countOf } from '../content/kind.js';
 import { folded, printable, quoted } from '../core/untrusted.js';
 import type { Entry } from '../storage/history/entry.js';
+import {
+  actionText,
+  type Facts,
+  firstOf,
+  LISTED,
+  type Message,
+  namedValues,
+  payeesOf,
+} from '../storage/history/words.js';
 import { askerOf } from './ui.js';
 
-type Message = NonNullable<Entry['messages']>[number];
-type Facts = NonNullable<Message['facts']>;
-
-/** A list shows so many messages of a request, calls of a message, and payees of a call. */
-const LISTED = 3;
 const WIDTH = 120;
 const WHOLE = Number.POSITIVE_INFINITY;
 
-const valueText = (value: unknown): string => (Array.isArray(value) ? value.join(', ') : String(value));
-
 const indented = (text: string, indent = '  '): string[] => folded(text, indent, `${indent}  > `, WIDTH);
-
-/** Whether the amount is the largest number of a token, or in a permission that of Permit2. A point may stand anywhere in it. */
-function isAll({ amount, function: action }: Facts): boolean {
-  const digits = String(amount).replace('.', '').replace(/^0+/, '');
-  const widths = action === 'approve' || action === 'permit' ? [256n, 160n] : [256n];
-  return widths.some((bits) => digits === String(2n ** bits - 1n));
-}
-
-/** Facts by their names. Each argument has a name of its own. */
-const namedValues = (facts: Facts): (readonly [name: string, value: string])[] =>
-  Object.entries(facts).flatMap(([name, value]) =>
-    name === 'arguments'
-      ? Object.entries(Object(value)).map(
-          ([each, values]) => [`argument ${each}`, valueText(values)] as const,
-        )
-      : [[name, name === 'amount' && isAll(facts) ? 'all' : valueText(value)] as const],
-  );
-
-const payeesOf = ({ to }: Facts = {}): string[] => (Array.isArray(to) ? to.map(String) : []);
-
-/** The first {@link LISTED} of `all`. Those that were searched for come first. */
-const firstOf = <T>(all: readonly T[], isWanted: (each: T) => boolean): T[] =>
-  all.toSorted((one, other) => Number(isWanted(other)) - Number(isWanted(one))).slice(0, LISTED);
-
-/** What a message or a call does, if it pays somebody or calls a contract. */
-function actionText(facts: Facts, payee: string | undefined): string | undefined {
-  const { function: action, amount, asset, contract, account, value = '0' } = facts;
-  const payees = payeesOf(facts);
-  if (action === undefined || (payees.length === 0 && contract === undefined)) return undefined;
-  const first = firstOf(payees, (each) => each.toLowerCase() === payee);
-  const more = payees.length - first.length;
-  const words = [
-    action,
-    amount !== undefined && `of ${isAll(facts) ? 'all' : amount}${asset === undefined ? '' : ` ${asset}`}`,
-    first.length > 0 && `to ${first.join(', ')}${more > 0 ? ` and ${more} more` : ''}`,
-    (amount === undefined || first.length === 0) && contract !== undefined && `at ${contract}`,
-    value !== '0' && value !== amount && `with ${value} of the chain's coin`,
-    account !== undefined && `from the account ${account}`,
-  ];
-  return printable(words.filter(Boolean).join(' '), WHOLE);
-}
 
 const factsText = (title: string, facts: Facts): string =>
   printable([title, ...namedValues(facts).map((each) => each.join(' '))].join('; '));

@@ -221,6 +221,10 @@ const consoleSchema = (folder: string) =>
         .optional()
         .describe("the console's certificate, PEM, which browsers must trust"),
       key: systemText.min(1).optional().describe('the private key of `cert`, PEM, mode 0600'),
+      signIn: z
+        .boolean()
+        .default(false)
+        .describe('whether people can [sign in](console.md#sign-in) with their passkeys, without a link'),
     })
     .refine(
       ({ cert, key }) => (cert === undefined) === (key === undefined),

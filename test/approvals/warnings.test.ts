@@ -37,6 +37,13 @@ test('who can change the file can do everything', () => {
   );
 });
 
+test('a rule that one console satisfies is named', () => {
+  const isWarned = (fields: Record<string, unknown>): boolean =>
+    ofRule({ kind: 'ssh', ...fields }).some((each) => each.startsWith('"new" can be met at one console'));
+  const rules = [{ approvals: 1 }, { approvals: 3, consoles: 1 }, { approvals: 2 }, { approvals: 0 }];
+  assert.deepEqual(rules.map(isWarned), [true, true, false, false]);
+});
+
 test('rules that can never be met, and those that others make useless', () => {
   assert.deepEqual(ofRule({ approvals: 3, of: ['ann', 'bea'] }).slice(0, 1), [
     '"new" can never be met: it needs 3 people, and 2 can approve',
@@ -131,7 +138,7 @@ test('a rule without a limit and without people', () => {
   for (const limited of [
     { kind: 'certificate', names: '*.example.com' },
     { kind: 'ssh', namespace: 'git' },
-    { kind: 'ethereum', approvals: 1 },
+    { kind: 'ethereum', approvals: 2 },
   ])
     assert.deepEqual(automatic(limited), [], JSON.stringify(limited));
   const rules = [{ name: 'new', operation: 'sign', kind: 'ethereum', approvals: 0 }];
@@ -139,19 +146,21 @@ test('a rule without a limit and without people', () => {
 });
 
 test('operations on a key that need fewer people than its signatures', () => {
+  const isSideDoor = (warning: string): boolean => warning.includes('needs fewer people');
   for (const operation of ['terms', 'reshare', 'import', 'keygen']) {
-    const [warning = '', ...more] = ofRule({ operation, approvals: 1 });
+    const [warning = '', , ...more] = ofRule({ operation, approvals: 1 });
     assert.match(warning, /^"new" needs fewer people than "payments to known payees", and they can /);
     assert.deepEqual([more, ofRule({ operation, approvals: 2 })], [[], []]);
   }
-  const withKey = (key: unknown) => ofRule({ operation: 'reshare', approvals: 1, key }).length;
+  const withKey = (key: unknown) =>
+    ofRule({ operation: 'reshare', approvals: 1, key }).filter(isSideDoor).length;
   // The id may be that of the key treasury.
   assert.deepEqual(['other', ['other', 'treasury'], '00'.repeat(16)].map(withKey), [0, 1, 1]);
   const ofAllKeys = warnings(({ rules }) => {
     rules[0]!.key = undefined;
     rules.push({ name: 'new', operation: 'terms', key: 'other', approvals: 1 });
   });
-  assert.equal(ofAllKeys.length, 1);
+  assert.equal(ofAllKeys.filter(isSideDoor).length, 1);
   assert.deepEqual(ofRule({ operation: 'refresh', approvals: 1 }), []);
 });
 

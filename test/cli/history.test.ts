@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
 import { before, test } from 'node:test';
-import { csvRows, numberCell, textCell } from '#src/cli/history-csv.js';
 import { listedLines, wholeLines } from '#src/cli/history-text.js';
+import { csvRows, numberCell, textCell } from '#src/storage/history/csv.js';
 import { Ends } from '#src/storage/history/ends.js';
 import { command, startCommand } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';

@@ -48,7 +48,7 @@ test('a first party gets a cluster file, a TLS key, a state folder and settings,
   );
   assert.deepEqual(JSON.parse(read('state/zoe/settings.json')), {
     approval: 'manual',
-    console: { address: '127.0.0.1:9003' },
+    console: { address: '127.0.0.1:9003', signIn: true },
     audit: { facts: true },
   });
   assert.equal(statSync(join(cwd, 'state/zoe/settings.json')).mode & 0o777, 0o600);

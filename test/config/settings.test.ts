@@ -113,6 +113,7 @@ test('every field is read, and paths are relative to the file', () => {
       port: 9001,
       address: '127.0.0.1:9001',
       origin: 'http://localhost:9001',
+      signIn: false,
       tls: undefined,
     },
     sshAgent: { socket: join(folder, 'run', 'agent.sock'), group: 'deployers' },

@@ -122,7 +122,7 @@ function makeSettings(folder: string, cluster: ClusterConfig, self: PartyName, m
   const path = join(folder, SETTINGS_FILE);
   if (exists(path)) return;
   const { address } = usualConsole(partiesOf(cluster), self);
-  const settings = { approval: 'manual', console: { address }, audit: { facts: true } };
+  const settings = { approval: 'manual', console: { address, signIn: true }, audit: { facts: true } };
   writeNewFile(path, `${JSON.stringify(settings, null, 2)}\n`, SECRET);
   made(path);
 }

@@ -42,6 +42,8 @@ export class PolicyApprovals {
   changed: () => void = () => {};
   /** Called next, for what peers have told and did not count until now. */
   review: () => void = () => {};
+  /** Each is called at once when another file is in force, or other people are suspended. */
+  readonly watchers = new Set<() => void>();
   readonly #context: PolicyContext;
   readonly #spending: Spending;
   /** Where requests wait for people. */
@@ -106,7 +108,7 @@ export class PolicyApprovals {
       this.people.suspend(person, isOn, ignored);
     } finally {
       // The suspension, or its end, holds until this daemon ends, also if the disk has failed.
-      this.#rounds.begin();
+      this.#peopleChanged();
       this.changed();
       this.review();
     }
@@ -115,7 +117,7 @@ export class PolicyApprovals {
   /** Takes the list of whom `peer` suspends; see {@link People.follow}. */
   follow(peer: PartyName, list: readonly string[], room: number): Followed {
     const followed = this.people.follow(this.#policy(), peer, list, room);
-    if (followed.records.length > 0) this.#rounds.begin();
+    if (followed.records.length > 0) this.#peopleChanged();
     return followed;
   }
 
@@ -260,9 +262,14 @@ export class PolicyApprovals {
   #begin(): void {
     this.people.begin(this.#policy());
     this.#changes.forget();
-    this.#rounds.begin();
+    this.#peopleChanged();
     this.changed();
     this.review();
+  }
+
+  #peopleChanged(): void {
+    this.#rounds.begin();
+    for (const watcher of this.watchers) watcher();
   }
 
   #namesOf({ key, operation, name }: ApprovalRequest): KeyNames {

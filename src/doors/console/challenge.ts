@@ -7,7 +7,7 @@ import { enrolmentId, passkeyField, personField } from '../../approvals/people.j
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { visible } from '../../core/untrusted.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { parse } from '../../service/parse.js';
 
@@ -68,7 +68,7 @@ function policyOf({ file: { policy } }: DaemonContext['policyApprovals']): Appro
 
 /** Other parties show and record the reason of a rejection, so the person signs it in printable ASCII. */
 function reasonOf(typed = ''): string | undefined {
-  const reason = printable(typed.trim().replaceAll(/\s+/g, ' '), Number.POSITIVE_INFINITY);
+  const reason = visible(typed.trim().replaceAll(/\s+/g, ' '));
   if (reason.length <= MAX_REASON) return reason || undefined;
   throw new MpcError(
     'USAGE',

@@ -1,4 +1,5 @@
 /** Which of the open requests stand on a page of the console. Askers take turns, so that nobody can hide the requests of another. */
+import { printable } from '../../core/untrusted.js';
 import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
 
@@ -10,6 +11,8 @@ export interface View {
   readonly page: number;
   /** A text to look for; empty for all requests. */
   readonly find: string;
+  /** Who has signed in. */
+  readonly person?: string | undefined;
 }
 
 export interface Page {
@@ -27,15 +30,26 @@ const LEVELS: readonly ((request: AnyRequest) => string | undefined)[] = [
   ({ operation, facts }) => `${operation.name} ${facts.key}`,
 ];
 
-/** `all` has the oldest request first. Requests that wait for a decision come before the others. */
-export function pageOf(all: readonly ListedRequest[], view: View): Page {
-  const find = view.find.toLowerCase();
-  const found = find === '' ? all : all.filter((each) => textOf(each).toLowerCase().includes(find));
+/** `all` has the oldest request first. First come those that wait for this person, then others that wait, then the rest. */
+export function pageOf(
+  all: readonly ListedRequest[],
+  view: View,
+  isForMe: (listed: ListedRequest) => boolean = () => false,
+): Page {
+  // Readers spell out accented letters.
+  const wanted = [view.find, printable(view.find, Number.POSITIVE_INFINITY)].map((each) =>
+    each.toLowerCase(),
+  );
+  const isFound = (listed: ListedRequest): boolean => {
+    const text = textOf(listed).toLowerCase();
+    return wanted.some((each) => text.includes(each));
+  };
+  const found = view.find === '' ? all : all.filter(isFound);
   const pages = Math.max(1, Math.ceil(found.length / PAGE_SIZE));
   const page = Math.min(view.page, pages);
-  const ordered = inTurns(found.filter(({ state }) => state === 'waiting')).concat(
-    inTurns(found.filter(({ state }) => state !== 'waiting')),
-  );
+  const rankOf = (listed: ListedRequest): number =>
+    isForMe(listed) ? 0 : listed.state === 'waiting' ? 1 : 2;
+  const ordered = [0, 1, 2].flatMap((rank) => inTurns(found.filter((each) => rankOf(each) === rank)));
   const chosen = new Set(ordered.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE));
   return { shown: found.filter((each) => chosen.has(each)), page, pages };
 }

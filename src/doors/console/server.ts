@@ -27,10 +27,14 @@ import { challengeFor, freezeChallengeFor } from './challenge.js';
 import { DOCUMENT, ICON } from './document.js';
 import { News } from './news.js';
 import { SECTIONS } from './sections/all.js';
+import { Download } from './sections/section.js';
 import type { Sessions } from './sessions.js';
+import { SignIn } from './sign-in.js';
 import { STYLE } from './style.js';
 
 const MAX_BODY_BYTES = 16 * 1024;
+/** A proposal may have the ABI of a contract. */
+const MAX_PROPOSAL_BYTES = 1024 * 1024;
 /** Connections that answer nothing to a session. Further ones push out older ones: see network/strangers.ts. */
 const MAX_STRANGERS = 256;
 const STRANGER_MILLIS = 30_000;
@@ -61,7 +65,30 @@ export function serveConsole(options: ConsoleOptions): Promise<HttpServer> {
 
 type Call = Context<{ Bindings: HttpBindings }>;
 
-function appOf({ address: { origin }, sessions, service, failed }: ConsoleOptions, strangers: Strangers) {
+/** The sign-in, if the settings allow it. Its sessions end as soon as their people are suspended or removed. */
+function signInOf({ address, sessions, service }: ConsoleOptions): SignIn | undefined {
+  if (!address.signIn) return undefined;
+  const { self, clock, random, policyApprovals } = service.context;
+  const signIn = new SignIn({
+    self,
+    origin: address.origin,
+    clock,
+    random,
+    policy: () => policyApprovals.file.policy,
+    isSuspended: (person) => policyApprovals.people.suspended.has(person),
+  });
+  policyApprovals.watchers.add(() => sessions.keepOnly((holder) => signIn.mayStay(holder)));
+  return signIn;
+}
+
+function appOf(options: ConsoleOptions, strangers: Strangers) {
+  const {
+    address: { origin },
+    sessions,
+    service,
+    failed,
+  } = options;
+  const signIn = signInOf(options);
   const app = new Hono<{ Bindings: HttpBindings }>();
   const news = new News(service);
 
@@ -98,15 +125,30 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
   for (const [path, { type, text }] of pages())
     app.get(path, (call) => call.body(text, 200, { 'Content-Type': `${type}; charset=utf-8` }));
 
-  app.use(bodyLimit({ maxSize: MAX_BODY_BYTES, onError: () => refuse('the body is too long') }));
-  app.post('/session', async (call) => {
+  app.post('/session', limit(MAX_BODY_BYTES), async (call) => {
     const { link } = await orderIn(call);
     return answer(call, { session: sessions.open(String(link)) });
   });
-  const checkSession = (call: Call): void => {
-    const [, secret = ''] = /^Bearer ([\w-]+)$/.exec(call.req.header('Authorization') ?? '') ?? [];
-    if (!sessions.has(secret))
-      throw new MpcError('FORBIDDEN', 'you are signed out', { hint: 'get a new link: ecdsa-mpc console' });
+  app.get('/sign-in', (call) => answer(call, { signIn: signIn !== undefined }));
+  const signingIn = (): SignIn => {
+    if (signIn !== undefined) return signIn;
+    throw new MpcError('FORBIDDEN', 'this console lets nobody sign in with a passkey', {
+      hint: 'get a link: ecdsa-mpc console; or write "signIn": true under `console` in the settings',
+    });
+  };
+  app.post('/sign-in-challenge', limit(MAX_BODY_BYTES), async (call) =>
+    answer(call, signingIn().challenge(await orderIn(call))),
+  );
+  app.post('/sign-in', limit(MAX_BODY_BYTES), async (call) =>
+    answer(call, { session: sessions.openFor(signingIn().check(await orderIn(call))) }),
+  );
+  /** Returns who has signed in, if a person has. */
+  const checkSession = (call: Call): string | undefined => {
+    const session = sessions.find(secretOf(call));
+    if (session !== undefined) return session.holder?.person;
+    throw new MpcError('FORBIDDEN', 'you are signed out', {
+      hint: signIn === undefined ? 'get a new link: ecdsa-mpc console' : 'sign in again',
+    });
   };
   app.use(async (call, next) => {
     checkSession(call);
@@ -118,8 +160,16 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
       strangers.add(socket);
     }
   });
+  app.use((call, next) =>
+    limit(call.req.path.startsWith('/proposals') ? MAX_PROPOSAL_BYTES : MAX_BODY_BYTES)(call, next),
+  );
+  app.post('/sign-out', (call) => {
+    sessions.end(secretOf(call));
+    return answer(call, {});
+  });
   app.get('/state', async (call) => {
-    const { seen, ...view } = parse(querySchema, { ...call.req.query() });
+    const { seen, ...asked } = parse(querySchema, { ...call.req.query() });
+    const view = { ...asked, person: checkSession(call) };
     const state = await news.after(Number(seen), view, call.req.raw.signal, () => checkSession(call));
     return call.body(state, 200, JSON_TYPE);
   });
@@ -127,8 +177,11 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
     const [method, path] = name.split(' ') as [string, string];
     app.on(method, path, async (call) => {
       const order = method === 'GET' ? { ...call.req.query() } : await orderIn(call);
-      const params = call.req.param();
-      return answer(call, await route({ service, order, params, person: undefined, user: userOf(call) }));
+      const check = () => checkSession(call);
+      const asked = { service, order, params: call.req.param(), person: check(), user: userOf(call), check };
+      const result = await route(asked);
+      if (!(result instanceof Download)) return answer(call, result);
+      return call.body(result.stream(), 200, { 'Content-Type': result.type });
     });
   }
   app.post('/challenge', async (call) => answer(call, challengeFor(service.context, await orderIn(call))));
@@ -154,6 +207,11 @@ function appOf({ address: { origin }, sessions, service, failed }: ConsoleOption
   });
   return app;
 }
+
+const limit = (maxSize: number) => bodyLimit({ maxSize, onError: () => refuse('the body is too long') });
+
+const secretOf = (call: Call): string =>
+  /^Bearer ([\w-]+)$/.exec(call.req.header('Authorization') ?? '')?.[1] ?? '';
 
 const userOf = (call: Call): User => ({ emit: () => {}, signal: call.req.raw.signal });
 

@@ -1,18 +1,32 @@
 /**
- * Who may see the console: whoever has opened a link that `ecdsa-mpc console` has printed. A link opens one session. If it
- * is used again, somebody else has seen it, and the session that it has opened ends.
+ * Who may see the console: whoever has opened a link that `ecdsa-mpc console` has printed, or has signed in (sign-in.ts). A link
+ * opens one session. If it is used again, somebody else has seen it, and the session that it has opened ends.
  *
  * A session lets its holder read, and nothing else: every decision is a passkey's.
  */
 import { createHash } from 'node:crypto';
+import type { Passkey } from '../../approvals/policy.js';
 import type { Random } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 
 const LINK_MILLIS = 10 * 60_000;
 const SESSION_MILLIS = 12 * 60 * 60_000;
-/** The most tokens of links, and of sessions. A new one takes the place of the oldest. */
-const MAX_TOKENS = 64;
+/** The most links, and the most sessions that links have opened. */
+const MAX_LINKS = 256;
+/** The most sessions of one person. */
+const MAX_OWN = 16;
+
+/** Who has signed in, and with which passkey. */
+export interface Holder {
+  readonly person: string;
+  readonly passkey: Passkey;
+}
+
+/** A session that a link has opened has no holder. */
+export interface Session {
+  readonly holder?: Holder;
+}
 
 /** Secrets that are valid for some time. Kept by their hashes, so that the time of a look-up tells nothing. */
 class Tokens<T> {
@@ -24,10 +38,12 @@ class Tokens<T> {
     private readonly millis: number,
   ) {}
 
-  add(value: T): string {
+  /** If `most` tokens are `alike`, the new token takes the place of the oldest of them. */
+  add(value: T, most: number, alike: (other: T) => boolean = () => true): string {
+    const others = [...this.#kept].filter(([, each]) => alike(each.value));
+    if (others.length >= most) this.#kept.delete(others[0]![0]);
     const token = Buffer.from(this.random(32)).toString('base64url');
     this.#kept.set(nameOf(token), { until: this.clock.millis() + this.millis, value });
-    if (this.#kept.size > MAX_TOKENS) this.#kept.delete(this.#kept.keys().next().value!);
     return token;
   }
 
@@ -39,6 +55,10 @@ class Tokens<T> {
   remove(token: string): void {
     this.#kept.delete(nameOf(token));
   }
+
+  removeAll(isOver: (value: T) => boolean): void {
+    for (const [name, { value }] of this.#kept) if (isOver(value)) this.#kept.delete(name);
+  }
 }
 
 const nameOf = (token: string): string => createHash('sha256').update(token).digest('hex');
@@ -46,7 +66,7 @@ const nameOf = (token: string): string => createHash('sha256').update(token).dig
 export class Sessions {
   /** With the session that each link has opened. */
   readonly #links: Tokens<{ session?: string }>;
-  readonly #sessions: Tokens<true>;
+  readonly #sessions: Tokens<Session>;
 
   constructor(clock: Clock, random: Random) {
     this.#links = new Tokens(clock, random, LINK_MILLIS);
@@ -55,7 +75,7 @@ export class Sessions {
 
   /** The secret of a new link. */
   link(): string {
-    return this.#links.add({});
+    return this.#links.add({}, MAX_LINKS);
   }
 
   /** The secret of a new session, for the first who has that of a link. Throws `FORBIDDEN`. */
@@ -69,12 +89,25 @@ export class Sessions {
         hint: 'get a new link: ecdsa-mpc console',
       });
     }
-    link.session = this.#sessions.add(true);
+    link.session = this.#sessions.add({}, MAX_LINKS, ({ holder }) => holder === undefined);
     return link.session;
   }
 
-  /** Whether `secret` is that of a session. */
-  has(secret: string): boolean {
-    return this.#sessions.find(secret) !== undefined;
+  /** The secret of a new session for a person. It can push out only a session of the same person. */
+  openFor(holder: Holder): string {
+    return this.#sessions.add({ holder }, MAX_OWN, (other) => other.holder?.person === holder.person);
+  }
+
+  find(secret: string): Session | undefined {
+    return this.#sessions.find(secret);
+  }
+
+  end(secret: string): void {
+    this.#sessions.remove(secret);
+  }
+
+  /** Ends the sessions of all people who may not stay. */
+  keepOnly(mayStay: (holder: Holder) => boolean): void {
+    this.#sessions.removeAll(({ holder }) => holder !== undefined && !mayStay(holder));
   }
 }

@@ -1,8 +1,9 @@
 /** What the console shows, but for the messages of requests. The page in ./page draws it. */
+import { createHash } from 'node:crypto';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { graveWords } from '../../content/grave-words.js';
 import { asMpcError } from '../../core/errors.js';
-import { printable, visible } from '../../core/untrusted.js';
+import { asciiJson, printable, visible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
 import { describeForApprovers } from '../../service/describe.js';
@@ -10,6 +11,8 @@ import { type ListedRequest, listRequests } from '../../service/open-requests.js
 import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
+import type { Awaited } from './awaited.js';
+import { hasOwnEscapes } from './escapes.js';
 import { pageOf, type View } from './paging.js';
 
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
@@ -17,6 +20,10 @@ const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationO
 export interface ShownRequest extends RequestDescription {
   /** Whether any quorum may sign. `quorum` is then the asker's proposal. */
   readonly isAnyQuorum: boolean;
+  /** The kind of the first message. */
+  readonly kind: string | undefined;
+  /** Whether the escapes in the texts of the messages must stay: see escapes.ts. */
+  readonly isSpelt: boolean;
   /** What is grave about the messages, in words. */
   readonly warnings: readonly string[];
   /** The verdict of the approval policy, if the policy decides here. */
@@ -32,6 +39,9 @@ export interface ConsoleState extends View {
   readonly moreRequests: number;
   /** How many requests wait for a decision, on all pages. */
   readonly waiting: number;
+  /** The ids of the requests on this page that wait for `person`, and how many do on all pages. */
+  readonly forMe: readonly string[];
+  readonly waitingForMe: number;
   /** The approval policy, but for its text. */
   readonly approvals: Omit<CommandResult<'approval-policy'>, 'text'>;
   /** The newest records of the audit log, the oldest first. */
@@ -40,25 +50,77 @@ export interface ConsoleState extends View {
   readonly words: Readonly<Record<string, string>>;
 }
 
-export async function stateOf(service: Service, view: View): Promise<ConsoleState> {
-  const { context, daemon } = service;
-  const { links, ...status } = await service.status();
-  const requests = listRequests(daemon, context.self);
-  const { shown, page, pages } = pageOf(requests, view);
-  const { text: _, ...approvals } = describeApprovalPolicy(service);
-  return {
-    // Round trips change all the time.
-    status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
-    requests: shown.map((listed) => show(service, listed)),
-    page,
-    pages,
-    find: view.find,
-    waiting: requests.filter(({ state }) => state === 'waiting').length,
-    moreRequests: requests.length - shown.length,
-    approvals,
-    records: context.audit.newest.map(withoutText),
-    words: WORDS,
-  };
+/** What differs from window to window, but for the requests. */
+type Own = Pick<ConsoleState, keyof View | 'pages' | 'moreRequests' | 'forMe' | 'waitingForMe'>;
+
+/** Members of a JSON object, and their hash. */
+interface Piece {
+  readonly json: string;
+  readonly hash: string;
+}
+
+const pieceOf = (json: string): Piece => ({ json, hash: createHash('sha256').update(json).digest('hex') });
+
+/** The daemon at one moment. What several windows show is described once. */
+export class Snapshot {
+  readonly #service: Service;
+  readonly #awaited: Awaited;
+  readonly #requests: readonly ListedRequest[];
+  readonly #common: Piece;
+  readonly #shown = new Map<ListedRequest, Piece>();
+  #people: ReturnType<Awaited['of']> | undefined;
+
+  static async of(service: Service, awaited: Awaited): Promise<Snapshot> {
+    return new Snapshot(service, awaited, await service.status());
+  }
+
+  private constructor(service: Service, awaited: Awaited, { links, ...status }: Status) {
+    const { context, daemon } = service;
+    this.#service = service;
+    this.#awaited = awaited;
+    this.#requests = listRequests(daemon, context.self);
+    const { text: _, ...approvals } = describeApprovalPolicy(service);
+    const common: Omit<ConsoleState, keyof Own | 'requests'> = {
+      // Round trips change all the time.
+      status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
+      waiting: this.#requests.filter(({ state }) => state === 'waiting').length,
+      approvals,
+      records: context.audit.newest.map(withoutText),
+      words: WORDS,
+    };
+    this.#common = pieceOf(asciiJson(common).slice(1, -1));
+  }
+
+  /** The {@link ConsoleState} of a window. `change` is a number that tells it from other states, and is never 0. */
+  async stateFor(view: View): Promise<{ readonly change: number; readonly json: () => string }> {
+    const { person, find } = view;
+    if (person !== undefined) this.#people ??= this.#awaited.of(this.#requests);
+    const people = person === undefined ? undefined : await this.#people;
+    const isForMe = ({ request }: ListedRequest): boolean => people?.get(request.id)?.has(person!) === true;
+    const { shown, page, pages } = pageOf(this.#requests, view, isForMe);
+    const own: Own = {
+      person,
+      page,
+      pages,
+      find,
+      moreRequests: this.#requests.length - shown.length,
+      forMe: shown.filter(isForMe).map(({ request }) => request.id),
+      waitingForMe: this.#requests.filter(isForMe).length,
+    };
+    const requests = shown.map((listed) => this.#pieceOf(listed));
+    const ownJson = asciiJson(own).slice(1, -1);
+    const { hash } = pieceOf([ownJson, this.#common.hash, ...requests.map((each) => each.hash)].join());
+    return {
+      change: Number.parseInt(hash.slice(0, 12), 16) + 1,
+      json: () => `{${this.#common.json},${ownJson},"requests":[${requests.map(({ json }) => json).join()}]}`,
+    };
+  }
+
+  #pieceOf(listed: ListedRequest): Piece {
+    const piece = this.#shown.get(listed) ?? pieceOf(asciiJson(show(this.#service, listed)));
+    this.#shown.set(listed, piece);
+    return piece;
+  }
 }
 
 function show(service: Service, listed: ListedRequest): ShownRequest {
@@ -71,6 +133,8 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
       ...each,
       reason: each.reason && printable(each.reason, Number.POSITIVE_INFINITY),
     })),
+    kind: listed.valid?.messages[0]?.kind,
+    isSpelt: listed.valid?.messages.some((each) => hasOwnEscapes(each)) ?? false,
     warnings: graveWords(described.grave),
     isAnyQuorum: receiver !== undefined,
     explanation: explanationOf(service, described),

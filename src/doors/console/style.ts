@@ -75,6 +75,12 @@ progress, meter { display: block; width: 100%; accent-color: var(--accent); }
 .count { margin-left: auto; padding: 0 0.45rem; border-radius: 1rem; background: var(--accent); color: var(--on-accent); font-size: 0.75rem; font-weight: 600; }
 .who { display: flex; align-items: center; justify-content: space-between; gap: 0.5rem; margin-top: auto; padding-left: 0.75rem; }
 main { width: 100%; max-width: 62rem; margin: 0 auto; padding: 2rem 2rem 5rem; }
+.gate { max-width: 26rem; padding: 12vh 1rem 2rem; }
+.gate .card { margin-top: 1.25rem; padding: 1.75rem; }
+.gate h1 { margin-bottom: 1rem; }
+.gate form { margin-bottom: 1.25rem; }
+.gate button { width: 100%; }
+.gate code { white-space: nowrap; }
 .stale main { opacity: 0.6; }
 .head { display: flex; flex-wrap: wrap; align-items: center; justify-content: space-between; gap: 0.75rem; margin-bottom: 1.25rem; }
 .head p { margin: 0.25rem 0 0; color: var(--quiet); }
@@ -98,8 +104,7 @@ main { width: 100%; max-width: 62rem; margin: 0 auto; padding: 2rem 2rem 5rem; }
 .notice a { color: inherit; }
 /* The gaps are margins, so that a copy has the plain address. */
 .address { font: 0.9em var(--fixed); user-select: all; }
-.address > span { display: inline-block; margin-right: 0.45ch; }
-.address > span:last-child { margin-right: 0; }
+.address > span:not(:last-of-type) { margin-right: 0.45ch; }
 
 dl { display: grid; grid-template-columns: 9rem minmax(0, 1fr); gap: 0.375rem 1rem; margin: 0.75rem 0; }
 dt { color: var(--quiet); }

@@ -127,7 +127,7 @@ test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => 
   assert.ok(log.includes(JSON.stringify('not for M\\u{fc}ller')));
 
   const again = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected the request/);
-  await cleo.page.getByText(/^cleo rejected the same message in .*not for M\\u\{fc\}ller/).waitFor();
+  await cleo.page.getByText(/^cleo rejected the same message in .*not for Müller/).waitFor();
   const { stdout } = await daemons.run('bob', 'requests');
   assert.match(stdout, /warning: cleo rejected the same message at .*\n +reason: "not for M\\u\{fc\}ller"/);
   await cleo.decide('Reject', /^The text "nonsense"/);

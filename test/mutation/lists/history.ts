@@ -4,14 +4,14 @@ import type { Mutant } from '../mutant.js';
 export const mutants: readonly Mutant[] = [
   {
     name: 'a formula reaches the spreadsheet',
-    file: 'cli/history-csv',
+    file: 'storage/history/csv',
     edits: [['FORMULA.test(text) ||', '']],
     test: 'cli/history',
     named: 'a spreadsheet neither computes nor rounds a cell',
   },
   {
     name: 'a formula after a semicolon reaches the spreadsheet',
-    file: 'cli/history-csv',
+    file: 'storage/history/csv',
     edits: [['text.replace(INNER_FORMULA, "\'")', 'text']],
     test: 'cli/history',
     named: 'a spreadsheet neither computes nor rounds a cell',

@@ -16,15 +16,24 @@ const KEPT = 'session';
 
 export const isSignedIn = (): boolean => sessionStorage.getItem(KEPT) !== null;
 
-/** Exchanges the secret of a link for a session. */
-export async function signIn(link: string): Promise<void> {
-  sessionStorage.removeItem(KEPT);
-  const { session } = await ask<{ readonly session: string }>('/session', { link });
+/** Exchanges the secret of a link, or a signed challenge, for a session. */
+export async function openSession(path: '/session' | '/sign-in', proof: object): Promise<void> {
+  forgetSession();
+  const { session } = await ask<{ readonly session: string }>(path, proof);
   sessionStorage.setItem(KEPT, session);
 }
 
+export const forgetSession = (): void => sessionStorage.removeItem(KEPT);
+
+/** Who has signed in with a passkey. A session that a link has opened has no person. */
+export const session: { person: string | undefined } = { person: undefined };
+
 /** With `order` a POST, else a GET. Throws {@link Refusal}, or what `fetch` throws when the daemon cannot be reached. */
-export async function ask<T>(path: string, order?: object, signal: AbortSignal | null = null): Promise<T> {
+export async function fetched(
+  path: string,
+  order?: object,
+  signal: AbortSignal | null = null,
+): Promise<Response> {
   const response = await fetch(path, {
     signal,
     method: order === undefined ? 'GET' : 'POST',
@@ -34,7 +43,11 @@ export async function ask<T>(path: string, order?: object, signal: AbortSignal |
     },
     body: order === undefined ? null : JSON.stringify(order),
   });
-  const answer = await response.json();
-  if (!response.ok) throw new Refusal(answer.code, answer.message, answer.hint);
-  return answer;
+  if (response.ok) return response;
+  const { code, message, hint } = await response.json();
+  throw new Refusal(code, message, hint);
 }
+
+/** The same, for an answer in JSON. */
+export const ask = async <T>(path: string, order?: object, signal: AbortSignal | null = null): Promise<T> =>
+  (await fetched(path, order, signal)).json();

@@ -98,7 +98,7 @@ export const address = (text: string): HTMLElement =>
   element(
     'span',
     { class: 'address', translate: 'no' },
-    (text.match(/^0x|.{1,4}/gs) ?? []).map((group) => element('span', {}, group)),
+    (text.match(/^0x|.{1,4}/gs) ?? []).map((group) => [element('span', {}, group), element('wbr')]),
   );
 
 const SVG = 'http://www.w3.org/2000/svg';

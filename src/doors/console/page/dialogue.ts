@@ -1,5 +1,7 @@
 /** Asks a person to look once more at what is decided, and then for the passkey. */
+import { Refusal } from './client.js';
 import { element, type Part } from './elements.js';
+import { capital } from './words.js';
 
 export interface Question {
   readonly title: string;
@@ -7,20 +9,24 @@ export interface Question {
   readonly content: Part;
   /** The words on the button. */
   readonly verb: string;
+  /** Whether the action stops or takes away something. */
+  readonly isDanger?: boolean;
   /** Throws what is told to the person, who may try again. */
   readonly act: () => Promise<void>;
 }
 
 /** Returns when the action is done, or the person has cancelled it. */
-export async function confirm({ title, content, verb, act }: Question): Promise<void> {
+export async function confirm({ title, content, verb, isDanger, act }: Question): Promise<void> {
   const fault = element('p', { role: 'alert', class: 'warning' });
-  const yes = element('button', { class: 'first' }, verb);
+  const yes = element('button', { class: isDanger ? 'first danger' : 'first' }, verb);
   const no = element('button', {}, 'Cancel');
+  // One dialogue may stand above another.
+  const id = `question-${document.querySelectorAll('dialog').length}`;
   const dialog = element(
     'dialog',
-    { 'aria-labelledby': 'question' },
+    { 'aria-labelledby': id },
     // The focus begins above the content, not at the buttons below it.
-    element('h2', { id: 'question', tabindex: '-1', autofocus: '' }, title),
+    element('h2', { id, tabindex: '-1', autofocus: '' }, title),
     content,
     fault,
     element('div', { class: 'buttons' }, yes, no),
@@ -34,15 +40,24 @@ export async function confirm({ title, content, verb, act }: Question): Promise<
       await act();
       dialog.close();
     } catch (error) {
-      fault.textContent = whatIsWrong(error);
+      fault.textContent = told(error);
     } finally {
       yes.disabled = false;
     }
+  });
+  dialog.addEventListener('keydown', (event) => {
+    if (event.key !== 'Enter' || !(event.target instanceof HTMLInputElement)) return;
+    event.preventDefault();
+    yes.click();
   });
   dialog.showModal();
   await new Promise((resolve) => dialog.addEventListener('close', resolve, { once: true }));
   dialog.remove();
 }
+
+/** What is wrong and what to do, as sentences. */
+export const told = (error: unknown): string =>
+  `${capital(whatIsWrong(error))}.${error instanceof Refusal && error.hint ? ` ${capital(error.hint)}` : ''}`;
 
 /** The words of browsers about passkeys are for programmers. */
 export const whatIsWrong = (error: unknown): string =>

@@ -1,10 +1,17 @@
 /** What stands around every page: the name of the party, the navigation, and who is signed in. */
-import { icon } from './components.js';
+import { button, icon } from './components.js';
 import { element, type Part } from './elements.js';
 import { addressOf, type Page, type Visit } from './page.js';
 import { PAGES } from './pages.js';
 
-export const frame = (shown: Page<unknown>, { state }: Visit, content: Part): HTMLElement =>
+/** The `data-do` of the button that ends the session. */
+export const SIGN_OUT = 'sign-out';
+
+/** How many requests wait for the person who has signed in, or else for anybody. */
+export const waitingOf = ({ person, waiting, waitingForMe }: Visit['state']): number =>
+  person === undefined ? waiting : waitingForMe;
+
+export const frame = (shown: Page<unknown>, { state, person }: Visit, content: Part): HTMLElement =>
   element(
     'div',
     { id: 'frame', class: 'frame' },
@@ -21,8 +28,16 @@ export const frame = (shown: Page<unknown>, { state }: Visit, content: Part): HT
           element(
             'ul',
             {},
-            PAGES.map((page) => link(page, page === shown, page === PAGES[0] ? state.waiting : 0)),
+            PAGES.map((page) => link(page, page === shown, page === PAGES[0] ? waitingOf(state) : 0)),
           ),
+        ),
+        element(
+          'div',
+          { class: 'who' },
+          person === undefined
+            ? element('span', { class: 'quiet small' }, 'Opened by a link')
+            : element('strong', {}, element('span', { class: 'unseen' }, 'Signed in as '), person),
+          button('Sign out', SIGN_OUT, '', { class: 'plain' }),
         ),
       ),
     ),

@@ -1,22 +1,188 @@
-/** The page History: the requests that have ended. */
-import type { CommandResult } from '../../../service/schemas.js';
-import { ask } from './client.js';
-import { card, head, table } from './components.js';
-import type { Page } from './page.js';
+/** The page History: a search of the requests that have ended. `#/history/ID` tells the story of one. */
+import type { EndState } from '../../../storage/history/entry.js';
+import type { Found } from '../sections/history.js';
+import type { Row, Story } from '../sections/history-story.js';
+import { ask, fetched } from './client.js';
+import { button, buttons, card, empty, field, head, notice, table } from './components.js';
+import { element, type Part } from './elements.js';
+import { askerOf, keyOf } from './messages.js';
+import { addressOf, type Page, type Visit } from './page.js';
+import { STATES, stateBadge, story, titleOf } from './story.js';
+import { readable } from './text.js';
+import { capital, list, time } from './words.js';
 
-export const HISTORY: Page<CommandResult<'history'>> = {
+const FILTERS = ['text', 'since', 'until', 'key', 'person', 'payee', 'state'] as const;
+
+const filtersOf = (query: URLSearchParams): Record<string, string> =>
+  Object.fromEntries(FILTERS.flatMap((name) => (query.get(name) ? [[name, query.get(name)!]] : [])));
+
+/** The page shows local times, so a day of the form is a local day. The daemon would take it for a day of UTC. */
+function searchOf(query: URLSearchParams): URLSearchParams {
+  const search = new URLSearchParams(filtersOf(query));
+  for (const [name, clock] of Object.entries({ since: '00:00:00.000', until: '23:59:59.999' })) {
+    const day = search.get(name) ?? '';
+    const moment: string | null = new Date(`${day}T${clock}`).toJSON();
+    if (/^\d{4}-\d\d-\d\d$/.test(day) && moment !== null) search.set(name, moment);
+  }
+  return search;
+}
+
+/** A search may read all the history. So only the plain list of the newest requests follows the daemon's changes. */
+const loaded = new WeakMap<AbortSignal, Found | Story>();
+
+async function load({ rest, query }: Visit, signal: AbortSignal): Promise<Found | Story> {
+  const known = loaded.get(signal);
+  if (known !== undefined) return known;
+  const search = searchOf(query);
+  if (query.has('after')) search.set('after', query.get('after')!);
+  const path = rest === '' ? `/history-page?${search}` : `/history-story/${encodeURIComponent(rest)}`;
+  const data = await ask<Found | Story>(path, undefined, signal);
+  if (path !== '/history-page?') loaded.set(signal, data);
+  return data;
+}
+
+export const HISTORY: Page<Found | Story> = {
   name: 'history',
   title: 'History',
   icon: 'M3 12a9 9 0 1 0 3-6.7L3 8m0-5v5h5m4-1v5l3 2',
-  load: (_, signal) => ask('/history', undefined, signal),
-  draw: (_, found) => [
-    head('History'),
-    found &&
-      card(
-        table(
-          ['Request', 'State'],
-          found.requests.map(({ id, state }) => ({ cells: [id, state] })),
-        ),
+  load,
+  draw(visit, data) {
+    if (visit.rest !== '') return story(data as Story | undefined);
+    return [
+      head(
+        'History',
+        `Requests that have ended at ${visit.state.status.party}.`,
+        button('Download CSV', 'csv'),
       ),
-  ],
+      form(visit),
+      data === undefined ? undefined : results(visit, data as Found),
+    ];
+  },
+  actions: {
+    after: (after, { query }) => location.assign(addressOf('history', { ...filtersOf(query), after })),
+    async csv(_, { query, state, tell }) {
+      tell('Preparing the CSV…');
+      const file = await (await fetched(`/history.csv?${searchOf(query)}`)).blob();
+      const href = URL.createObjectURL(file);
+      element('a', { href, download: `history-${state.status.party}.csv` }).click();
+      setTimeout(() => URL.revokeObjectURL(href), 60_000);
+      tell('The CSV has all requests of this search.');
+    },
+  },
+  forms: {
+    search(form) {
+      const typed = new FormData(form);
+      const filters = FILTERS.map((name) => [name, String(typed.get(name)).trim()]);
+      const address = addressOf('history', Object.fromEntries(filters));
+      // The same search once more finds what has ended since.
+      if (address === location.hash) dispatchEvent(new HashChangeEvent('hashchange'));
+      else location.assign(address);
+    },
+  },
 };
+
+function form({ query, state: { status, approvals } }: Visit): HTMLElement {
+  const input = (name: string, attributes: Record<string, string> = {}): HTMLElement =>
+    element('input', {
+      name,
+      value: query.get(name) ?? '',
+      maxlength: '200',
+      autocomplete: 'off',
+      autocapitalize: 'none',
+      ...attributes,
+    });
+  const choices = (id: string, values: readonly string[]): HTMLElement =>
+    element(
+      'datalist',
+      { id },
+      values.map((value) => element('option', { value })),
+    );
+  const option = (value: string, text: string): HTMLElement =>
+    element('option', { value, selected: query.get('state') === value ? '' : undefined }, text);
+  const used = Object.keys(filtersOf(query));
+  return element(
+    'form',
+    { id: 'history-search', class: 'card searching', role: 'search', 'data-do': 'search' },
+    element(
+      'div',
+      { class: 'inline' },
+      field('Search', input('text', { type: 'search', placeholder: 'Note, name, amount, reason or id' })),
+      element('button', { class: 'first' }, 'Search'),
+      used.length === 0 ? undefined : element('a', { class: 'button', href: addressOf('history') }, 'Clear'),
+    ),
+    element(
+      'details',
+      { open: used.some((name) => name !== 'text') ? '' : undefined },
+      element('summary', {}, 'Filters'),
+      element(
+        'div',
+        { class: 'filters' },
+        field('From', input('since', { type: 'date' })),
+        field('Until', input('until', { type: 'date' })),
+        field(
+          'State',
+          element(
+            'select',
+            { name: 'state' },
+            option('', 'Any'),
+            (Object.keys(STATES) as EndState[]).map((each) => option(each, capital(each))),
+          ),
+        ),
+        field('Key', input('key', { list: 'key-names' })),
+        field('Person', input('person', { list: 'person-names' })),
+        field('Payee', input('payee', { placeholder: 'Name or address' })),
+      ),
+      choices(
+        'key-names',
+        status.keys.flatMap(({ name }) => name ?? []),
+      ),
+      choices(
+        'person-names',
+        approvals.people.map(({ name }) => name),
+      ),
+    ),
+  );
+}
+
+function results({ query }: Visit, { rows, more, warnings }: Found): Part {
+  const isSearch = Object.keys(filtersOf(query)).length > 0 || query.has('after');
+  return [
+    warnings.map((warning) => notice('caution', `${capital(warning)}.`)),
+    rows.length === 0
+      ? empty(isSearch ? 'No request matches the search.' : 'No request has ended yet.')
+      : element('div', { class: 'ended' }, card(table(['Request', 'Key', 'State', 'Ended'], rows.map(line)))),
+    more || query.has('after')
+      ? element(
+          'nav',
+          { id: 'pages', class: 'pager', 'aria-label': 'Pages of the history' },
+          buttons(
+            query.has('after') ? button('Newest', 'after') : undefined,
+            more ? button('Older', 'after', rows.at(-1)!.id) : undefined,
+          ),
+        )
+      : undefined,
+  ];
+}
+
+function line(row: Row): { readonly id: string; readonly cells: readonly Part[] } {
+  const decided = (wanted: string): string[] => {
+    const names = row.people.flatMap(({ person, decision }) => (decision === wanted ? [person] : []));
+    return names.length === 0 ? [] : [`${wanted} by ${list(names)}`];
+  };
+  const who = [`Asked by ${askerOf(row)}`, ...decided('approved'), ...decided('rejected')];
+  return {
+    id: `ended-${row.id}`,
+    cells: [
+      [
+        element('a', { href: addressOf(`history/${row.id}`) }, titleOf(row)),
+        element('p', { class: 'quiet small' }, who.join(' · ')),
+        row.note
+          ? element('p', { class: 'quiet small' }, 'Note: ', element('q', {}, readable(row.note)))
+          : undefined,
+      ],
+      keyOf(row),
+      stateBadge(row.state),
+      time(row.time),
+    ],
+  };
+}

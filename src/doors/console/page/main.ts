@@ -1,13 +1,14 @@
 /** The console: shows the page that the address names, and keeps it up to date with the state of the daemon. */
 import type { ConsoleState } from '../state.js';
-import { ask, isSignedIn, Refusal, signIn } from './client.js';
-import { head, notice } from './components.js';
-import { whatIsWrong } from './dialogue.js';
+import { ask, forgetSession, isSignedIn, openSession, Refusal, session } from './client.js';
+import { notice } from './components.js';
+import { told, whatIsWrong } from './dialogue.js';
 import { element, type Part, update } from './elements.js';
-import { frame } from './frame.js';
+import { frame, SIGN_OUT, waitingOf } from './frame.js';
 import { announce, forgetRequests, news, tell } from './news.js';
 import type { Page, Visit } from './page.js';
 import { PAGES } from './pages.js';
+import { askToSignIn } from './sign-in.js';
 import { capital } from './words.js';
 
 /** Between two tries to reach the daemon. */
@@ -39,7 +40,7 @@ let state: ConsoleState | undefined;
 
 const visitOf = ({ rest, query }: Place, state: ConsoleState): Visit => ({
   state,
-  person: undefined,
+  person: state.person,
   rest,
   query,
   tell,
@@ -50,8 +51,9 @@ function draw(): void {
   if (state === undefined) return;
   const { page, data, fault } = place;
   const visit = visitOf(place, state);
+  const waiting = waitingOf(state);
   const focused = document.activeElement;
-  document.title = `${state.waiting === 0 ? '' : `(${state.waiting}) `}${page.title} – ${state.status.party} – ecdsa-mpc`;
+  document.title = `${waiting === 0 ? '' : `(${waiting}) `}${page.title} – ${state.status.party} – ecdsa-mpc`;
   const failure = fault === undefined ? undefined : element('div', { role: 'alert' }, notice('bad', fault));
   show(frame(page, visit, [page.draw(visit, data), failure]));
   if (focused !== null && !focused.isConnected)
@@ -77,8 +79,13 @@ async function load(at: Place): Promise<void> {
   if (isOld) await load(at);
 }
 
-const told = (error: unknown): string =>
-  `${capital(whatIsWrong(error))}.${error instanceof Refusal && error.hint ? ` ${capital(error.hint)}` : ''}`;
+/** The window forgets the session also when the daemon cannot be reached. */
+function signOut(): Promise<unknown> {
+  const ended = ask('/sign-out', {});
+  forgetSession();
+  place.left.abort();
+  return ended;
+}
 
 /** Calls what the page has for the `data-do` of a button or form. */
 async function act(target: HTMLButtonElement | HTMLFormElement): Promise<void> {
@@ -86,7 +93,9 @@ async function act(target: HTMLButtonElement | HTMLFormElement): Promise<void> {
   const { page, data } = place;
   const name = target.dataset.do ?? '';
   try {
-    if (target instanceof HTMLFormElement) await page.forms?.[name]?.(target, visitOf(place, state), data);
+    if (name === SIGN_OUT) await signOut();
+    else if (target instanceof HTMLFormElement)
+      await page.forms?.[name]?.(target, visitOf(place, state), data);
     else await page.actions?.[name]?.(target.value, visitOf(place, state), data);
   } catch (error) {
     tell(told(error));
@@ -112,13 +121,15 @@ addEventListener('hashchange', () => {
   place = placeOf(location.hash);
   forgetRequests();
   draw();
+  // Fields show what the new address says.
+  for (const form of root.querySelectorAll('form')) form.reset();
   scrollTo(0, 0);
   if (!(document.activeElement instanceof HTMLInputElement)) document.getElementById('title')?.focus();
 });
 
-/** Follows the state of the daemon. Throws when the session has ended. */
-async function follow(): Promise<never> {
-  for (let seen = 0; ; ) {
+/** Follows the state of the daemon. Returns when the person signs out, and throws when the daemon ends the session. */
+async function follow(): Promise<void> {
+  for (let seen = 0; isSignedIn(); ) {
     const at = place;
     const view = at.page === PAGES[0] ? at.query : new URLSearchParams();
     const page = /^[1-9]\d{0,8}$/.exec(view.get('page') ?? '')?.[0] ?? '1';
@@ -134,6 +145,7 @@ async function follow(): Promise<never> {
         at.left.signal,
       );
       ({ change: seen, state } = answer);
+      session.person = state.person;
       if (root.classList.contains('stale')) tell('');
       root.classList.remove('stale');
       draw();
@@ -150,33 +162,34 @@ async function follow(): Promise<never> {
   }
 }
 
-/** What there is without a session. */
-function signedOut(...lines: readonly string[]): void {
+/** Takes all that the session has shown off the screen. */
+function clear(): void {
+  forgetSession();
   state = undefined;
-  show(
-    element(
-      'main',
-      {},
-      head('Signed out'),
-      lines.map((line) => element('p', {}, line)),
-    ),
-  );
+  place.left.abort();
+  place = placeOf(location.hash);
+  forgetRequests();
+  tell('');
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+  root.classList.remove('stale');
+  root.replaceChildren();
 }
 
-async function start(): Promise<void> {
-  const link = isLink(location.hash) ? location.hash.slice(1) : undefined;
+async function start(): Promise<never> {
+  let link = isLink(location.hash) ? location.hash.slice(1) : undefined;
   // The link is of no use any more, and no business of the browser's history.
   if (link !== undefined) history.replaceState(null, '', '/');
-  try {
-    if (link !== undefined) await signIn(link);
-    if (isSignedIn()) await follow();
-    signedOut(
-      "Run this command on the daemon's machine, and open the link that it prints:",
-      'ecdsa-mpc console',
-    );
-  } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
-    signedOut(error.message, error.hint ?? '');
+  for (;;) {
+    let why: string | undefined;
+    try {
+      if (link !== undefined) await openSession('/session', { link });
+      await follow();
+    } catch (error) {
+      why = `${capital(whatIsWrong(error))}.`;
+    }
+    link = undefined;
+    clear();
+    await askToSignIn(root, why);
   }
 }
 

@@ -1,5 +1,6 @@
 /** The controls that lead to every open request, also among thousands. */
 import type { ConsoleState } from '../state.js';
+import { field } from './components.js';
 import { element, type Part } from './elements.js';
 import { count } from './words.js';
 
@@ -10,8 +11,10 @@ export const search = ({ pages, find }: ConsoleState): Part =>
     : element(
         'form',
         { id: 'search', class: 'inline', 'data-do': 'search', role: 'search' },
-        element('label', { for: 'find' }, 'Find requests by id, asker, note or title'),
-        element('input', { id: 'find', type: 'search', maxlength: '100', autocomplete: 'off' }),
+        field(
+          'Find requests by id, asker, note or title',
+          element('input', { value: find, type: 'search', maxlength: '100', autocomplete: 'off' }),
+        ),
         element('button', {}, 'Find'),
       );
 
@@ -24,7 +27,7 @@ export function pager({ page, pages, moreRequests, find }: ConsoleState): Part {
       : element('button', { id: `page-${text.toLowerCase()}`, 'data-do': 'page', value: String(to) }, text);
   return element(
     'nav',
-    { id: 'pages', 'aria-label': 'Pages of requests' },
+    { id: 'pages', class: 'pager', 'aria-label': 'Pages of requests' },
     element('p', {}, `Page ${page} of ${pages}${find === '' ? '' : ' of the search'}. ${others}`),
     element(
       'div',

@@ -1,8 +1,12 @@
 /** Uses passkeys (WebAuthn): each decision of a person is signed by one, and new ones are made here. */
 import type { CommandResult } from '../../../service/schemas.js';
 import type { Challenge, FreezeChallenge } from '../challenge.js';
+import type { SignInChallenge } from '../sign-in.js';
 import type { ConsoleState } from '../state.js';
-import { ask } from './client.js';
+import { ask, openSession, session } from './client.js';
+import { field } from './components.js';
+import { confirm } from './dialogue.js';
+import { element } from './elements.js';
 
 type People = ConsoleState['approvals']['people'];
 export type Enrolment = ConsoleState['approvals']['enrolments'][number];
@@ -10,6 +14,9 @@ type Passkey = Enrolment['passkey'];
 
 /** ES256, RS256 and EdDSA. */
 const ALGORITHMS = [-7, -257, -8];
+
+/** Chromium refuses a longer list of passkeys. */
+const MAX_OFFERED = 64;
 
 const bytesOf = (text: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (each) => each.charCodeAt(0));
@@ -21,8 +28,8 @@ const textOf = (bytes: ArrayBuffer): string =>
     .replaceAll('=', '');
 
 /** Has a person sign with one of `passkeys`, whose names are given. */
-async function sign(
-  { challenge, rpId, ...signed }: Challenge | FreezeChallenge,
+async function sign<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
+  { challenge, rpId, ...signed }: C,
   passkeys: ReadonlyMap<string, string>,
 ) {
   const credential = (await navigator.credentials.get({
@@ -51,23 +58,60 @@ export async function decide(
   people: People,
   reason?: string,
 ): Promise<CommandResult<'give-approval'>> {
-  const passkeys = passkeysOf(people);
+  const passkeys = await passkeysOf(people);
   const approval = await sign(await ask<Challenge>('/challenge', { id, decision, reason }), passkeys);
   return await ask('/give-approval', { id, approval });
 }
 
 /** Has a person freeze the key with this id, and hands that in. */
 export async function freeze(key: string, people: People): Promise<CommandResult<'give-freeze'>> {
-  const passkeys = passkeysOf(people);
+  const passkeys = await passkeysOf(people);
   const signed = await sign(await ask<FreezeChallenge>('/freeze-challenge', { key }), passkeys);
   return await ask('/give-freeze', { freeze: signed });
 }
 
-/** The name of the person by the id of each passkey. */
-function passkeysOf(people: People): ReadonlyMap<string, string> {
-  const passkeys = new Map(people.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
-  if (passkeys.size === 0) throw new Error('nobody has a passkey yet: make one below');
-  return passkeys;
+/** Has the person at this window sign a challenge. The result has its other fields, too. */
+export const signAsPerson = async <C extends Pick<Challenge, 'challenge' | 'rpId'>>(
+  challenge: C,
+  people: People,
+) => sign(challenge, await passkeysOf(people));
+
+/** Opens a session for the person of that name. */
+export async function signInAs(name: string): Promise<void> {
+  const { passkeys, ...challenge } = await ask<SignInChallenge>('/sign-in-challenge', { person: name });
+  await openSession('/sign-in', await sign(challenge, new Map(passkeys.map((id) => [id, challenge.person]))));
+}
+
+/** The passkeys that the person at this window may have: the name of their owner by their ids. */
+async function passkeysOf(people: People): Promise<ReadonlyMap<string, string>> {
+  const of = (owners: People) =>
+    new Map(owners.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
+  const passkeys = of(people.filter(({ name }) => name === (session.person ?? name)));
+  if (passkeys.size === 0) throw new Error('nobody has a passkey yet: make one on the page People and rules');
+  return passkeys.size <= MAX_OFFERED ? passkeys : of([await askWho(people)]);
+}
+
+/** The name that was typed last. */
+let lastName = '';
+
+/** In a session that a link has opened, the person of a large team says who they are. */
+async function askWho(people: People): Promise<People[number]> {
+  const name = element('input', { value: lastName, autocomplete: 'username', autocapitalize: 'none' });
+  let person: People[number] | undefined;
+  const asked = confirm({
+    title: 'Who are you?',
+    content: field('Your name', name),
+    verb: 'Continue',
+    async act() {
+      lastName = name.value.trim().toLowerCase();
+      person = people.find((each) => each.name === lastName);
+      if (person === undefined) throw new Error('the approval policy has nobody of that name');
+    },
+  });
+  name.focus();
+  await asked;
+  if (person === undefined) throw new Error('no name was given, so no passkey was used');
+  return person;
 }
 
 /** Makes a passkey for a person, and offers it to all parties. */

@@ -1,57 +1,63 @@
-/** Requests as people need to see them. */
+/** An open request as people need to see it. */
 import type { CommandResult } from '../../../service/schemas.js';
 import type { ConsoleState } from '../state.js';
+import { badge, notice } from './components.js';
 import { element, type Part } from './elements.js';
-import { capital, count, fact, list, time } from './words.js';
+import { askerOf, graveNotices, headingOf, inWords, keyOf, messagesOf, noteFact } from './messages.js';
+import { addressOf } from './page.js';
+import { plainOf, type Segment } from './segments.js';
+import { drawn, readable } from './text.js';
+import { count, fact, list, shortId, time } from './words.js';
 
 export type Request = ConsoleState['requests'][number];
 export type Messages = CommandResult<'request'>['messages'];
 
-/** What a request says: each message as this daemon has read it, and who asks for it. */
+function titleSegments(request: Request): Segment[] {
+  const { contents, more = 0, summary, kind, isSpelt, operation } = request;
+  const only = contents.length + more === 1 ? contents[0] : undefined;
+  // Only a message to sign, and a change of the policy, have texts of others.
+  const isOurs = only === undefined || (operation !== 'sign' && operation !== 'approvals');
+  return headingOf(isOurs ? inWords(only ?? summary, request) : only, kind, isSpelt);
+}
+
+/** One line that says what is asked for. */
+export const title = (request: Request): string => plainOf(titleSegments(request));
+
+/** The key, the asker and the time, and the title below them. */
+export const heading = (request: Request): Part => [
+  element(
+    'p',
+    { class: 'about' },
+    request.key === undefined ? undefined : badge(['key ', element('strong', {}, keyOf(request))]),
+    element('span', {}, `Asked by ${askerOf(request)}, `, time(request.since)),
+    shortId(request.id),
+  ),
+  element('h3', {}, drawn(titleSegments(request))),
+];
+
+/** What a request says: what is grave about it, each message as this daemon has read it, and the asker's note. */
 export function content(request: Request, messages: Messages | undefined): Part {
-  const { from, client, note, key, keyName, since } = request;
-  const [only] = messages ?? [];
+  const facts = [signers(request), noteFact(request.note)].filter((each) => each !== undefined);
   return [
-    request.warnings.map((words) => element('p', { class: 'warning grave' }, words)),
+    graveNotices(request.warnings),
     earlierRejections(request),
     messages === undefined
       ? element('p', { class: 'quiet' }, 'Reading…')
-      : messages.length === 1
-        ? element('dl', {}, messageFacts(only!))
-        : messages.map((each) =>
-            element(
-              'section',
-              {},
-              element('h4', {}, capital(each.summary)),
-              each.grave && element('p', { class: 'warning' }, `Grave: ${each.grave.join(', ')}`),
-              element('dl', {}, messageFacts(each)),
-            ),
-          ),
-    element(
-      'dl',
-      {},
-      fact('asked by', [`${from}${client === undefined ? '' : ` (client ${client})`}, `, time(since)]),
-      key === undefined ? undefined : fact('key', keyName ?? element('code', {}, key)),
-      signers(request),
-      note === undefined
-        ? undefined
-        : fact('note', [
-            element('span', { class: 'quiet' }, 'The asker’s own word, which nobody has checked:'),
-            element('blockquote', {}, note),
-          ]),
-    ),
+      : messagesOf(messages, request.isSpelt),
+    facts.length === 0 ? undefined : element('dl', {}, facts),
   ];
 }
 
 const earlierRejections = (request: Request): Part =>
   request.earlierRejections?.map(({ id, person, time: when, reason }) =>
-    element(
-      'p',
-      { class: 'warning' },
+    notice(
+      'caution',
       element('strong', {}, person),
-      ` rejected the same message in the request ${id.slice(0, 16)}, `,
+      ' rejected the same message in ',
+      element('a', { href: addressOf(`history/${id}`) }, `the request ${id.slice(0, 8)}`),
+      ', ',
       time(when),
-      reason === undefined ? '.' : [': ', element('q', {}, reason)],
+      reason === undefined ? '.' : [': ', element('q', {}, readable(reason))],
     ),
   );
 
@@ -59,67 +65,71 @@ const earlierRejections = (request: Request): Part =>
 function signers({ quorum, receivers = [], isAnyQuorum }: Request): Part {
   if (quorum === undefined) return undefined;
   const named = `${list(quorum)}, for ${list(receivers)}`;
-  return fact('to be signed by', isAnyQuorum ? `any quorum that has approved; proposed: ${named}` : named);
+  return fact('signers', isAnyQuorum ? `any quorum that has approved; proposed: ${named}` : named);
 }
 
-const messageFacts = ({ kind, path, fields }: Messages[number]): Part => [
-  fact('kind', path === undefined ? kind : `${kind}, signed by the derived key ${path}`),
-  fields.map(({ name, value }) => fact(name, value)),
-];
-
-/** One line that says what is asked for. */
-export const title = ({ contents: [first], more = 0, contents, summary }: Request): string =>
-  capital(first === undefined || contents.length + more > 1 ? summary : first);
-
-export function stateText({ state, waitingFor, until, explanation }: Request): Part {
+function stateText({ state, waitingFor, until, explanation }: Request): Part {
   if (state === 'running') return 'The request is running.';
-  if (state === 'waiting')
-    return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
-  return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
+  if (state !== 'waiting') return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
+  // While people are missing, the names of the parties that wait for them say nothing more.
+  if (explanation?.decision === 'waiting') return undefined;
+  return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
 }
 
-/** What the rules say of a request, and who has decided. */
-export function explanation({ explanation, waitingFor }: Request): Part {
-  if (explanation === undefined) return undefined;
-  const { verdicts, given } = explanation;
+/** Who has decided, what the request waits for, and what the rules say of it. */
+export function standing(request: Request): Part {
+  const text = stateText(request);
+  const { verdicts = [], given = [] } = request.explanation ?? {};
   const refusing = verdicts.filter(({ state }) => state === 'refuses');
-  const all = refusing.length === verdicts.length;
   return [
+    given.map(({ person, console, decision, until }) =>
+      element(
+        'p',
+        {},
+        badge(person, decision === 'approved' ? 'good' : 'bad'),
+        ` has ${decision} the request at the console of ${console}`,
+        decision === 'approved' ? element('span', { class: 'quiet' }, ', until ', time(until)) : undefined,
+      ),
+    ),
+    text === undefined ? undefined : element('p', {}, text),
     verdicts
       .filter(({ state }) => state !== 'refuses')
       .map(({ rule, state, reasons }) =>
         element(
           'p',
           {},
-          `${state === 'waits' ? 'Possible' : reasons.length === 0 ? 'Allowed' : 'Allowed in part'} by the rule `,
+          state === 'waits'
+            ? 'The rule '
+            : `${reasons.length === 0 ? 'Allowed' : 'Allowed in part'} by the rule `,
           element('strong', {}, rule),
-          reasons.length === 0 ? '.' : `: ${reasons.join(', ')}.`,
+          reasons.length === 0
+            ? '.'
+            : `${reasons[0]!.startsWith('waits') ? '' : ':'} ${fewNames(reasons.join('; '))}.`,
         ),
       ),
-    given.map(({ person, console, decision, until }) =>
-      element(
-        'p',
-        {},
-        element('strong', {}, person),
-        ` has ${decision} the request at the console of ${console}, until `,
-        time(until),
-        '.',
-      ),
-    ),
-    all && waitingFor.length > 0
+    verdicts.length > 0 && refusing.length === verdicts.length && request.waitingFor.length > 0
       ? element('p', { class: 'warning' }, 'No rule allows the request.')
       : undefined,
     refusing.length === 0
       ? undefined
       : element(
           'details',
-          {},
+          { class: 'small', id: `refusing-${request.id}` },
           element('summary', {}, `Why ${count(refusing.length, 'rule')} cannot allow the request`),
           element(
             'ul',
             {},
-            refusing.map(({ rule, reasons }) => element('li', {}, `${rule}: ${reasons.join(', ')}`)),
+            refusing.map(({ rule, reasons }) =>
+              element('li', {}, element('strong', {}, rule), `: ${reasons.join(', ')}`),
+            ),
           ),
         ),
   ];
 }
+
+/** A rule that waits names everybody who could approve. Of a large team, the first eight are enough. */
+const fewNames = (reasons: string): string =>
+  reasons.replace(
+    /(waits for \d+ more[^:]*: (?:[a-z0-9-]+, ){7}[a-z0-9-]+)((?:, [a-z0-9-]+){2,})/g,
+    (_, first: string, rest: string) => `${first} and ${rest.split(',').length - 1} others`,
+  );

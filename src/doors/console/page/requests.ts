@@ -1,14 +1,15 @@
-/** The page Requests: what waits for a decision, and what is running. */
+/** The page Requests: what waits for the person who has signed in, what waits for others, and what is running. */
 import type { CommandResult } from '../../../service/schemas.js';
 import type { ConsoleState } from '../state.js';
 import { ask } from './client.js';
-import { empty, head } from './components.js';
+import { button, buttons, empty, field, head, notice, section } from './components.js';
 import { confirm } from './dialogue.js';
 import { element, type Part } from './elements.js';
 import { addressOf, type Page, type Visit } from './page.js';
 import { pager, search } from './paging.js';
 import { decide } from './passkeys.js';
-import { content, explanation, type Messages, type Request, stateText, title } from './request.js';
+import { content, heading, type Messages, type Request, standing, title } from './request.js';
+import { count } from './words.js';
 
 /** The messages of open requests by the id of their request, which is a hash of them. */
 const read = new Map<string, Messages>();
@@ -19,11 +20,17 @@ export const REQUESTS: Page<void> = {
   icon: 'M3 13h5l2 3h4l2-3h5M3 13l3-8h12l3 8v6H3z',
   load: ({ state }) => readMessages(state),
   draw: ({ state }) => [
-    head('Requests'),
+    head('Requests', summary(state)),
+    state.status.approval === 'policy'
+      ? undefined
+      : notice(
+          'plain',
+          `Passkeys decide only on freezes here: the settings of this daemon say “${state.status.approval}”.`,
+        ),
     search(state),
     state.requests.length === 0
       ? empty(state.find === '' ? 'No requests are open.' : 'No open request has that text.')
-      : element('ul', { id: 'open' }, state.requests.map(item)),
+      : groups(state),
     pager(state),
   ],
   actions: {
@@ -37,26 +44,49 @@ export const REQUESTS: Page<void> = {
   },
 };
 
-const item = (request: Request): HTMLElement =>
+function summary({ person, waiting, waitingForMe }: ConsoleState): string | undefined {
+  if (waiting === 0) return undefined;
+  const all = `${count(waiting, 'request waits', 'requests wait')} for a decision`;
+  return person === undefined ? `${all}.` : `${all}, ${waitingForMe || 'none'} for yours.`;
+}
+
+function groups(state: ConsoleState): Part {
+  const others = state.person === undefined ? 'Waiting' : 'Waiting for others';
+  const groupOf = (request: Request): string =>
+    state.forMe.includes(request.id) ? 'Waiting for me' : request.state === 'waiting' ? others : 'Under way';
+  return ['Waiting for me', others, 'Under way'].map((name) => {
+    const items = state.requests.filter((each) => groupOf(each) === name).map((each) => item(each, state));
+    return items.length === 0 ? undefined : section(name, element('ul', {}, items));
+  });
+}
+
+const item = (request: Request, state: ConsoleState): HTMLElement =>
   element(
     'li',
     { id: `request-${request.id}`, class: 'request card' },
-    element('h3', {}, title(request)),
-    element('div', { class: 'content' }, contentOf(request)),
-    element('p', {}, stateText(request)),
-    explanation(request),
-    // Nobody can approve what they cannot read.
-    request.state !== 'waiting' || request.explanation === undefined || !read.has(request.id)
-      ? undefined
-      : element(
-          'div',
-          { class: 'buttons' },
-          element('button', { class: 'first', 'data-do': 'approved', value: request.id }, 'Approve…'),
-          element('button', { 'data-do': 'rejected', value: request.id }, 'Reject…'),
-        ),
+    element(
+      'div',
+      {},
+      heading(request),
+      // A long message scrolls, also by keyboard.
+      element(
+        'div',
+        { class: 'content', tabindex: '0', role: 'group', 'aria-label': 'What the request says' },
+        content(request, read.get(request.id)),
+      ),
+    ),
+    element('div', { class: 'stand' }, element('div', {}, standing(request)), decisions(request, state)),
   );
 
-const contentOf = (request: Request): Part => content(request, read.get(request.id));
+function decisions({ id, state, explanation }: Request, { person, forMe }: ConsoleState): Part {
+  // Nobody can approve what they cannot read.
+  if (state !== 'waiting' || explanation === undefined || !read.has(id)) return undefined;
+  const isWanted = person === undefined || forMe.includes(id);
+  return buttons(
+    button('Approve…', 'approved', id, { class: isWanted ? 'first' : undefined }),
+    button('Reject…', 'rejected', id, { class: 'danger' }),
+  );
+}
 
 function askToDecide(
   id: string,
@@ -65,28 +95,28 @@ function askToDecide(
 ): Promise<void> | undefined {
   const request = state.requests.find((each) => each.id === id);
   if (request === undefined) return undefined;
-  const verb = decision === 'approved' ? 'Approve' : 'Reject';
+  const isApproval = decision === 'approved';
+  const verb = isApproval ? 'Approve' : 'Reject';
   const reason = element('input', { id: 'reason', maxlength: '200', autocomplete: 'off' });
   return confirm({
     title: `${verb} this request?`,
     content: [
-      element('h3', {}, title(request)),
-      contentOf(request),
-      decision === 'rejected'
-        ? element('label', {}, 'Reason (optional; the asker and all holders see it)', reason)
-        : undefined,
-      element(
-        'p',
-        { class: 'quiet' },
-        'Your device does not show the request again when it asks for the passkey.',
+      heading(request),
+      element('div', { class: 'content' }, content(request, read.get(id))),
+      isApproval ? undefined : field('Reason (optional; the asker and all holders see it)', reason),
+      notice(
+        'plain',
+        isApproval
+          ? 'Your device does not show the request again when it asks for the passkey.'
+          : 'One rejection ends the request at all parties.',
       ),
     ],
     verb: `${verb} with passkey`,
+    isDanger: !isApproval,
     async act() {
       const { decision: stand } = await decide(id, decision, state.approvals.people, reason.value);
-      tell(
-        `${verb === 'Approve' ? 'Approved' : 'Rejected'}: ${title(request)}.${stand === 'waiting' ? ' The request needs more approvals.' : ''}`,
-      );
+      const more = stand === 'waiting' ? ' The request needs more approvals.' : '';
+      tell(`${isApproval ? 'Approved' : 'Rejected'}: ${title(request)}.${more}`);
     },
   });
 }

@@ -1,11 +1,98 @@
 /** The routes and the style of the page History. */
-import type { Section } from './section.js';
+import { z } from 'zod';
+import { MpcError } from '../../../core/errors.js';
+import { parse } from '../../../service/parse.js';
+import { CSV_HEAD, csvRows } from '../../../storage/history/csv.js';
+import { entriesOf, searchSchema } from './history-search.js';
+import { type Row, rowOf, type Story, storyOf } from './history-story.js';
+import { type Asked, Download, type Section } from './section.js';
+
+const PAGE_SIZE = 25;
+/** The CSV is sent in pieces of about so many characters. */
+const PIECE = 64 * 1024;
+
+export interface Found {
+  /** The newest first. */
+  readonly rows: readonly Row[];
+  /** Whether older requests follow. */
+  readonly more: boolean;
+  /** Why the answer may lack requests. */
+  readonly warnings: readonly string[];
+}
+
+/** `after` is the id of the last request of the page before. */
+const pageSchema = searchSchema.extend({ after: z.string().max(64).optional() });
+
+async function page({ service: { context }, order, user }: Asked): Promise<Found> {
+  const { after, ...wanted } = parse(pageSchema, order);
+  const rows: Row[] = [];
+  const warnings: string[] = [];
+  let isOnPage = after === undefined;
+  for await (const entry of entriesOf(context, wanted, user.signal, (each) => warnings.push(each))) {
+    if (rows.length === PAGE_SIZE) return { rows, more: true, warnings };
+    if (isOnPage) rows.push(rowOf(context, entry, wanted.payee));
+    else isOnPage = entry.id === after;
+  }
+  return { rows, more: false, warnings };
+}
+
+async function story({ service: { context }, params: { id = '' }, user }: Asked): Promise<Story> {
+  for await (const entry of entriesOf(context, { id }, user.signal))
+    if (entry.id === id) return storyOf(context, entry);
+  throw new MpcError('USAGE', 'the history of this party has no request of that id', {
+    hint: 'a request comes into the history when it ends',
+  });
+}
+
+/** All that a search finds, as `ecdsa-mpc history --csv` writes it. */
+function csv({ service: { context }, order, user, check }: Asked): Download {
+  const entries = entriesOf(context, parse(searchSchema, order), user.signal);
+  async function* pieces(): AsyncGenerator<string> {
+    let piece = CSV_HEAD;
+    for await (const entry of entries) {
+      piece += csvRows(entry);
+      if (piece.length < PIECE) continue;
+      check();
+      yield piece;
+      piece = '';
+    }
+    yield piece;
+  }
+  return new Download('text/csv; charset=utf-8', pieces());
+}
 
 export const HISTORY: Section = {
   routes: {
     'GET /history': ({ service, order: { limit, ...filter }, user }) =>
       service.run('history', { ...filter, limit: limit === undefined ? undefined : Number(limit) }, user),
     'GET /history/:id': ({ service, params: { id }, user }) => service.run('kept-request', { id }, user),
+    'GET /history-page': page,
+    'GET /history-story/:id': story,
+    'GET /history.csv': csv,
   },
-  style: '',
+  style: `
+.filters { display: grid; grid-template-columns: repeat(auto-fill, minmax(max(8.5rem, 30%), 1fr)); gap: 0.625rem; margin-top: 0.25rem; }
+.filters .field { margin: 0; }
+.searching details { margin-top: 0.5rem; }
+.ended td:first-child { width: 55%; overflow-wrap: anywhere; }
+.ended td:first-child a { color: inherit; font-weight: 500; text-decoration: none; }
+.ended td:first-child a:hover { text-decoration: underline; }
+.ended td p { margin: 0; font-weight: 400; }
+.back { display: inline-block; margin-bottom: 0.75rem; }
+.story h1 { font-size: 1.25rem; line-height: 1.4; }
+.story .content > dl:first-child { margin-top: 0; }
+.steps li { position: relative; padding: 0 0 1rem 1.5rem; }
+.steps li:last-child { padding-bottom: 0; }
+.steps li::before { content: ''; position: absolute; top: 0.75rem; bottom: -0.75rem; left: 0.25rem; border-left: 2px solid var(--line); }
+.steps li:last-child::before { display: none; }
+.steps li::after { content: ''; position: absolute; top: 0.45rem; left: 0; width: 0.625rem; height: 0.625rem; border-radius: 50%; background: var(--edge); }
+.steps li.good::after { background: var(--accent); }
+.steps li.caution::after { background: var(--caution); }
+.steps li.bad::after { background: var(--warning); }
+.steps p { margin: 0; }
+.steps blockquote { margin-top: 0.25rem; }
+@media (max-width: 40rem) {
+  .ended td:first-child { width: auto; margin-bottom: 0.25rem; }
+}
+`,
 };

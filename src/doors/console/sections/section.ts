@@ -12,9 +12,30 @@ export interface Asked {
   /** Who has signed in with a passkey. A session that a link has opened has no person. */
   readonly person: string | undefined;
   readonly user: User;
+  /** Throws once the session has ended. For answers that take long. */
+  readonly check: () => unknown;
 }
 
-/** Returns the JSON of the answer. The page gets the message and hint of an `MpcError`. */
+/** An answer that is no JSON, and is made while the window reads it. */
+export class Download {
+  constructor(
+    readonly type: string,
+    private readonly texts: AsyncGenerator<string>,
+  ) {}
+
+  stream(): ReadableStream<Uint8Array> {
+    return new ReadableStream({
+      pull: async (controller) => {
+        const { done, value } = await this.texts.next();
+        if (done) controller.close();
+        else controller.enqueue(Buffer.from(value));
+      },
+      cancel: async () => void (await this.texts.return(undefined)),
+    });
+  }
+}
+
+/** Returns the JSON of the answer, or a {@link Download}. The page gets the message and hint of an `MpcError`. */
 export type Route = (asked: Asked) => object | Promise<object>;
 
 export interface Section {

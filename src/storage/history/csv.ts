@@ -1,5 +1,5 @@
 /** The history as CSV (RFC 4180), with a row for each message or inner call. A spreadsheet neither computes nor rounds any cell. */
-import type { Entry } from '../storage/history/entry.js';
+import type { Entry } from './entry.js';
 
 type Message = NonNullable<Entry['messages']>[number];
 

@@ -1,0 +1,59 @@
+/** For which people each request waits at this console. Judging is slow, so an answer is kept until its grounds change. */
+import { setImmediate } from 'node:timers/promises';
+import { isGivenUnder } from '../../daemon/approvals/open-decisions.js';
+import type { DaemonContext } from '../../daemon/context.js';
+import { approvalRequest, type ValidRequest } from '../../daemon/requests/validate-request.js';
+import type { ListedRequest } from '../../service/open-requests.js';
+
+/** Approvals expire, and limits per day fill. So an answer is kept for so long at most. */
+const KEEP_MILLIS = 30_000;
+/** The daemon does its other work after so much judging. */
+const TURN_MILLIS = 10;
+
+interface Answer {
+  readonly grounds: string;
+  readonly until: number;
+  readonly people: ReadonlySet<string>;
+}
+
+export class Awaited {
+  readonly #context: DaemonContext;
+  readonly #answers = new WeakMap<ValidRequest, Answer>();
+
+  constructor(context: DaemonContext) {
+    this.#context = context;
+  }
+
+  /** The people whose approval at this console would bring a request further, by the id of the request. */
+  async of(requests: readonly ListedRequest[]): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
+    const { clock, policyApprovals } = this.#context;
+    const common = [policyApprovals.file.policy?.hash, ...policyApprovals.people.suspended].join();
+    const all = new Map<string, ReadonlySet<string>>();
+    let turn = clock.millis();
+    for (const { valid } of requests) {
+      if (clock.millis() - turn > TURN_MILLIS) {
+        await setImmediate();
+        turn = clock.millis();
+      }
+      if (valid === undefined || !policyApprovals.isWaiting(valid.id)) continue;
+      const grounds = `${common} ${policyApprovals.given(valid.id).length}`;
+      let answer = this.#answers.get(valid);
+      if (answer?.grounds !== grounds || answer.until <= turn) {
+        answer = { grounds, until: turn + KEEP_MILLIS, people: this.#judge(valid) };
+        this.#answers.set(valid, answer);
+      }
+      all.set(valid.id, answer.people);
+    }
+    return all;
+  }
+
+  #judge(valid: ValidRequest): ReadonlySet<string> {
+    const { self, clock, policyApprovals } = this.#context;
+    const { policy } = policyApprovals.file;
+    if (policy === undefined || !policyApprovals.decides(valid.operation.name)) return new Set();
+    const people = new Set(policyApprovals.judge(approvalRequest(valid)).people);
+    for (const { approval, console } of policyApprovals.given(valid.id))
+      if (console === self && isGivenUnder(policy, approval, clock.now())) people.delete(approval.person);
+    return people;
+  }
+}

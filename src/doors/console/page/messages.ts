@@ -1,0 +1,83 @@
+/** The messages of a request, open or ended, as this daemon has read them. */
+import type { ShownMessage } from '../sections/history-story.js';
+import { notice } from './components.js';
+import { element, type Part } from './elements.js';
+import { fieldSegments, isMoney, moneySegments, type Segment, textSegments } from './segments.js';
+import { drawn, readable } from './text.js';
+import { capital, fact } from './words.js';
+
+/** A summary as a heading. */
+export const headingOf = (summary: string, kind: string | undefined, isSpelt: boolean): Segment[] =>
+  (isMoney(kind) ? moneySegments : textSegments)(capital(summary), isSpelt);
+
+export const graveNotices = (warnings: readonly string[]): Part =>
+  warnings.map((words) => element('p', { class: 'notice bad grave' }, words));
+
+export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean): Part =>
+  messages.length === 1
+    ? message(messages[0]!, isSpelt)
+    : messages.map((each) =>
+        element(
+          'section',
+          {},
+          element('h4', {}, drawn(headingOf(each.summary, each.kind, isSpelt))),
+          each.grave && notice('bad', `Grave: ${each.grave.join(', ')}`),
+          message(each, isSpelt),
+        ),
+      );
+
+function message({ kind, path, fields }: ShownMessage, isSpelt: boolean): Part {
+  return element(
+    'dl',
+    {},
+    fields.map(({ name, value }) => [
+      element('dt', {}, readable(name, isSpelt)),
+      element(
+        'dd',
+        { class: name === 'warning' ? 'warning' : undefined },
+        drawn(fieldSegments(kind, name, value, isSpelt)),
+      ),
+    ]),
+    fact('kind', path === undefined ? kind : `${kind}, signed by the derived key ${path}`),
+  );
+}
+
+export const noteFact = (note: string | undefined): Part =>
+  note === undefined
+    ? undefined
+    : fact('note', [
+        element('blockquote', {}, readable(note)),
+        element('span', { class: 'quiet small' }, 'The asker’s own word, which nobody has checked'),
+      ]);
+
+/** Who has asked: a party, or a client of that party. */
+export const askerOf = ({
+  from,
+  client,
+}: {
+  readonly from: string;
+  readonly client?: string | undefined;
+}): string => (client === undefined ? from : `${from} (client ${client})`);
+
+/** The name of a key, or else the first digits of its id. */
+export const keyOf = ({
+  key,
+  keyName,
+}: {
+  readonly key?: string | undefined;
+  readonly keyName?: string | undefined;
+}): string | undefined => keyName ?? key?.slice(0, 8);
+
+/** The summary of an operation, with the name of its key in the place of the id, and its holders in words. */
+export function inWords(
+  summary: string,
+  { key, keyName }: { readonly key?: string | undefined; readonly keyName?: string | undefined },
+): string {
+  const named =
+    key === undefined || keyName === undefined ? summary : summary.replace(`key ${key}`, `key ${keyName}`);
+  return named
+    .replace(/Leaf\(([^()]*)\)/g, '$1')
+    .replace(/Threshold\((\d+), /g, '($1 of ')
+    .replaceAll('And(', '(all of ')
+    .replaceAll('Or(', '(1 of ');
+}

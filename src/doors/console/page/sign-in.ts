@@ -1,0 +1,73 @@
+/** What there is without a session: the sign-in with a passkey, or the way to a link. */
+import { ask } from './client.js';
+import { field, notice } from './components.js';
+import { told } from './dialogue.js';
+import { element } from './elements.js';
+import { brand } from './frame.js';
+import { signInAs } from './passkeys.js';
+
+const COMMAND = 'ecdsa-mpc console';
+
+/** Fills `root`, and returns once a person has signed in. `why` says what has ended the last session. */
+export async function askToSignIn(root: HTMLElement, why: string | undefined): Promise<void> {
+  const { signIn } = await ask<{ signIn: boolean }>('/sign-in').catch(() => ({ signIn: false }));
+  const title = signIn ? 'Sign in' : 'Signed out';
+  const name = element('input', {
+    required: '',
+    maxlength: '100',
+    autocomplete: 'username',
+    autocapitalize: 'none',
+    spellcheck: 'false',
+  });
+  const fault = element('p', { role: 'alert', class: 'warning' });
+  const submit = element('button', { class: 'first' }, 'Sign in with passkey');
+  const form = element(
+    'form',
+    {},
+    field('Your name', name),
+    fault,
+    element('div', { class: 'buttons' }, submit),
+  );
+  const link = signIn
+    ? [
+        'No passkey yet? Ask an operator for a link. The command ',
+        element('code', {}, COMMAND),
+        ' prints one.',
+      ]
+    : ['Run ', element('code', {}, COMMAND), ' on the daemon’s machine, and open the link that it prints.'];
+  document.title = `${title} – ecdsa-mpc`;
+  root.replaceChildren(
+    element(
+      'main',
+      { class: 'gate' },
+      brand('Console'),
+      element(
+        'div',
+        { class: 'card' },
+        element('h1', {}, title),
+        why === undefined ? undefined : notice('caution', why),
+        signIn ? form : undefined,
+        element('p', { class: signIn ? 'quiet small' : undefined }, link),
+      ),
+    ),
+  );
+  name.focus();
+  await new Promise<void>((resolve) =>
+    form.addEventListener('submit', async () => {
+      submit.disabled = true;
+      fault.textContent = '';
+      try {
+        await signInAs(name.value);
+        resolve();
+      } catch (error) {
+        fault.textContent =
+          error instanceof DOMException
+            ? 'No passkey was used. Check the name, and use the device that has your passkey.'
+            : told(error);
+        submit.disabled = false;
+        name.focus();
+      }
+    }),
+  );
+  root.replaceChildren();
+}

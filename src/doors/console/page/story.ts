@@ -1,0 +1,147 @@
+/** The whole story of a request that has ended: what it said, who has decided what and when, and what came of it. */
+import type { EndState } from '../../../storage/history/entry.js';
+import type { Row, Story } from '../sections/history-story.js';
+import { badge, card, head, notice, section, type Tone } from './components.js';
+import { element, type Part } from './elements.js';
+import { askerOf, graveNotices, headingOf, inWords, keyOf, messagesOf, noteFact } from './messages.js';
+import { addressOf } from './page.js';
+import { drawn, readable } from './text.js';
+import { capital, fact, list } from './words.js';
+
+export const STATES: Readonly<Record<EndState, Tone>> = {
+  done: 'good',
+  rejected: 'bad',
+  cancelled: 'plain',
+  expired: 'plain',
+  failed: 'bad',
+  undecided: 'caution',
+};
+
+const DECIDERS: Readonly<Record<string, string>> = {
+  asker: 'the asker',
+  user: 'the operator',
+  rule: 'the settings',
+  command: 'a program',
+  policy: 'the approval policy',
+};
+
+const EXACT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'long' });
+
+export const stateBadge = (state: EndState): HTMLElement => badge(capital(state), STATES[state]);
+
+export const titleOf = (row: Row): Part =>
+  drawn(
+    headingOf(
+      row.operation === 'sign' || row.operation === 'approvals' ? row.title : inWords(row.title, row),
+      row.kind,
+      row.isSpelt,
+    ),
+  );
+
+export function story(told: Story | undefined): Part {
+  const back = element('a', { class: 'back', href: addressOf('history') }, 'All history');
+  if (told === undefined) return [back, head('Request')];
+  const { messages, note, isKept, key } = told;
+  return [
+    back,
+    element(
+      'div',
+      { class: 'story' },
+      head(titleOf(told), [
+        stateBadge(told.state),
+        key && [' ', badge(['key ', element('strong', {}, keyOf(told))])],
+      ]),
+      section('What happened', card(element('ol', { class: 'steps' }, steps(told)))),
+      messages.length === 0 && note === undefined
+        ? undefined
+        : section(
+            isKept ? 'What people saw' : 'What was recorded',
+            card(
+              element(
+                'div',
+                { class: 'content' },
+                graveNotices(told.warnings),
+                !isKept && told.lacksFacts
+                  ? notice('plain', 'The audit log of this party lacks facts of this request.')
+                  : undefined,
+                messagesOf(messages, told.isSpelt),
+                note === undefined ? undefined : element('dl', {}, noteFact(note)),
+              ),
+            ),
+          ),
+      section('Record', card(record(told))),
+    ),
+  ];
+}
+
+const step = (tone: Tone, what: Part, when: string | undefined, reason?: Part): HTMLElement =>
+  element(
+    'li',
+    { class: tone },
+    element('p', {}, what),
+    when &&
+      element(
+        'p',
+        { class: 'quiet small' },
+        element('time', { datetime: when }, EXACT.format(new Date(when))),
+      ),
+    reason && element('blockquote', {}, reason),
+  );
+
+const strong = (text: string): HTMLElement => element('strong', {}, text);
+
+function steps(told: Story): Part {
+  const { since, people, by, rule, rules = rule === undefined ? [] : [rule] } = told;
+  const decider = by && `Decided at this party by ${DECIDERS[by] ?? by}`;
+  return [
+    step('plain', [strong(askerOf(told)), ' asked'], since),
+    people.map(({ person, decision, time, reason }) =>
+      step(
+        decision === 'approved' ? 'good' : 'bad',
+        [strong(person), ` ${decision}`],
+        time,
+        reason && readable(reason),
+      ),
+    ),
+    rules.length > 0
+      ? step(
+          'good',
+          rules.map((name, at) => [at === 0 ? 'Allowed by the rule ' : ' and the rule ', strong(name)]),
+          undefined,
+        )
+      : decider && step('plain', decider, undefined),
+    step(STATES[told.state], endOf(told), told.time, reasonOf(told)),
+  ];
+}
+
+/** Why the request has ended, unless a person's rejection has said so. The reason may quote any text, so its escapes stay. */
+const reasonOf = ({ state, reason, people }: Story): Part =>
+  state === 'rejected' && people.some(({ decision }) => decision === 'rejected')
+    ? undefined
+    : reason && readable(reason, true);
+
+function endOf({ state, operation, quorum, receivers, unneeded }: Story): Part {
+  if (state === 'undecided') return [strong('Undecided'), ': a share has left, so the request may be signed'];
+  if (state !== 'done') return strong(capital(state));
+  // A party that was not needed knows only the quorum that was proposed to it.
+  if (unneeded) return [strong('Done'), ' by other parties, without this one'];
+  if (operation !== 'sign' || quorum === undefined) return strong('Done');
+  return [
+    strong('Signed'),
+    ` by ${list(quorum)}${receivers === undefined ? '' : `, for ${list(receivers)}`}`,
+  ];
+}
+
+const codes = (name: string, values: readonly (string | undefined)[] = []): Part =>
+  values.map((value) => value && fact(name, element('code', {}, value)));
+
+const record = ({ id, key, code, hashes, signatures }: Story): HTMLElement =>
+  element(
+    'dl',
+    {},
+    codes('request', [id]),
+    codes('key id', [key]),
+    codes('code', [code]),
+    codes('SHA-256', hashes),
+    codes('signature', signatures),
+  );

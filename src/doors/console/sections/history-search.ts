@@ -1,0 +1,74 @@
+/** The search of the page History: the filters of `ecdsa-mpc history`, payees by their names, and free text. */
+import { setImmediate } from 'node:timers/promises';
+import { z } from 'zod';
+import { printable } from '../../../core/untrusted.js';
+import type { DaemonContext } from '../../../daemon/context.js';
+import type { Entry } from '../../../storage/history/entry.js';
+import { filterOf, filterSchema } from '../../../storage/history/filter.js';
+import { search } from '../../../storage/history/search.js';
+import { payeesOf } from '../../../storage/history/words.js';
+import { keptOf, keyNameOf, nameOf, partsOf } from './history-story.js';
+
+/** The daemon does its other work after so much searching. */
+const TURN_MILLIS = 10;
+
+export const searchSchema = filterSchema.extend({ text: z.string().max(200).optional() });
+export type Search = z.output<typeof searchSchema>;
+
+/** What looks like an address, or like the start of one, is checked as an address. */
+const ADDRESS = /^(0x[0-9a-f]*|[0-9a-z]{26,})$/i;
+
+/** The ended requests that match, the newest first. Throws `USAGE` at once for a faulty filter. */
+export function entriesOf(
+  context: DaemonContext,
+  { text = '', payee, ...others }: Search,
+  signal: AbortSignal,
+  warn: (warning: string) => void = () => {},
+): AsyncGenerator<Entry> {
+  const { clock, store } = context;
+  const name = payee === undefined || ADDRESS.test(payee.trim()) ? undefined : payee.trim();
+  const filter = filterOf({ ...others, payee: name === undefined ? payee : undefined }, clock.now());
+  const words = text.split(/\s+/).filter(Boolean).map(formsOf);
+  const isPaid = (entry: Entry): boolean =>
+    name === undefined || has(payeeNames(context, entry).join('\n'), [formsOf(name)]);
+  return (async function* () {
+    await context.synced();
+    let turn = clock.millis();
+    for await (const entry of search(filter, { folder: store.folder, signal, warn })) {
+      if (isPaid(entry) && (words.length === 0 || has(textOf(context, entry), words))) yield entry;
+      if (clock.millis() - turn < TURN_MILLIS) continue;
+      await setImmediate();
+      turn = clock.millis();
+    }
+  })();
+}
+
+/** A word as it was typed, as readers spell it with small and with capital letters, and an amount without its separators. */
+const formsOf = (word: string): string[] =>
+  [word, word.toLowerCase(), word.toUpperCase()]
+    .map((each) => printable(each, Number.POSITIVE_INFINITY))
+    .concat(word, /^[\d,.]+$/.test(word) ? word.replace(/(?<=\d),(?=\d{3})/g, '') : word)
+    .map((each) => each.toLowerCase());
+
+function has(text: string, words: readonly (readonly string[])[]): boolean {
+  const lower = text.toLowerCase();
+  return words.every((forms) => forms.some((form) => lower.includes(form)));
+}
+
+const payeeNames = (context: DaemonContext, entry: Entry): string[] =>
+  partsOf(entry).flatMap(({ facts }) => payeesOf(facts).flatMap((payee) => nameOf(context, payee) ?? []));
+
+const valuesOf = (value: unknown): unknown[] =>
+  typeof value === 'object' && value !== null ? Object.values(value).flatMap(valuesOf) : [value];
+
+/** The texts of a request in which words are looked for. Times and signatures would match nearly every number. */
+function textOf(context: DaemonContext, entry: Entry): string {
+  const { id, from, client, operation, state, reason, rule, rules, note, people = [], messages = [] } = entry;
+  return valuesOf([
+    [id, from, client, operation, keyNameOf(context, entry), state, reason, rule, rules, note],
+    people.map((each) => [each.person, each.reason]),
+    messages.map(({ kind, facts, calls }) => [kind, facts, calls]),
+    payeeNames(context, entry),
+    keptOf(context, entry)?.messages.map(({ summary }) => summary),
+  ]).join('\n');
+}

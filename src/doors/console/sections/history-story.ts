@@ -1,0 +1,164 @@
+/** Ended requests as the page History shows them. All texts in them are printable ASCII. */
+import { OPERATION_NAMES } from '../../../config/operations.js';
+import { plainAddress } from '../../../content/addresses.js';
+import { graveWords } from '../../../content/grave-words.js';
+import { countOf, type Field } from '../../../content/kind.js';
+import { fromHex } from '../../../core/bytes.js';
+import { asMpcError } from '../../../core/errors.js';
+import { printable, visible } from '../../../core/untrusted.js';
+import type { DaemonContext } from '../../../daemon/context.js';
+import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
+import { operationOf } from '../../../party/operations/table.js';
+import type { Entry } from '../../../storage/history/entry.js';
+import { actionText, type Message, namedValues, payeesOf } from '../../../storage/history/words.js';
+import { hasOwnEscapes } from '../escapes.js';
+
+/** A line of the list. */
+export interface Row
+  extends Pick<
+    Entry,
+    'id' | 'time' | 'from' | 'client' | 'operation' | 'state' | 'key' | 'keyName' | 'note'
+  > {
+  readonly title: string;
+  /** The kind of the message that the title is about. */
+  readonly kind: string | undefined;
+  /** See escapes.ts. */
+  readonly isSpelt: boolean;
+  readonly people: NonNullable<Entry['people']>;
+}
+
+export interface ShownMessage {
+  readonly kind: string;
+  readonly path?: string | undefined;
+  readonly summary: string;
+  readonly fields: readonly Field[];
+  readonly grave?: readonly string[] | undefined;
+  /** Base64. */
+  readonly message?: string | undefined;
+}
+
+export interface Story extends Row, Omit<Entry, keyof Row | 'messages'> {
+  /** Whether `messages` is what people saw. Otherwise it has the facts of the audit log. */
+  readonly isKept: boolean;
+  readonly messages: readonly ShownMessage[];
+  readonly hashes: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+const whole = (text: string): string => printable(text, Number.POSITIVE_INFINITY);
+
+/** What the lists call an address today. */
+export const nameOf = ({ policyApprovals }: DaemonContext, address: string): string | undefined =>
+  policyApprovals.file.policy?.names.get(plainAddress(address) ?? address);
+
+/** The name that the key had, or else the name that it has. */
+export function keyNameOf({ store }: DaemonContext, { key, keyName }: Entry): string | undefined {
+  const keyId = key === undefined ? undefined : fromHex(key);
+  return keyName ?? (keyId && store.list([keyId])[0]?.terms.name) ?? undefined;
+}
+
+/** The messages of a request, with their calls in their places. */
+export const partsOf = ({ messages = [] }: Entry): Pick<Message, 'kind' | 'facts'>[] =>
+  messages.flatMap(
+    ({ kind, facts, calls }) => calls?.map((call) => ({ kind, ...call })) ?? [{ kind, facts }],
+  );
+
+/** What people saw of a request. A damaged copy hides nothing else of the history. */
+export function keptOf({ kept }: DaemonContext, { id, people }: Entry): KeptRequest | undefined {
+  try {
+    return people && kept.get(id);
+  } catch (error) {
+    if (asMpcError(error).code !== 'FILE') throw error;
+    return undefined;
+  }
+}
+
+const withName = (context: DaemonContext, address: string): string => {
+  const name = nameOf(context, address);
+  return name === undefined ? address : `${address} (${name})`;
+};
+
+/** What a request did, by the facts of the audit log. A payment to `payee` comes first. */
+function titleOf(context: DaemonContext, entry: Entry, payee: string | undefined): string {
+  const operation = OPERATION_NAMES.find((name) => name === entry.operation);
+  const parts = partsOf(entry);
+  const pays = parts.find(({ facts }) => payeesOf(facts).some((each) => each.toLowerCase() === payee));
+  const first = pays ?? parts[0];
+  if (operation !== 'sign' || first === undefined)
+    return operation === undefined ? entry.operation : operationOf(operation).words;
+  const action = actionText(first.facts ?? {}, payee, (address) => withName(context, address));
+  if (action === undefined)
+    return `sign ${parts.length === 1 ? 'a message' : `${parts.length} messages`} (${first.kind})`;
+  return parts.length === 1 ? action : `${action}, and ${parts.length - 1} more`;
+}
+
+export function rowOf(
+  context: DaemonContext,
+  entry: Entry,
+  payee?: string,
+  kept = keptOf(context, entry),
+): Row {
+  const { id, time, from, client, operation, state, key, note = kept?.note, people = [] } = entry;
+  const [first, ...others] = kept?.messages ?? [];
+  const more = others.length === 0 ? '' : `, and ${countOf(others.length, 'more message')}`;
+  return {
+    id,
+    time,
+    from,
+    client,
+    operation,
+    state,
+    key,
+    keyName: keyNameOf(context, entry),
+    note: note && visible(note),
+    title: whole(
+      first ? first.summary + more : (kept?.summary ?? titleOf(context, entry, payee?.toLowerCase())),
+    ),
+    kind: first?.kind ?? entry.messages?.[0]?.kind,
+    isSpelt: kept?.messages.some((each) => hasOwnEscapes(each)) ?? false,
+    people: people.map((each) => ({ ...each, reason: each.reason && whole(each.reason) })),
+  };
+}
+
+function recorded(
+  context: DaemonContext,
+  { kind, path, bytes, facts, calls = [], grave }: Message,
+): ShownMessage {
+  const fieldsOf = (of: Message['facts'] = {}, label = ''): Field[] =>
+    namedValues(of).map(([name, value]) => ({
+      name: visible(label + name),
+      value:
+        name === 'to'
+          ? payeesOf(of)
+              .map((each) => whole(withName(context, each)))
+              .join('\n')
+          : visible(name === 'amount' && of.asset !== undefined ? `${value} ${of.asset}` : value),
+    }));
+  const fields = [
+    ...fieldsOf(facts),
+    ...calls.flatMap((call, at) => fieldsOf(call.facts, `call ${at + 1} `)),
+  ];
+  return { kind, path, grave, summary: `${kind}, ${countOf(bytes, 'byte')}`, fields };
+}
+
+export function storyOf(context: DaemonContext, entry: Entry): Story {
+  const kept = keptOf(context, entry);
+  const messages: readonly ShownMessage[] =
+    kept?.messages.map(({ kind, path, summary, fields, grave, message }) => ({
+      kind,
+      path: path.length === 0 ? undefined : path.join('/'),
+      summary,
+      fields,
+      grave,
+      message: kind === 'approvals' ? Buffer.from(message).toString('base64') : undefined,
+    })) ?? (entry.messages ?? []).map((each) => recorded(context, each));
+  return {
+    ...entry,
+    ...rowOf(context, entry, undefined, kept),
+    reason: entry.reason && whole(entry.reason),
+    isKept: kept !== undefined,
+    messages,
+    hashes: (entry.messages ?? []).map(({ hash }) => hash),
+    warnings: graveWords([...new Set(messages.flatMap(({ grave = [] }) => grave))]),
+  };
+}
