@@ -49,9 +49,9 @@ async function scriptOf(shell: string, name: string): Promise<string> {
 /** zsh lends the terminal. Each line is typed with a tab, and then given to a function that writes down its words. */
 const TYPIST = `zmodload zsh/zpty
 zpty shell $1
-zpty -w shell "$2"'; ecdsa-mpc() { echo "$*" >>$OUT; echo "do""ne"; }; echo "do""ne"'
-zpty -r shell seen '*done*'
-for typed in "\${@:3}"; do zpty -w shell "ecdsa-mpc $typed"$'\\t'; zpty -r shell seen '*done*'; done
+zpty -w shell "$2"'; PS1="rea""dy "; ecdsa-mpc() { echo "$*" >>$OUT; echo "do""ne"; }; echo "do""ne"'
+zpty -r shell seen '*done*ready*'
+for typed in "\${@:3}"; do zpty -w shell "ecdsa-mpc $typed"$'\\t'; zpty -r shell seen '*done*ready*'; done
 zpty -d shell
 cat $OUT`;
 
