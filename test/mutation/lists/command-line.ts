@@ -1,0 +1,26 @@
+/** A command without `--self` never acts as a wrong party. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'the first of several parties is taken for this party',
+    file: 'cli/find-self',
+    edits: [['found.length === 1', 'true']],
+    test: 'cli/find-self',
+    named: 'names nobody',
+  },
+  {
+    name: 'the environment names one party, and the state folder of another is used',
+    file: 'cli/find-self',
+    edits: [['owner !== named', 'false']],
+    test: 'cli/find-self',
+    named: 'which must agree',
+  },
+  {
+    name: 'a new state folder with the name of another party gets this party',
+    file: 'cli/find-self',
+    edits: [['...namedByPaths(options, cluster)', '']],
+    test: 'cli/find-self',
+    named: 'points at the folder of another',
+  },
+];
