@@ -39,9 +39,16 @@ export class Authenticator {
   approve(
     id: string,
     decided: Pick<PersonalApproval, 'person' | 'decision' | 'until' | 'policy'>,
-    { origin, rpId = 'localhost', flags = PRESENT_AND_VERIFIED, clientData, extensions }: Ceremony,
+    ceremony: Ceremony,
   ): PersonalApproval {
-    const challenge = encoded(approvalChallenge(id, decided));
+    return { ...decided, ...this.sign(encoded(approvalChallenge(id, decided)), ceremony) };
+  }
+
+  /** Signs any challenge, which is base64url. */
+  sign(
+    challenge: string,
+    { origin, rpId = 'localhost', flags = PRESENT_AND_VERIFIED, clientData, extensions }: Ceremony,
+  ): Pick<PersonalApproval, 'credential' | 'authenticatorData' | 'clientData' | 'signature'> {
     const client = JSON.stringify({
       type: 'webauthn.get',
       challenge,
@@ -58,7 +65,6 @@ export class Authenticator {
     const signed = Buffer.concat([data, sha256(client)]);
     const signature = sign(this.passkey.algorithm === -8 ? null : 'sha256', signed, this.privateKey);
     return {
-      ...decided,
       credential: this.passkey.id,
       authenticatorData: encoded(data),
       clientData: encoded(client),

@@ -1,6 +1,7 @@
 /** People who decide at consoles, with passkeys in a virtual authenticator of their browser. */
 import type { Page } from 'playwright-core';
 import { goTo, newBrowser, newPage, type PageTitle } from '../programs/browser.js';
+import type { Authenticator } from './approvals.js';
 
 export class Approver {
   readonly name: string;
@@ -11,14 +12,14 @@ export class Approver {
     this.page = page;
   }
 
-  /** `faults` gets what the browser complains about. */
-  static async arrive(name: string, faults: string[]): Promise<Approver> {
+  /** `faults` gets what the browser complains about. The device has the passkey of `owned`, as a security key has it. */
+  static async arrive(name: string, faults: string[], owned?: Authenticator): Promise<Approver> {
     const context = await newBrowser();
     const page = await newPage(context, faults);
     // It stays with the window, whichever console that shows.
     const devTools = await context.newCDPSession(page);
     await devTools.send('WebAuthn.enable');
-    await devTools.send('WebAuthn.addVirtualAuthenticator', {
+    const { authenticatorId } = await devTools.send('WebAuthn.addVirtualAuthenticator', {
       options: {
         protocol: 'ctap2',
         transport: 'internal',
@@ -27,7 +28,27 @@ export class Approver {
         isUserVerified: true,
       },
     });
+    if (owned !== undefined)
+      await devTools.send('WebAuthn.addCredential', {
+        authenticatorId,
+        credential: {
+          credentialId: Buffer.from(owned.passkey.id, 'base64url').toString('base64'),
+          privateKey: owned.privateKey.export({ type: 'pkcs8', format: 'der' }).toString('base64'),
+          rpId: 'localhost',
+          isResidentCredential: false,
+          signCount: 0,
+        },
+      });
     return new Approver(name, page);
+  }
+
+  /** Opens the address of a console, and signs in by name and passkey. */
+  async signIn(address: string): Promise<void> {
+    const { page, name } = this;
+    await page.goto(address);
+    await page.getByLabel('Your name').fill(name);
+    await page.keyboard.press('Enter');
+    await page.getByRole('button', { name: 'Sign out' }).waitFor();
   }
 
   /** Opens a console by a link that `ecdsa-mpc console` has printed. */
