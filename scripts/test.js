@@ -23,6 +23,7 @@ const SLOW = [
   'daemon/change-of-multiplication',
   'daemon/joining',
   'daemon/keys/network',
+  'daemon/lots/processes',
   'daemon/processes',
   'daemon/starting',
   'daemon/upgrade',

@@ -4,8 +4,9 @@
  * approvals. docs/audit.md says what a rewritten log can still claim.
  */
 
-import { isForPeopleOnly, ruleOperationOf } from '../config/operations.js';
+import { isForPeopleOnly, isLot, ruleOperationOf } from '../config/operations.js';
 import { asMpcError, type PartyName } from '../core/errors.js';
+import { isInLot } from '../storage/audit/lot-tree.js';
 import type { AuditEventOf, AuditRecord } from '../storage/audit/record.js';
 import { RecordedIds } from '../storage/audit/recorded-ids.js';
 import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
@@ -41,6 +42,7 @@ interface Open {
   needsPolicy: boolean;
   hasFacts: boolean;
   rejectedBy?: string;
+  isApproved?: boolean;
 }
 
 /** What one log has told so far. Its files must come in order. */
@@ -101,7 +103,7 @@ export class RecordedApprovals {
         return undefined;
       case 'carried': {
         const before = open ?? { keyNames: undefined, needsPolicy: false, hasFacts: false };
-        this.#open.set(record.id, { ...before, request: record, given: [] });
+        this.#open.set(record.id, { ...before, request: record, given: [], isApproved: record.approved });
         return undefined;
       }
       case 'facts':
@@ -117,7 +119,10 @@ export class RecordedApprovals {
       case 'rejection':
         return this.#faultOfRejection(record);
       case 'decided':
-        if (record.decision === 'approved') return this.#faultOfDecision(record, open);
+        if (record.decision === 'approved') {
+          if (open !== undefined) open.isApproved = true;
+          return this.#faultOfLot(open) ?? this.#faultOfDecision(record, open);
+        }
         this.#open.delete(record.id);
         return undefined;
       case 'signing':
@@ -180,6 +185,20 @@ export class RecordedApprovals {
       : `has a rejection of ${id} that no passkey of ${person} in the approval policy has signed`;
   }
 
+  /** A request may use the approval of a lot only if that lot names it, and stands approved. */
+  #faultOfLot(open: Open | undefined): string | undefined {
+    if (open?.request.lot === undefined) return undefined;
+    const { id, from, operation, lot: lotId, lotProof = [] } = open.request;
+    const lot = this.#open.get(lotId);
+    if (!lot?.isApproved || lot.rejectedBy !== undefined)
+      return `approves ${id} by the lot ${lotId}, which is not approved, or has ended`;
+    const { request } = lot;
+    const isOfKind = isLot(request.operation) && ruleOperationOf(request.operation) === operation;
+    return isOfKind && request.from === from && hasId(lot) && isInLot(id, lotProof, request.items?.[0])
+      ? undefined
+      : `approves ${id} by the lot ${lotId}, which does not name it`;
+  }
+
   #faultOfDecision(
     { id, by, rule: name, rules: together, names, time }: AuditRecord & { event: 'decided' },
     open: Open | undefined,
@@ -203,7 +222,7 @@ export class RecordedApprovals {
       const named = rules.map((rule) => `"${rule.name}"`).join(' and ');
       return `approves ${id} by ${named}, which ${together ? 'do' : 'does'} not allow it: ${unmet.join(', ')}`;
     }
-    const given = open?.given ?? [];
+    const given = this.#open.get(open?.request.lot ?? id)?.given ?? [];
     const counted = given.filter((each) => each.policy === policy.hash && each.until > Date.parse(time));
     const judgeBy = (each: Rule): RuleJudgement =>
       judgeApprovals(each, { policy, request: { from }, given: counted });

@@ -23,6 +23,7 @@ const factsText = (title: string, facts: Facts): string =>
   printable([title, ...namedValues(facts).map((each) => each.join(' '))].join('; '));
 
 function messageText({ kind, hash, bytes, facts = {} }: Message, payee: string | undefined): string {
+  if (kind === 'lot') return countOf(bytes, 'key');
   if (kind === 'unfreeze' && facts.freeze !== undefined)
     return printable(`the freeze ${facts.freeze} by ${facts.person}`);
   return (
@@ -48,13 +49,14 @@ function messageTexts(message: Message, payee: string | undefined): string[] {
 const factLines = (facts: Facts, indent: string): string[] =>
   namedValues(facts).flatMap(([name, value]) => indented(printable(`${name}: ${value}`, WHOLE), indent));
 
-function decisionsText({ people = [], rule, rules }: Entry): string {
+function decisionsText({ people = [], rule, rules, lot }: Entry): string {
   const names = (wanted: string): string =>
     people.flatMap(({ person, decision }) => (decision === wanted ? [person] : [])).join(', ');
   const [approved, rejected] = [names('approved'), names('rejected')];
   return [
     approved && `approved by ${approved}`,
     rejected && `rejected by ${rejected}`,
+    lot && `in the lot ${lot.slice(0, 16)}`,
     rules ? `rules ${rules.join(' and ')}` : rule && `rule ${rule}`,
   ]
     .filter(Boolean)
@@ -103,6 +105,7 @@ export function wholeLines(entry: Entry): string[] {
     ['Note', note && `${quoted(note, WHOLE)}, in the asker's own words`],
     ['Quorum', entry.quorum?.join(', ')],
     ['Receivers', entry.receivers?.join(', ')],
+    ['Lot', entry.lot],
     ['Decided by', entry.by && (DECIDERS[entry.by] ?? entry.by)],
     ['Rule', entry.rules?.join('; ') ?? entry.rule],
     ['Facts', entry.lacksFacts && (messages[0]?.facts ? 'too many to be recorded whole' : 'not recorded')],
@@ -118,7 +121,9 @@ export function wholeLines(entry: Entry): string[] {
     entry.id,
     ...fields.flatMap(([name, value]) => (value ? indented(`${`${name}:`.padEnd(12)}${value}`) : [])),
     ...messages.flatMap(({ kind, bytes, hash, path, facts = {}, grave, calls = [] }) => [
-      `  Message:    ${kind}, ${bytes} bytes${path === undefined ? '' : `, for the derived key ${path}`}`,
+      kind === 'lot'
+        ? `  Keys:       ${bytes}`
+        : `  Message:    ${kind}, ${bytes} bytes${path === undefined ? '' : `, for the derived key ${path}`}`,
       `    SHA-256: ${hash}`,
       ...graveLines(grave, '    '),
       ...factLines(facts, '    '),

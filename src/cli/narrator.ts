@@ -163,6 +163,7 @@ export class Narrator {
       case 'renewed':
       case 'stopping':
         return 'reason' in event ? daemonLines(event).flatMap(this.#folded) : daemonLines(event);
+      case 'lot-key':
       case 'progress':
       case 'error':
         return [];

@@ -4,6 +4,8 @@ import { systemClock } from '../core/clock.js';
 import { checkDue, chooseKey } from '../party/choose-key.js';
 import { CommandLog } from '../party/key-log.js';
 import { KeyRing } from '../party/key-ring.js';
+import { needsDaemon } from '../party/operations/fields.js';
+import type { LotOrder } from '../party/operations/lot.js';
 import { WorkerPool } from '../protocol/compute/pool.js';
 import { printId } from '../protocol/key-share.js';
 import { createBackup } from '../service/create-backup.js';
@@ -63,13 +65,17 @@ export async function withStoredKeys<T>(
       run: (name, order) => HANDLERS[name](store, order, access),
       async operate(name, order) {
         // Only operations need the network.
-        const { runOneShot } = await import('../party/one-shot.js');
-        const party = partyOptions({ self, cluster, emit }, options, context);
-        return describeOutcome(
-          self,
-          name,
-          await runOneShot(name, order, { ...party, store, version: programVersion() }),
-        );
+        const party = {
+          ...partyOptions({ self, cluster, emit }, options, context),
+          store,
+          version: programVersion(),
+        };
+        if (name === 'reshare-all') throw needsDaemon(self, 'give keys other holders');
+        const outcome =
+          name === 'refresh-all'
+            ? await (await import('../party/lots/one-shot.js')).refreshAllOnce(order as LotOrder, party)
+            : await (await import('../party/one-shot.js')).runOneShot(name, order, party);
+        return describeOutcome(self, name, outcome);
       },
       async findKey(key, path) {
         const stored = chooseKey(store, key);

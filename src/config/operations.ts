@@ -7,8 +7,11 @@ import { GRAVE_READING_NAMES, type GraveReading } from '../content/grave.js';
 interface Row {
   /** Whether `"auto"` and programs reject the operation unless `approveAlso` names it. */
   readonly needsPerson: boolean;
-  /** The operation has no rules of its own: people decide by the rules for this other one, in every approval mode. */
-  readonly judgedAs?: 'approvals';
+  /**
+   * The operation has no rules of its own, and is judged by those for this other one. With `approvals`, people decide in every
+   * approval mode. Otherwise the operation is a lot of requests for the other one.
+   */
+  readonly judgedAs?: 'approvals' | 'refresh' | 'reshare';
   /** Whether a rule for the operation can name a key. */
   readonly hasKey: boolean;
   /** What a request does to the name of its key. */
@@ -20,6 +23,8 @@ interface Row {
   /** How the people of a rule can get around those who approve a key's signatures: "they can …". `null`: they cannot. */
   readonly sideDoor: string | null;
 }
+
+const LOT = { hasKey: false, keyName: 'kept', draft: null, unseen: null, sideDoor: null } as const;
 
 const ROWS = {
   sign: {
@@ -98,6 +103,8 @@ const ROWS = {
     unseen: null,
     sideDoor: null,
   },
+  'refresh-all': { ...LOT, needsPerson: false, judgedAs: 'refresh' },
+  'reshare-all': { ...LOT, needsPerson: true, judgedAs: 'reshare' },
 } as const satisfies Record<string, Row>;
 
 export type OperationName = keyof typeof ROWS;
@@ -116,15 +123,21 @@ export const ruleOperationOf = (operation: string): string =>
   OPERATION_ROWS[operation as OperationName]?.judgedAs ?? operation;
 
 /** Whether people decide on the operation in every approval mode. */
-export const isForPeopleOnly = (operation: string): boolean => ruleOperationOf(operation) !== operation;
+export const isForPeopleOnly = (operation: string): boolean =>
+  OPERATION_ROWS[operation as OperationName]?.judgedAs === 'approvals';
+
+/** Whether the operation asks for one approval of many requests. */
+export const isLot = (operation: string): operation is 'refresh-all' | 'reshare-all' =>
+  ruleOperationOf(operation) !== operation && !isForPeopleOnly(operation);
 
 export const RULE_OPERATIONS = OPERATION_NAMES.filter(
-  (name): name is RuleOperation => !isForPeopleOnly(name),
+  (name): name is RuleOperation => ruleOperationOf(name) === name,
 );
 
-/** A value of `approveAlso`: bare digests, a grave reading, or an operation that needs a person. */
+/** A value of `approveAlso`: bare digests, a grave reading, an operation that needs a person, or whole lots. */
 export type Grave =
   | 'digests'
+  | 'lots'
   | GraveReading
   | { [N in RuleOperation]: RowOf<N>['needsPerson'] extends true ? N : never }[RuleOperation];
 
@@ -132,4 +145,5 @@ export const GRAVE = [
   'digests',
   ...GRAVE_READING_NAMES,
   ...RULE_OPERATIONS.filter((name) => ROWS[name].needsPerson),
+  'lots',
 ] as readonly Grave[];

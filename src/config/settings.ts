@@ -299,7 +299,7 @@ export const settingsSchema = (folder: string) =>
       .array(z.enum(GRAVE))
       .default([])
       .describe(
-        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](deciding.md#grave-readings), and what changes who has a key; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
+        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](deciding.md#grave-readings), what changes who has a key, and a whole [lot](keys.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
       ),
     notify: programField
       .transform((command) => programOf(command, folder, NOTIFY_MILLIS))

@@ -3,6 +3,7 @@
  * demo are drawn from them, so nothing is shown that is not an event. No event ever holds a secret.
  */
 import type { ErrorCode, ErrorDescription, PartyName } from '../core/errors.js';
+import type { LotKeyEvent } from './lots/lot-key.js';
 
 /** The steps of the ceremony, in order. */
 export const STEPS = [
@@ -24,6 +25,7 @@ export type StepName = (typeof STEPS)[number];
 export type StepMillis = Partial<Record<StepName | 'connect' | 'total', number>>;
 
 export type PartyEvent =
+  | LotKeyEvent
   /** First event: what this party was started with. `policy` is the one in force, printed; `quorum` the reduced one. */
   | {
       readonly event: 'start';
@@ -258,6 +260,8 @@ export type DaemonEvent =
       readonly note?: string | undefined;
       readonly operation: string;
       readonly summary: string;
+      /** The id of the lot whose approval serves the request. */
+      readonly lot?: string | undefined;
       /** Id of a stored key. */
       readonly key?: string | undefined;
       /** Of a signature. */

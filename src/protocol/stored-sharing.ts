@@ -21,7 +21,7 @@ export const historySchema = z.strictObject({
 }) satisfies z.ZodType<SharingHistory>;
 
 /** A field whose bytes `decode` reads and `encode` writes. What `decode` refuses fits no schema. */
-const decodedField = <T>(decode: (bytes: Uint8Array) => T, encode: (value: T) => Uint8Array) =>
+export const decodedField = <T>(decode: (bytes: Uint8Array) => T, encode: (value: T) => Uint8Array) =>
   z.codec(
     z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a byte string'),
     z.custom<T>(),

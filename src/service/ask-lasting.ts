@@ -1,4 +1,5 @@
 /** Orders that last from their first moment: those with `idempotencyKey` or `detach`. A repeated order joins the first request. */
+import { isLot } from '../config/operations.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import { mayLast } from '../daemon/requests/lasting/lasting-requests.js';
@@ -30,6 +31,7 @@ export async function askLasting<N extends OperationName>(
   const { owner, signal } = asker;
   const { asking, fields } = splitOrder(sent);
   if (!mayLast(name)) throw neverLasts();
+  if (isLot(name)) throw lotNeverLasts();
   const key = asking.idempotencyKey;
   const repetition = key === undefined ? asker.repetition : { idempotencyKey: key };
 
@@ -93,3 +95,8 @@ const neverLasts = (): MpcError =>
       hint: 'leave both out, and wait for the end of the import',
     },
   );
+
+const lotNeverLasts = (): MpcError =>
+  new MpcError('USAGE', 'an order for all keys cannot be detached or have an idempotency key', {
+    hint: 'leave both out; if the order is cut off, give it again: it does only the keys that are left',
+  });

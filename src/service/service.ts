@@ -1,4 +1,5 @@
 /** What the doors may ask of a daemon. No result, error or event reaches a user before the audit log on the disk has it. */
+import { isLot } from '../config/operations.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName } from '../party/operations/table.js';
 import { askLasting, isToLast } from './ask-lasting.js';
@@ -7,6 +8,7 @@ import { notKept } from './lasting.js';
 import type { Detached } from './lasting-schemas.js';
 import type { Asked, Asker, OpenOrder, ServiceParts, User } from './parts.js';
 import type { CommandName, CommandResult } from './schemas.js';
+import { wayOfLot } from './way-of-lot.js';
 import { wayOfRequest } from './way-of-request.js';
 
 export class Service implements ServiceParts {
@@ -48,12 +50,16 @@ export class Service implements ServiceParts {
   /** With `asker.lasting`, only the id is of use. */
   #ask<N extends OperationName>(name: N, order: object, asker: Asker): Promise<Asked<N>> {
     return new Promise((resolve, reject) => {
-      const asked = (id: string, open: OpenOrder): void =>
+      const asked = (id: string, open?: OpenOrder): void =>
         void this.context
           .synced()
           .then(() => resolve({ id, outcome: outcome as Asked<N>['outcome'], open }), reject);
       const emit = this.#afterSync(asker.emit);
-      const outcome = this.#onRecord(wayOfRequest(this, name, order, { ...asker, emit }, asked));
+      const outcome = this.#onRecord<unknown>(
+        isLot(name)
+          ? wayOfLot(this, name, order, { ...asker, emit }, asked)
+          : wayOfRequest(this, name, order, { ...asker, emit }, asked),
+      );
       outcome.catch(reject);
     });
   }

@@ -64,17 +64,18 @@ async function rejectedByAuto(also: readonly Grave[]): Promise<readonly Operatio
 
 test('"auto" rejects exactly the operations that say so, and approveAlso lifts that for one at a time', async () => {
   const needPerson = OPERATION_NAMES.filter((name) => !operationOf(name).autoMayApprove);
-  assert.deepEqual(needPerson.toSorted(), ['delete', 'import', 'reshare', 'unfreeze']);
+  assert.deepEqual(needPerson.toSorted(), ['delete', 'import', 'reshare', 'reshare-all', 'unfreeze']);
   assert.deepEqual(await rejectedByAuto([]), needPerson);
   assert.deepEqual(GRAVE, [
     'digests',
     ...GRAVE_READING_NAMES,
-    ...needPerson.filter((name) => name !== 'unfreeze'),
+    ...needPerson.filter((name) => name !== 'unfreeze' && name !== 'reshare-all'),
+    'lots',
   ]);
   for (const named of GRAVE)
     assert.deepEqual(
       await rejectedByAuto([named]),
-      needPerson.filter((name) => name !== named),
+      needPerson.filter((name) => name !== named && name !== `${named}-all`),
     );
 });
 

@@ -1,15 +1,13 @@
 /** `ecdsa-mpc refresh`: new shares of a stored key, under the same public key. */
 import { runOperation } from '../daemon-or-store.js';
-import type { CommandContext, SharedOptions } from '../options.js';
+import type { CommandContext } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { tellResult } from '../ui.js';
-import { backupLines, backupOf, type NewShareOptions } from './backup-place.js';
+import { backupLines, backupOf } from './backup-place.js';
+import { isForAll, type LotOptions, performLot } from './lot.js';
 
-interface RefreshCommandOptions extends SharedOptions, NewShareOptions {
-  readonly key?: string;
-}
-
-export async function refresh(options: RefreshCommandOptions, context: CommandContext): Promise<void> {
+export async function refresh(options: LotOptions, context: CommandContext): Promise<void> {
+  if (isForAll(options)) return await performLot('refresh-all', () => ({}), options, context);
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
     const order = { key: options.key, backup: backupOf(options) };

@@ -1,27 +1,45 @@
 /** `ecdsa-mpc reshare`: other holders of a key, under the same public key. */
+import { MpcError } from '../../core/errors.js';
+import { quoted } from '../../core/untrusted.js';
+import type { HolderChanges } from '../../party/operations/holder-changes.js';
 import { runOperation } from '../daemon-or-store.js';
-import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
+import { type CommandContext, parseJson } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { tellResult } from '../ui.js';
-import { backupLines, backupOf, type NewShareOptions } from './backup-place.js';
+import { backupLines, backupOf } from './backup-place.js';
+import { isForAll, type LotOptions, performLot } from './lot.js';
 
-interface ReshareOptions extends SharedOptions, NewShareOptions {
-  readonly key?: string;
+interface ReshareOptions extends LotOptions {
   readonly policy?: string;
-  readonly lost?: string;
+  readonly lost?: string[];
+  readonly replace?: string[];
+  readonly add?: string[];
+  readonly remove?: string[];
 }
 
 export async function reshare(options: ReshareOptions, context: CommandContext): Promise<void> {
+  if (isForAll(options)) return await performLot('reshare-all', () => changesOf(options), options, context);
   const self = requireSelf(options);
-  const { key, policy, lost } = options;
   await asParty(self, options, async (emit) => {
-    const order = {
-      key,
-      policy: policy && parseJson(policy),
-      lost: lost?.split(','),
-      backup: backupOf(options),
-    };
+    const order = { key: options.key, ...changesOf(options), backup: backupOf(options) };
     const result = await runOperation('reshare', order, { self, options, context, emit });
     if (result !== undefined) tellResult(result, backupLines(result, options), options);
+  });
+}
+
+const changesOf = ({ policy, lost, replace, add, remove }: ReshareOptions): HolderChanges => ({
+  policy: policy && parseJson(policy),
+  lost,
+  replace: replace?.map(pairOf),
+  add,
+  remove,
+});
+
+/** A name alone stands for a new machine of that name. */
+function pairOf(text: string): [string, string] {
+  const [old = '', next = old, ...rest] = text.split(/[=:]/);
+  if (old !== '' && next !== '' && rest.length === 0) return [old, next];
+  throw new MpcError('USAGE', `--replace ${quoted(text)} does not name a holder and its successor`, {
+    hint: 'write for example --replace dave=erin',
   });
 }

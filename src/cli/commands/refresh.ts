@@ -4,17 +4,19 @@ import { Command } from 'commander';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
+import { withLotOptions } from './lot.js';
 
 const EXAMPLES = `  $ ecdsa-mpc refresh --self alice --backup-to recovery-alice.pub.pem --backup-out alice-epoch-1.backup
   …
   [alice] ✓ PVE backup verified successfully
   [alice] ✓ Key refresh completed - shares are now updated
   …
-  $ ecdsa-mpc refresh --self bob --key 1f6c      warns that the backups of the old share are void`;
+  $ ecdsa-mpc refresh --self bob --key 1f6c      warns that the backups of the old share are void
+  $ ecdsa-mpc refresh --all                      all keys, with one approval at each party`;
 
 export function refreshCommand(context: CommandContext): Command {
   const command = new Command('refresh')
-    .summary('renew the shares of a stored key')
+    .summary('renew the shares of one key, or of all')
     .description(
       'Renew the shares of a stored key. Without daemons, all parties of the key run this command. ' +
         'The public key stays the same. Old shares are erased once every party has its new share, and backups of the old shares become ' +
@@ -25,5 +27,5 @@ export function refreshCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/refresh.js')).refresh(self.optsWithGlobals(), context),
     );
-  return addExamples(withAskingOptions(withBackupOptions(command)), EXAMPLES);
+  return addExamples(withAskingOptions(withBackupOptions(withLotOptions(command))), EXAMPLES);
 }

@@ -19,6 +19,10 @@ export interface ApprovalRequest {
   readonly key?: string | undefined;
   /** The name that the request gives the key, if it can give one; `null`: none. A resharing gives it at new holders only. */
   readonly name?: string | null | undefined;
+  /** The id of the lot whose approval serves the request. */
+  readonly lot?: string | undefined;
+  /** Of a lot: its keys. */
+  readonly keys?: readonly { readonly key: string; readonly name?: string | undefined }[] | undefined;
   /** The parties at whose consoles the request stands. */
   readonly parties?: readonly PartyName[] | undefined;
   readonly quorum?: readonly PartyName[] | undefined;

@@ -5,7 +5,7 @@
  * killed, or takes too long. The first line that it prints is the reason.
  */
 
-import type { Grave } from '../../config/operations.js';
+import { type Grave, isLot, ruleOperationOf } from '../../config/operations.js';
 import type { ApprovalCommand, ApprovalRule } from '../../config/settings.js';
 import { GRAVE_READING_NAMES, graveOf } from '../../content/grave.js';
 import { Semaphore } from '../../core/condition.js';
@@ -44,6 +44,8 @@ export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approv
   return async (request, signal) => {
     const reason = whyPerson(request, allowed);
     if (reason !== undefined) return { decision: 'rejected', by: 'rule', reason };
+    // A program that knows no lots is asked for each key. It might approve what it does not understand.
+    if (isLot(request.operation) && !allowed.has('lots')) return { decision: 'approved', by: 'rule' };
     return await decide(knowsGrave ? request : withBasicFacts(request), signal);
   };
 }
@@ -55,7 +57,10 @@ function whyPerson(
 ): string | undefined {
   if (!allowed.has('digests') && messages.some(({ kind }) => kind === 'digest'))
     return 'bare digests need the approval of a person here';
-  if (!allowed.has(operation) && !operationOf(operation).autoMayApprove)
+  if (
+    !allowed.has(isLot(operation) ? ruleOperationOf(operation) : operation) &&
+    !operationOf(operation).autoMayApprove
+  )
     return `${operation} needs the approval of a person here`;
   return whyTooGrave(messages, allowed);
 }

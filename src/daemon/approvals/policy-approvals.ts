@@ -9,7 +9,7 @@ import type { SumName } from '../../approvals/condition.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import { type FirstUse, People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { type Judgement, judge } from '../../approvals/rules.js';
+import { type JudgedRequest, type Judgement, judge } from '../../approvals/rules.js';
 import { type Counted, NOTHING_COUNTED, Spending } from '../../approvals/spending.js';
 import type { Followed } from '../../approvals/suspensions.js';
 import { isForPeopleOnly } from '../../config/operations.js';
@@ -21,6 +21,7 @@ import { quoted } from '../../core/untrusted.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { encodeRequest } from '../control-messages.js';
+import { judgeLot } from '../lots/judge-lot.js';
 import type { ValidRequest } from '../requests/validate-request.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
@@ -215,14 +216,16 @@ export class PolicyApprovals {
   judge(request: ApprovalRequest): Judgement {
     const policy = this.#policy();
     const now = this.#context.clock.now();
-    const given = this.given(request.id)
+    const given = this.given(request.lot ?? request.id)
       .filter(({ approval }) => isGivenUnder(policy, approval, now))
       .map(({ approval: { person }, console }) => ({ person, console }));
-    return judge(policy, { ...request, ...this.#namesOf(request) }, given, {
-      now,
-      spent: (rule, sum) => this.#spending.spent(policy, rule, now, sum),
-      suspended: this.people.suspended,
-    });
+    const judgeOne = (one: JudgedRequest): Judgement =>
+      judge(policy, one, given, {
+        now,
+        spent: (rule, sum) => this.#spending.spent(policy, rule, now, sum),
+        suspended: this.people.suspended,
+      });
+    return request.keys ? judgeLot(request, judgeOne) : judgeOne({ ...request, ...this.#namesOf(request) });
   }
 
   /**
@@ -295,8 +298,9 @@ export class PolicyApprovals {
     if (this.#isMisread(open)) return { decision: 'rejected', by, reason: MISREAD };
     const judgement = this.judge(request);
     const { decision, rule, rules } = judgement;
-    if (decision === 'waiting') return undefined;
-    if (decision === 'rejected') return { decision, by, reason: whyNot(judgement) };
+    // People have decided on the lot, and are not asked for its keys.
+    if (decision === 'waiting' && request.lot === undefined) return undefined;
+    if (decision !== 'approved') return { decision: 'rejected', by, reason: whyNot(judgement) };
     if (rules.length > 1) return { decision, by, rule, rules: [...rules] };
     const { names } = this.#namesOf(request);
     return names.length === 0 ? { decision, by, rule } : { decision, by, rule, names: [...names] };
@@ -307,13 +311,16 @@ export class PolicyApprovals {
     return catalog !== this.catalog && JSON.stringify(catalog) !== JSON.stringify(this.catalog);
   }
 
-  /** Judges the request `id` if it waits. Returns the number of its messages and their calls. */
+  /** Judges the request `id` if it waits. Returns the number of its keys, or of its messages and their calls. */
   #judgeAgain(id: string): number {
     const open = this.#decisions.find(id);
     if (open?.request === undefined || !this.isWaiting(id)) return 0;
     const decision = this.#decide(open, open.request);
     if (decision !== undefined) this.#waiting.decide(id, decision);
-    return open.request.messages.reduce((sum, { calls }) => sum + (calls?.length ?? 1), 0);
+    return (
+      open.request.keys?.length ??
+      open.request.messages.reduce((sum, { calls }) => sum + (calls?.length ?? 1), 0)
+    );
   }
 }
 

@@ -149,7 +149,7 @@ export class Initiator {
     try {
       // Thousands of requests may wait here for days. The calls below would hold some kilobytes for each.
       while (!own.isApproved && !own.over.signal.aborted) await own.condition.next();
-      const outcome = await this.#carryOut(own);
+      const outcome = await (own.caller.runLot ? this.#carryOutLot(own) : this.#carryOut(own));
       this.#chooser.succeeded(own);
       this.#tellEnd(own);
       return outcome;
@@ -276,6 +276,16 @@ export class Initiator {
       own.end({ error, state: 'rejected' });
     }
     this.#tell(own, { event: 'decision', party: self, id, ...decided });
+  }
+
+  async #carryOutLot(own: OwnRequest): Promise<Outcome> {
+    // Presignatures are made between the keys.
+    this.#scheduler.remove(own);
+    await own.caller.runLot!(own);
+    own.over.signal.throwIfAborted();
+    const parties = own.request.participants.parties;
+    this.#record(own, { state: 'done', outcome: {}, parties }, { event: 'done', id: own.request.id });
+    return {};
   }
 
   /** Runs attempts until one succeeds, or no quorum is left. */

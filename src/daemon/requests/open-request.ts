@@ -70,6 +70,12 @@ export class OpenRequest {
     if (this.isRunning) this.ending ??= ending;
     else this.end(ending);
   }
+
+  /** The lot of the request has ended. A running attempt may finish, unless somebody has rejected the lot. */
+  endWithLot(ending: Ending): void {
+    if (ending.state === 'rejected') this.end(ending);
+    else this.endAfterAttempt(ending.state === 'done' ? { error: ending.error, state: 'failed' } : ending);
+  }
 }
 
 /** When a request expires at this party, in milliseconds since 1970. A time in the future gains its initiator nothing. */

@@ -37,6 +37,8 @@ export interface Caller {
   readonly privateKey?: RunContext['privateKey'];
   /** Called with the key that the caller makes. */
   readonly maker?: RunContext['maker'];
+  /** Carries out an approved lot, which has no session of its own. */
+  readonly runLot?: ((lot: OwnRequest) => Promise<void>) | undefined;
 }
 
 /** How an attempt uses its key: with ready presignatures if there are such, beside other operations, or alone. */

@@ -85,7 +85,7 @@ export class Participant implements Disposable {
     // The initiator will ask again when this party is back.
     if (this.#isStopping) return;
     const known = this.find(asked.id);
-    const open = known ?? this.#open(asked, toAll);
+    const open = known ?? this.#open(this.#requests.lots.adopt(asked), toAll);
     if (open === undefined) return;
     if (lasts) this.#requests.keep(open);
     if (known === undefined) this.#consider(open);
@@ -225,7 +225,9 @@ export class Participant implements Disposable {
     const { id, from, made } = asked;
     if (this.#tellEnded(from, id)) return undefined;
     const logged = this.dormant.find(id);
-    const isForgotten = logged === undefined && made <= audit.begun(from).forgotten;
+    // A lot remembers by itself which of its requests have come.
+    const isForgotten =
+      logged === undefined && asked.facts.lot === undefined && made <= audit.begun(from).forgotten;
     if (isForgotten || expiryOf(asked, this.#context) <= clock.now().getTime())
       return this.#refuse(
         asked,
@@ -317,7 +319,9 @@ export class Participant implements Disposable {
       if (this.#keepsApproval(open)) return this.#approved(open, false);
       // No operator or program is asked for a quorum without this party.
       if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self))
-        decision = await this.#options.approval(approvalRequest(valid), signal);
+        decision =
+          this.#requests.lots.decisionOn(valid) ??
+          (await this.#options.approval(approvalRequest(valid), signal));
     } catch (cause) {
       if (signal.aborted) return;
       this.#options.failed(open.request.from, asMpcError(cause));
@@ -394,6 +398,7 @@ export class Participant implements Disposable {
     const { quorum, receiver } = open.request.facts;
     open.approval = isForAny || quorum === undefined || receiver === undefined ? 'any' : quorum;
     open.move('waiting');
+    this.#requests.lots.approved(open.request);
     this.#answer(open, reason);
     this.#takeNext(open);
   }

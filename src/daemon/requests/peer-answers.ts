@@ -55,6 +55,8 @@ export class PeerAnswers {
       for (const peers of [own.told, approvals, own.awaited]) peers.delete(peer);
       if (own.lasts && withheld.get(peer)?.by === undefined) withheld.delete(peer);
       if (own.peers.includes(peer)) own.batch?.abort(error);
+      // The peer has forgotten the approval of the lot.
+      if (own.request.facts.lot !== undefined) own.endAfterAttempt({ error, state: 'failed' });
     }
     this.#announcer.lost(
       peer,

@@ -1,10 +1,12 @@
 /** The open requests of peers, from their first record to their last. */
+import { isLot } from '../../config/operations.js';
 import { Condition } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { type ControlBody, hasRoom, type Load, MAX_REASON } from '../control-messages.js';
+import { PeerLots } from '../lots/peer-lots.js';
 import { at, expiryOf } from './open-request.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
@@ -15,6 +17,7 @@ import { type AnyRequest, failureRecord, requestEvent } from './validate-request
 
 export class PeerRequests {
   readonly pacing: PeerPacing;
+  readonly lots: PeerLots;
   readonly #context: ParticipantContext;
   readonly #open = new Map<string, PeerRequest>();
   readonly #loads = new Map<PartyName, Load>();
@@ -25,6 +28,7 @@ export class PeerRequests {
   constructor(context: ParticipantContext) {
     this.#context = context;
     this.pacing = new PeerPacing(context.clock);
+    this.lots = new PeerLots(context);
   }
 
   list(): readonly PeerRequest[] {
@@ -81,6 +85,8 @@ export class PeerRequests {
 
   /** From now on the request outlives the daemons, unless it is ending: nobody would record its end. */
   keep(open: PeerRequest): void {
+    // The end of a lot must end its requests, and no restart may part them.
+    if (isLot(open.request.operation.name) || open.request.facts.lot !== undefined) return;
     if (open.ending !== undefined) return;
     const { audit, record } = this.#context;
     const { id } = open.request;
@@ -105,9 +111,12 @@ export class PeerRequests {
   settle(open: PeerRequest): void {
     const { ending, told, request } = open;
     if (ending === undefined || open.isRunning || !this.has(open)) return;
+    this.#endLot(request, ending);
     const isLogged = this.#context.audit.unfinished().has(request.id);
     // Only a daemon has stopped. The next one goes on.
     if (!isLogged || (open.lasts && ending.state === undefined)) this.remove(open);
+    else if (told?.state === 'done' && open.isApproved && isLot(request.operation.name))
+      this.close(open, 'done', { event: 'done', id: request.id });
     else if (open.share === 'given') this.#closeGiven(open, ending.error);
     else if (told !== undefined && !open.isReleased && this.#wasNotNeeded(open, told))
       this.close(open, told.state, unneededRecord(request.id, told));
@@ -133,7 +142,7 @@ export class PeerRequests {
     if (!open.hasEnded) open.move(state);
     if (event !== undefined) record(event);
     // The initiator's word alone must not count as a success.
-    if (done && open.isApproved) this.pacing.succeeded(open.request);
+    if (done && open.isApproved && !isLot(operation.name)) this.pacing.succeeded(open.request);
     else if (!done) this.pacing.failed(open.request);
     this.remove(open);
     const failure = error && { code: error.code, reason: printable(error.message, MAX_REASON) };
@@ -156,6 +165,16 @@ export class PeerRequests {
   /** Resolves when no request is left. Rejects with the signal's reason. */
   settled(signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.#open.size === 0, signal);
+  }
+
+  /** If the request is a lot, its approval serves no further request. */
+  #endLot(request: AnyRequest, ending: Ending): void {
+    for (const id of this.lots.ended(request)) {
+      const part = this.#open.get(id);
+      if (part?.request.facts.lot !== request.id) continue;
+      part.endWithLot(ending);
+      this.settle(part);
+    }
   }
 
   /** Ends a request that was kept open to send its stored share again. */

@@ -19,14 +19,23 @@ export function recordRequested(
   { record, store }: Pick<DaemonContext, 'record' | 'store'>,
   request: AnyRequest,
 ): void {
-  const { id, made, content, operation, facts } = request;
+  const { id, made, content, operation, facts, lotProof } = request;
   // Unlike `key`, `list` does not throw for a damaged key.
   const [stored] = facts.key === undefined ? [] : store.list([fromHex(facts.key)!]);
   // No rule judges the name of a key that is still to be made.
   const after = content.operation === 'keygen' ? content.name : operation.nameAfter(content);
   const { keyName } = namesOf(stored?.terms, operation.name, after);
   const newName = after === null || after === keyName ? undefined : after;
-  record({ event: 'requested', id, made, ...identityOf(request), keyName, newName });
+  record({
+    event: 'requested',
+    id,
+    made,
+    ...identityOf(request),
+    keyName,
+    newName,
+    lot: facts.lot,
+    lotProof,
+  });
 }
 
 /**

@@ -3,6 +3,7 @@ import { toHex } from '../../core/bytes.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { PartyEvent } from '../../party/events.js';
+import type { LotEntry } from '../../party/lots/entry.js';
 import { hashFields } from '../../party/one-message.js';
 import { refused, timeOf } from '../../party/operations/fields.js';
 import type {
@@ -32,6 +33,8 @@ export interface AnyRequest {
   readonly facts: RequestFacts;
   /** Length of the encoded content. */
   readonly bytes: number;
+  /** The hashes that lead from the id to the lot in `facts`. */
+  readonly lotProof?: string[] | undefined;
 }
 
 /** A request in which this party can take part. */
@@ -50,6 +53,17 @@ export function describeRequest(from: PartyName, content: Request): AnyRequest {
   const { length: bytes } = encodeRequest(content);
   return { id, from, made: timeOf(content.nonce), content, operation, facts, bytes };
 }
+
+/** The entries of a lot. Other requests have none. */
+export const entriesOf = (content: Request): readonly LotEntry[] | undefined =>
+  'entries' in content ? content.entries : undefined;
+
+/** The request as a part of the lot with that id. */
+export const inLot = <R extends AnyRequest>(request: R, lot: string, lotProof: string[]): R => ({
+  ...request,
+  facts: { ...request.facts, lot },
+  lotProof,
+});
 
 /** The fields of a request that the audit log records, and from which its id is computed. */
 export function identityOf({
@@ -144,7 +158,7 @@ export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers }
 /** The request as an approver gets it. */
 export function approvalRequest(request: ValidRequest): ApprovalRequest {
   const { id, from, content, operation, facts, shownAt, messages } = request;
-  const { summary, client, note, key, quorum, receivers } = facts;
+  const { summary, client, note, lot, key, quorum, receivers } = facts;
   return {
     id,
     from,
@@ -154,6 +168,8 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
     summary,
     key,
     name: operation.nameAfter(content),
+    lot,
+    keys: entriesOf(content)?.map((entry) => ({ key: toHex(entry.key), name: entry.name ?? undefined })),
     parties: shownAt,
     quorum,
     receivers,

@@ -152,6 +152,8 @@ export interface RequestFacts {
   readonly client?: string | undefined;
   /** The asker's own word on the request. */
   readonly note?: string | undefined;
+  /** The id of the lot whose approval serves the request. It is outside the request's id. */
+  readonly lot?: string | undefined;
   /** Id of the stored key, hex. */
   readonly key?: string | undefined;
   readonly quorum?: PartyName[] | undefined;

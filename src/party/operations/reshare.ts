@@ -8,7 +8,7 @@ import { partiesOf } from '../../config/cluster.js';
 import type { Field } from '../../content/kind.js';
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import { formatPolicy, isSatisfied, leaves, parsePolicy } from '../../crypto/access/policy.js';
+import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { reshareRounds, reshare as reshareSession } from '../../protocol/reshare.js';
 import {
@@ -39,6 +39,7 @@ import {
   partiesField,
   refused,
 } from './fields.js';
+import { checkChanges, checkHeld, holderFields, lostBy, policyAfter } from './holder-changes.js';
 import { setUpKey } from './keygen.js';
 import type { BackupInputs, BackupOutcome, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
@@ -46,10 +47,7 @@ import { highestNumber, keptState, stateField, textOf } from './terms.js';
 
 const order = z.strictObject({
   key: keyField,
-  /** The new policy, written as in the cluster file. Default: the policy in force. */
-  policy: z.unknown().optional(),
-  /** Parties whose shares are gone for good. They may get new ones. */
-  lost: anyPartiesField.optional(),
+  ...holderFields,
   /** A public recovery key, PEM, and the absolute path of a new file. */
   backup: backupField.optional(),
 });
@@ -72,6 +70,9 @@ const request = z.strictObject({
 });
 type ReshareRequest = z.output<typeof request>;
 
+/** The fields of a request that a lot shows. */
+export const resharingFields = request.pick({ terms: true, policy: true, lost: true, newcomers: true }).shape;
+
 const result = resultOf(
   { ...sharingFields, backup: madeBackupField.optional() },
   ({ sharing, backup }: BackupOutcome) => ({ ...factsOf(sharing), backup }),
@@ -92,13 +93,15 @@ export const reshare: OrderedOperation<
   result,
   exclusive: true,
 
-  requestOf({ key, policy: wanted, lost = [] }, party) {
+  requestOf({ key, ...changes }, party) {
     const { cluster, store, clock, random, client, note, fingerprintOf, isUp = () => true } = party;
     if (fingerprintOf === undefined) throw needsDaemon(store.party, 'give a key other holders');
     const stored = chooseKey(store, key);
     checkComplete(stored);
     const { sharing } = inForce(stored);
-    const policy = wanted === undefined ? sharing.policy : parsePolicy(wanted, partiesOf(cluster), true);
+    checkChanges(changes, cluster);
+    checkHeld(changes, sharing.parties);
+    const [policy, lost] = [policyAfter(sharing.policy, changes, cluster), lostBy(changes)];
     const isHere = (name: PartyName): boolean => name === store.party || isUp(name);
     const brings = (name: PartyName): boolean => isHere(name) && !lost.includes(name);
     const holders = sharing.parties.filter(brings);
@@ -207,35 +210,55 @@ const isWithin = ({ name, kinds, state }: KeyTerms, own: KeyTerms): boolean =>
   (state !== 'enabled' || own.state === 'enabled');
 
 /** The facts that an approver must know, in whole words. */
-function explain(
-  { sharing, terms, policy, parties: present, lost, newcomers }: ReshareRequest,
-  stored: StoredKey | undefined,
+function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly Field[] {
+  const { sharing, terms, newcomers } = asked;
+  const { publicKey, epoch, history } = sharing;
+  return [
+    ...fieldsOf([
+      ['key', [`${printId(sharing.keyId)}, public key ${Buffer.from(publicKey.toBytes()).toString('hex')}`]],
+      ['Bitcoin network', history?.network === undefined ? [] : [history.network]],
+    ]),
+    ...holderRows(sharing.policy, asked, outsidersOf(stored, [])),
+    ...fieldsOf([
+      ['terms of those who get a share', newcomers.length > 0 ? [textOf(terms)] : []],
+      ['to be destroyed afterwards', [`all backups of epoch ${epoch}: together they still rebuild the key`]],
+    ]),
+  ];
+}
+
+/** Who holds a key before and after. `tried` are the parties of attempts that were cut off. */
+export function holderRows(
+  before: Policy,
+  {
+    policy,
+    parties: present,
+    lost,
+    newcomers,
+  }: Pick<ReshareRequest, 'policy' | 'parties' | 'lost' | 'newcomers'>,
+  tried: readonly PartyName[],
 ): readonly Field[] {
-  const { parties, publicKey, epoch, history } = sharing;
-  const then = leaves(policy);
+  const [parties, then] = [leaves(before), leaves(policy)];
   const leaving = parties.filter((name) => !then.includes(name));
   const isAbsent = (name: PartyName): boolean => !present.includes(name) && !lost.includes(name);
-  const rows: readonly (readonly [string, readonly string[]])[] = [
-    ['key', [`${printId(sharing.keyId)}, public key ${Buffer.from(publicKey.toBytes()).toString('hex')}`]],
-    ['Bitcoin network', history?.network === undefined ? [] : [history.network]],
-    ['held now by', [formatPolicy(sharing.policy)]],
+  return fieldsOf([
+    ['held now by', [formatPolicy(before)]],
     ['held then by', [formatPolicy(policy)]],
     ['leaves, and erases its share', leaving.filter((name) => present.includes(name))],
     ['not here, and keeps an old share', parties.filter(isAbsent)],
     [
       'not here, and may have a share of an attempt that was cut off',
-      outsidersOf(stored, parties).filter(isAbsent),
+      tried.filter((name) => !parties.includes(name) && isAbsent(name)),
     ],
     ['said to have lost its share: whoever has it can use it with others', lost],
     [
       'gets a share, known by its certificate only: compare with what `certs check` shows there',
       newcomers.map(({ party, fingerprint }) => `${party} SHA256:${fingerprint}`),
     ],
-    ['terms of those who get a share', newcomers.length > 0 ? [textOf(terms)] : []],
-    ['to be destroyed afterwards', [`all backups of epoch ${epoch}: together they still rebuild the key`]],
-  ];
-  return rows.flatMap(([name, values]) => values.map((value) => ({ name, value })));
+  ]);
 }
+
+const fieldsOf = (rows: readonly (readonly [string, readonly string[]])[]): readonly Field[] =>
+  rows.flatMap(([name, values]) => values.map((value) => ({ name, value })));
 
 /** The sharings of a key that its party knows of. */
 export const knownOf = ({ sharings, successors }: StoredKey): readonly KnownSharing[] => [

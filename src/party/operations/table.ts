@@ -7,6 +7,7 @@ import { approvals } from './approvals.js';
 import { deletion } from './delete.js';
 import { importKey } from './import.js';
 import { keygen } from './keygen.js';
+import { refreshAll, reshareAll } from './lot.js';
 import type { OrderedOperation, Outcome, Result, RunContext } from './operation.js';
 import { refresh } from './refresh.js';
 import { reshare } from './reshare.js';
@@ -20,7 +21,9 @@ const TABLE = {
   import: importKey,
   keygen,
   refresh,
+  'refresh-all': refreshAll,
   reshare,
+  'reshare-all': reshareAll,
   sign,
   terms,
   unfreeze,

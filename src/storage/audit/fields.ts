@@ -101,6 +101,9 @@ export const request = {
   keyName: keyName.optional(),
   /** The name that the request gives a stored key. */
   newName: keyName.optional(),
+  /** The lot whose approval serves the request, and the hashes that lead from the id to that lot: lot-tree.ts. */
+  lot: digest.optional(),
+  lotProof: z.array(digest).max(16).optional(),
   // In format 1 there was one message.
   messageHash: digest.optional(),
   messageBytes: z.int().min(0).optional(),

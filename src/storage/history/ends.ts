@@ -89,7 +89,7 @@ export class Ends {
   #draftOf(asked: Asked): Draft {
     const { id, from, client, operation, key, quorum, receivers, time } = asked;
     const earlier = this.#failed.get(id);
-    if (earlier?.id === id)
+    if (earlier?.id === id && earlier.lot === asked.lot)
       return { ...earlier, quorum, receivers, by: undefined, rule: undefined, rules: undefined };
     const carried = asked.event === 'carried' ? asked : undefined;
     const messages = messagesOf(asked);
@@ -103,6 +103,8 @@ export class Ends {
       key,
       keyName: asked.nonce === undefined && key !== undefined ? this.#nameOf(key) : asked.keyName,
       newName: asked.newName,
+      lot: asked.lot,
+      people: asked.lot === undefined ? undefined : this.#open.get(asked.lot)?.people,
       quorum,
       receivers,
       by: carried?.by,
@@ -150,6 +152,7 @@ export class Ends {
       operation: draft.operation,
       key,
       keyName: end.state === 'done' ? (draft.newName ?? draft.keyName) : draft.keyName,
+      lot: draft.lot,
       state: end.state,
       code: end.code,
       reason: end.reason,

@@ -26,6 +26,8 @@ export const entrySchema = z.strictObject({
   operation: z.string(),
   key: text,
   keyName: text,
+  /** The id of the lot whose approval has served the request. `people` are those who have decided on that lot. */
+  lot: text,
   state: z.enum(END_STATES),
   code: text,
   reason: text,

@@ -242,7 +242,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'approvers are not told of a newcomer that may have a share',
     file: 'party/operations/reshare',
-    edits: [['outsidersOf(stored, parties).filter(isAbsent)', '[]']],
+    edits: [['tried.filter((name) => !parties.includes(name) && isAbsent(name))', '[]']],
     test: 'daemon/keys/removal',
     named: 'nobody forgets a newcomer',
   },

@@ -14,6 +14,11 @@ const id = randomBytes(32);
 const { sharing } = testKey().share(1);
 const common = { nonce: randomBytes(16), client: null, key: randomBytes(16) };
 
+const entry = {
+  ...{ id, key: common.key, name: 'treasury', epoch: 0, parties: PARTIES, resharing: null },
+  before: parsePolicy({ and: PARTIES }, PARTIES),
+};
+
 export const REQUESTS: { readonly [N in OperationName]: Extract<Request, { readonly operation: N }> } = {
   approvals: { operation: 'approvals', nonce: common.nonce, client: null, parties: PARTIES, text: '{}' },
   sign: {
@@ -64,6 +69,23 @@ export const REQUESTS: { readonly [N in OperationName]: Extract<Request, { reado
     name: 'treasury',
     kinds: ['ethereum'],
     state: 'disabled',
+  },
+  'refresh-all': { operation: 'refresh-all', nonce: common.nonce, client: null, entries: [entry] },
+  'reshare-all': {
+    operation: 'reshare-all',
+    nonce: common.nonce,
+    client: null,
+    entries: [
+      {
+        ...entry,
+        resharing: {
+          terms: { ...DEFAULT_TERMS, state: 'enabled', deletedAt: null },
+          policy: parsePolicy({ threshold: 2, of: PARTIES }, PARTIES),
+          lost: [],
+          newcomers: [{ party: 'charlie', fingerprint: 'ab'.repeat(32) }],
+        },
+      },
+    ],
   },
   unfreeze: { operation: 'unfreeze', ...common, parties: PARTIES, person: 'ann', id: 'cd'.repeat(16) },
   delete: { operation: 'delete', ...common, number: 2, days: 30 },

@@ -1,0 +1,142 @@
+/** `refresh --all` and `reshare --all`: progress on standard error, and a count at the end. */
+import { resolve } from 'node:path';
+import { countOf } from '../../content/kind.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { folded, terminalSafe } from '../../core/untrusted.js';
+import type { EventSink } from '../../party/events.js';
+import type { LotKeyEvent } from '../../party/lots/lot-key.js';
+import type { HolderChanges } from '../../party/operations/holder-changes.js';
+import type { LotName } from '../../party/operations/lot.js';
+import { runOperation } from '../daemon-or-store.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { asParty, requireSelf } from '../party-command.js';
+import { tellResult } from '../ui.js';
+import { withSelf } from '../with-self.js';
+import { backupOf, type NewShareOptions } from './backup-place.js';
+
+export interface LotOptions extends SharedOptions, NewShareOptions {
+  readonly key?: string;
+  readonly all?: boolean;
+  readonly except?: readonly string[];
+  readonly again?: boolean;
+}
+
+/** Whether the command is for all keys. Throws `USAGE` for flags that do not go together. */
+export function isForAll({ all, key, except, again }: LotOptions): boolean {
+  if (all && key !== undefined)
+    throw new MpcError('USAGE', '--all does not go with --key', { hint: 'give one of the two' });
+  if (!all && (except !== undefined || again))
+    throw new MpcError('USAGE', `${again ? '--again' : '--except'} needs --all`, { hint: 'add --all' });
+  return all === true;
+}
+
+export async function performLot(
+  name: LotName,
+  changes: () => HolderChanges,
+  options: LotOptions,
+  context: CommandContext,
+): Promise<void> {
+  const self = requireSelf(options);
+  const body = async (sink: EventSink): Promise<void> => {
+    const place = backupOf(options);
+    const order = {
+      ...changes(),
+      except: options.except && [...options.except],
+      again: options.again,
+      backups: place && { to: place.to, folder: resolve(place.file) },
+    };
+    const progress = new Progress(self, name === 'refresh-all' ? 'refreshed' : 'reshared');
+    const emit: EventSink = (event) =>
+      event.event === 'lot-key' && !options.json ? progress.take(event) : sink(event);
+    try {
+      const result = await runOperation(name, order, { self, options, context, emit });
+      tellResult(result!, progress.summary(), options);
+    } catch (error) {
+      if (progress.hasKeys) tellResult({ party: self }, progress.summary(), options);
+      throw error;
+    }
+  };
+  await asParty(self, options, body, process.stderr);
+}
+
+const labelOf = ({ name, keyId }: LotKeyEvent): string => name ?? keyId ?? 'a damaged key';
+
+class Progress {
+  readonly #self: PartyName;
+  readonly #verb: string;
+  /** The last event of each key, by its id, or else by its number. */
+  readonly #keys = new Map<string | number, LotKeyEvent>();
+  #total = 0;
+  #over = 0;
+  #lastReason: string | undefined;
+
+  constructor(self: PartyName, verb: string) {
+    this.#self = self;
+    this.#verb = verb;
+  }
+
+  get hasKeys(): boolean {
+    return this.#keys.size > 0;
+  }
+
+  take(event: LotKeyEvent): void {
+    const { keyId = this.#keys.size, state, reason } = event;
+    const hasWaited = this.#keys.has(keyId);
+    this.#keys.set(keyId, event);
+    if (state === 'waiting') this.#total += 1;
+    if (!hasWaited) return;
+    this.#over += 1;
+    // The summary names all keys that are left for the same reason.
+    const isRepeated = state === 'left' && reason === this.#lastReason;
+    this.#lastReason = reason;
+    if (isRepeated) return;
+    const what = state === 'done' ? `✓ ${labelOf(event)}` : `✗ ${labelOf(event)}: ${reason}`;
+    const begin = `[${this.#self}] `;
+    for (const line of folded(terminalSafe(`${this.#over}/${this.#total} ${what}`), begin, `${begin}  > `))
+      process.stderr.write(`${line}\n`);
+  }
+
+  summary(): string[] {
+    const all = [...this.#keys.values()];
+    const [done, skipped] = [
+      all.filter(({ state }) => state === 'done'),
+      all.filter(({ state }) => state === 'skipped'),
+    ];
+    const left = all.filter(({ state }) => state === 'left' || state === 'waiting');
+    const counts = [
+      `${countOf(done.length, 'key')} ${this.#verb}`,
+      ...(skipped.length > 0 ? [`${skipped.length} skipped`] : []),
+      ...(left.length > 0 ? [`${left.length} left`] : []),
+    ];
+    const backedUp = done.filter(({ backup }) => backup !== undefined).length;
+    const lacksBackup = done.some(
+      ({ backup, parties }) => backup === undefined && parties?.includes(this.#self),
+    );
+    return [
+      ...byReason(skipped).flatMap(([{ reason }, keys]) =>
+        lines(`Skipped ${countOf(keys.length, 'key')}: ${reason}`),
+      ),
+      ...byReason(left).flatMap(([{ reason = 'the command has ended before', hint }, keys]) => [
+        ...lines(`Left ${keys.map(labelOf).join(', ')}: ${reason}`),
+        ...(hint === undefined ? [] : [`  hint: ${withSelf(hint, this.#self)}`]),
+      ]),
+      ...(backedUp > 0 ? [`Backups of ${countOf(backedUp, 'new share')} written`] : []),
+      ...(lacksBackup
+        ? ['! Earlier backups of these keys are void: make new ones with `ecdsa-mpc backup create --all`']
+        : []),
+      `${left.length > 0 ? '✗' : '✓'} ${counts.join(', ')}`,
+    ];
+  }
+}
+
+/** A reason may have words of peers. */
+const lines = (text: string): string[] => folded(terminalSafe(text), '', '  > ');
+
+function byReason(events: readonly LotKeyEvent[]): (readonly [LotKeyEvent, readonly LotKeyEvent[]])[] {
+  const groups = new Map<string | undefined, LotKeyEvent[]>();
+  for (const event of events) {
+    if (!groups.has(event.reason)) groups.set(event.reason, []);
+    groups.get(event.reason)!.push(event);
+  }
+  return Array.from(groups.values(), (keys) => [keys[0]!, keys]);
+}

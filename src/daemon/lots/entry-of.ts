@@ -1,0 +1,27 @@
+/** The entry that a lot must have for a request, as this party reads that request. */
+import { namesOf } from '../../approvals/key-names.js';
+import { fromHex } from '../../core/bytes.js';
+import type { LotEntry } from '../../party/lots/entry.js';
+import { refused } from '../../party/operations/fields.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { ValidRequest } from '../requests/validate-request.js';
+
+/** `toldName` counts only where this party has no name for the key from its store or from the request. */
+export function entryOf(
+  { id, content, operation, participants }: ValidRequest,
+  store: Keystore,
+  toldName: string | null = null,
+): LotEntry {
+  if (content.operation !== 'refresh' && content.operation !== 'reshare')
+    throw refused(`no lot has a request for ${content.operation}`);
+  const key = content.operation === 'refresh' ? content.key : content.sharing.keyId;
+  const [terms, after] = [store.key(key)?.terms, operation.nameAfter(content)];
+  const isKnown = terms !== undefined || after !== undefined;
+  const name = isKnown ? (namesOf(terms, operation.name, after).keyName ?? null) : toldName;
+  const head = { id: fromHex(id)!, key, name, parties: [...participants.parties] };
+  if (content.operation === 'refresh')
+    return { ...head, epoch: content.epoch, before: participants.policy, resharing: null };
+  const { sharing, policy, lost, newcomers } = content;
+  const resharing = { terms: content.terms, policy, lost, newcomers };
+  return { ...head, epoch: sharing.epoch, before: sharing.policy, resharing };
+}

@@ -1,0 +1,27 @@
+/** The approval policy allows a lot only if it allows the request for each key. */
+import type { JudgedRequest, Judgement } from '../../approvals/rules.js';
+import { ruleOperationOf } from '../../config/operations.js';
+import type { ApprovalRequest } from '../approvals/approval-request.js';
+
+/** The names are those of the lot. Each holder compares them with its own, and judges again, before it works on a key. */
+export function judgeLot(
+  { from, client, operation, parties, keys = [] }: ApprovalRequest,
+  judge: (request: JudgedRequest) => Judgement,
+): Judgement {
+  const asked = { from, client, operation: ruleOperationOf(operation), parties, messages: [] };
+  const judged = keys.map(({ key, name }) => ({
+    name: name ?? key,
+    ...judge({ ...asked, key, keyName: name }),
+  }));
+  const open = judged.filter(({ decision }) => decision !== 'approved');
+  const { name, ...worst } = open.find(({ decision }) => decision === 'rejected') ?? open[0] ?? judged[0]!;
+  if (open.length === 0) return { ...worst, rules: [...new Set(judged.flatMap(({ rules }) => rules))] };
+  const about = (verdicts: Judgement['verdicts']): Judgement['verdicts'] =>
+    verdicts.map((verdict) => ({ ...verdict, reasons: [`for the key ${name}`, ...verdict.reasons] }));
+  return {
+    ...worst,
+    verdicts: about(worst.verdicts),
+    nearest: about(worst.nearest),
+    people: worst.decision === 'waiting' ? [...new Set(open.flatMap(({ people }) => people))] : [],
+  };
+}

@@ -1,0 +1,60 @@
+/** Carries out an approved lot of this party, one key after the other. */
+import { whenAborted } from '../../core/abort-signal.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
+import type { Tally } from '../../party/lots/tally.js';
+import { treeOf } from '../../party/operations/lot.js';
+import type { BackupInputs, BackupOutcome } from '../../party/operations/operation.js';
+import type { DaemonContext } from '../context.js';
+import type { Daemon } from '../daemon.js';
+import type { OwnRequest } from '../requests/own-request.js';
+import { inLot, type ValidRequest } from '../requests/validate-request.js';
+import type { PlannedKey } from './plan-lot.js';
+
+export interface LotRun extends Pick<BackupInputs, 'backupTarget'> {
+  readonly context: Pick<DaemonContext, 'self' | 'signal'>;
+  readonly daemon: Daemon;
+  readonly planned: readonly PlannedKey[];
+  readonly tally: Tally;
+}
+
+/** Throws what ends the lot early. Ends the lot as failed if one of its keys has failed. */
+export async function runLot(lot: OwnRequest, run: LotRun): Promise<void> {
+  const { daemon, planned, tally } = run;
+  const tree = treeOf(planned.map(({ entry }) => entry));
+  let hasFailed = false;
+  for (const [place, { key, content }] of planned.entries())
+    try {
+      const request = inLot(await daemon.read(content), lot.request.id, tree.proofOf(place));
+      tally.done(key, await runKey(lot, request, run));
+    } catch (cause) {
+      lot.over.signal.throwIfAborted();
+      hasFailed = true;
+      tally.leave(key, asMpcError(cause));
+    }
+  // Whatever has stopped some keys, nobody has rejected the lot.
+  if (hasFailed) lot.end({ error: tally.failure()!, state: 'failed' });
+}
+
+async function runKey(
+  lot: OwnRequest,
+  request: ValidRequest,
+  { context: { self, signal }, daemon, backupTarget }: LotRun,
+): Promise<BackupOutcome> {
+  lot.over.signal.throwIfAborted();
+  // A peer that was lost has forgotten the lot, and would wait for a decision on this key alone.
+  const culprits = request.participants.parties.filter((name) => !lot.canvass.approvals.has(name));
+  if (culprits.length > 0)
+    throw new MpcError('PEER_LEFT', `${culprits.join(', ')} has left since the approval`, { culprits });
+  const own = daemon.open(request, { emit() {}, signal, backupTarget });
+  const stopListening = whenAborted(lot.over.signal, () => own.endWithLot(lot.ending!));
+  try {
+    return (await daemon.run(own)) as BackupOutcome;
+  } catch (cause) {
+    // The approvals of people have stopped counting.
+    if (own.state === 'rejected' && !own.canvass.approvals.has(self))
+      lot.end({ error: asMpcError(cause), state: 'rejected' });
+    throw cause;
+  } finally {
+    stopListening();
+  }
+}

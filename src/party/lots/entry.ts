@@ -1,0 +1,111 @@
+/**
+ * What a lot says of each of its keys, and how approvers read that. An entry has no public key and no chain code: some parties of
+ * a lot do not hold the key.
+ */
+import { z } from 'zod';
+import { countOf, type Field } from '../../content/kind.js';
+import { equalBytes } from '../../core/bytes.js';
+import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
+import { formatPolicy, type Policy } from '../../crypto/access/policy.js';
+import { printId } from '../../protocol/key-share.js';
+import { decodedField, epochField, policyField } from '../../protocol/stored-sharing.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import { keyIdField, keyNameField, partiesField } from '../operations/fields.js';
+import { holderRows, outsidersOf, resharingFields } from '../operations/reshare.js';
+
+/** Most keys in one lot, and most bytes of their entries. */
+export const MAX_LOT_KEYS = 1_000;
+export const MAX_LOT_BYTES = 1_000_000;
+
+const entrySchema = z.strictObject({
+  /** The id of the request for this key. It fixes all of that request, the sharing included. */
+  id: bytesField(32),
+  key: keyIdField,
+  name: keyNameField.nullable(),
+  epoch: epochField,
+  before: policyField,
+  /** All participants of that request. */
+  parties: partiesField,
+  /** Null for a refresh. */
+  resharing: z.strictObject(resharingFields).nullable(),
+});
+export type LotEntry = z.output<typeof entrySchema>;
+
+export const entryBytes = (entry: LotEntry): Uint8Array => encodeAs(entrySchema, entry);
+
+/** An entry has an encoding of its own, since a message may have only so many values. */
+export const entryField = decodedField((bytes) => decodeAs(entrySchema, bytes, 32_768), entryBytes);
+
+export const isSameEntry = (one: LotEntry, other: LotEntry): boolean =>
+  equalBytes(entryBytes(one), entryBytes(other));
+
+const nameIn = ({ name, key }: LotEntry): string => name ?? printId(key);
+
+/** Such as `2 of alice, bob, charlie`. A policy with groups is written as its formula. */
+function wordsOf(policy: Policy): string {
+  const names = policy.children.flatMap((child) => (child.kind === 'leaf' ? [child.name] : []));
+  return names.length < policy.children.length
+    ? formatPolicy(policy)
+    : `${policy.threshold} of ${names.join(', ')}`;
+}
+
+/** Keys to which the same happens. */
+interface Group {
+  readonly rows: readonly Field[];
+  readonly entries: LotEntry[];
+}
+
+function groupsOf(entries: readonly LotEntry[], store: Keystore): readonly Group[] {
+  const groups = new Map<string, Group>();
+  for (const entry of entries) {
+    const { key, before, parties, resharing } = entry;
+    // Unlike `key`, `list` does not throw for a damaged key.
+    const stored = resharing !== null && store.list([key]).length > 0 ? store.key(key) : undefined;
+    const rows =
+      resharing === null
+        ? [{ name: 'held by', value: formatPolicy(before) }]
+        : [...holderRows(before, { ...resharing, parties }, outsidersOf(stored, []))];
+    if (resharing?.newcomers.length) {
+      const { kinds, state } = resharing.terms;
+      rows.push({ name: 'terms of those who get a share', value: `signs ${kinds.join(' ')}, ${state}` });
+    }
+    const text = JSON.stringify(rows);
+    if (!groups.has(text)) groups.set(text, { rows, entries: [] });
+    groups.get(text)!.entries.push(entry);
+  }
+  return [...groups.values()];
+}
+
+function groupText({ entries }: Group): string {
+  const [{ before, resharing }] = entries as [LotEntry];
+  const [now, after] = [wordsOf(before), resharing && wordsOf(resharing.policy)];
+  const then = after === null ? '' : `, then by ${after === now ? 'the same' : after}`;
+  const lost = resharing?.lost.length ? `, lost: ${resharing.lost.join(', ')}` : '';
+  return `${countOf(entries.length, 'key')} held by ${now}${then}${lost}`;
+}
+
+const keyRow = ({ key, name, epoch }: LotEntry): Field => ({
+  name: name === null ? 'key' : `key ${name}`,
+  value: `${printId(key)}, epoch ${epoch}`,
+});
+
+/** What approvers read. The summary has all changes before any name, since lists cut it. */
+export function readEntries(
+  entries: readonly LotEntry[],
+  store: Keystore,
+): { readonly summary: string; readonly fields: readonly Field[] } {
+  const groups = groupsOf(entries, store);
+  const names = groups.flatMap((group) => group.entries.map(nameIn));
+  const destroyed = 'all backups of these keys and epochs: together they still rebuild the keys';
+  return {
+    summary: `${groups.map(groupText).join('; ')}. Keys: ${names.join(', ')}`,
+    fields: [
+      ...groups.flatMap((group, at) => [
+        { name: `group ${at + 1} of ${groups.length}`, value: countOf(group.entries.length, 'key') },
+        ...group.rows,
+        ...group.entries.map(keyRow),
+      ]),
+      ...(entries[0]?.resharing ? [{ name: 'to be destroyed afterwards', value: destroyed }] : []),
+    ],
+  };
+}

@@ -1,0 +1,86 @@
+/** The tally of a lot tells what becomes of each key, and how the lot has ended. */
+import { countOf } from '../../content/kind.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { printId } from '../../protocol/key-share.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import type { LotOutcome } from '../operations/lot.js';
+import type { BackupOutcome } from '../operations/operation.js';
+import type { LotKeyEvent } from './lot-key.js';
+
+export interface LotKey {
+  readonly keyId?: string | undefined;
+  readonly name?: string | undefined;
+}
+
+export const lotKeyOf = ({ keyId, terms }: Pick<ListedKey, 'keyId' | 'terms'>): LotKey => ({
+  keyId: printId(keyId),
+  name: terms.name ?? undefined,
+});
+
+/** The most keys that the error names. Each has an event of its own. */
+const MAX_NAMED = 20;
+
+export class Tally {
+  readonly #party: PartyName;
+  readonly #emit: (event: LotKeyEvent) => void;
+  readonly #waiting = new Set<LotKey>();
+  readonly #left: (readonly [LotKey, MpcError])[] = [];
+  #done = 0;
+  #skipped = 0;
+
+  constructor(party: PartyName, emit: (event: LotKeyEvent) => void) {
+    this.#party = party;
+    this.#emit = emit;
+  }
+
+  waits(key: LotKey): void {
+    this.#waiting.add(key);
+    this.#tell(key, { state: 'waiting' });
+  }
+
+  done(key: LotKey, { sharing: { epoch, parties }, backup }: BackupOutcome): void {
+    this.#done += 1;
+    this.#tell(key, { state: 'done', epoch, parties, backup: backup?.file });
+  }
+
+  skip(key: LotKey, reason: string): void {
+    this.#skipped += 1;
+    this.#tell(key, { state: 'skipped', reason });
+  }
+
+  leave(key: LotKey, error: MpcError): void {
+    this.#left.push([key, error]);
+    this.#tell(key, { state: 'left', reason: error.message, code: error.code, hint: error.hint });
+  }
+
+  /** Leaves the keys that still wait, since the whole lot has ended with `error`. */
+  giveUp(error: MpcError): void {
+    for (const key of this.#waiting) this.leave(key, error);
+  }
+
+  /** Throws {@link failure} if keys are left. */
+  outcome(): LotOutcome {
+    const error = this.failure();
+    if (error !== undefined) throw error;
+    return { done: this.#done, skipped: this.#skipped };
+  }
+
+  /** The error that names the keys that are left, with the code of the first one. */
+  failure(): MpcError | undefined {
+    const [first] = this.#left;
+    if (first === undefined) return undefined;
+    const { length } = this.#left;
+    const names = this.#left.slice(0, MAX_NAMED).map(([{ name, keyId }]) => name ?? keyId ?? 'a damaged key');
+    const more = length > MAX_NAMED ? ` and ${length - MAX_NAMED} more` : '';
+    const count = `${length} of ${countOf(length + this.#done, 'key')} ${length === 1 ? 'is' : 'are'} left`;
+    return new MpcError(first[1].code, `${count}: ${names.join(', ')}${more}`, {
+      hint: 'remove the causes, and run the command again: it does only the keys that are left',
+      culprits: [...new Set(this.#left.flatMap(([, { culprits }]) => culprits))],
+    });
+  }
+
+  #tell(key: LotKey, what: Omit<LotKeyEvent, 'event' | 'party'>): void {
+    if (what.state !== 'waiting') this.#waiting.delete(key);
+    this.#emit({ event: 'lot-key', party: this.#party, ...key, ...what });
+  }
+}

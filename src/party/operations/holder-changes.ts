@@ -1,0 +1,100 @@
+/** Changes of holders that fit keys of any policy: one party in the place of another, one more, or one fewer. */
+import { z } from 'zod';
+import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import {
+  formatPolicy,
+  leaves,
+  MAX_PARTIES,
+  type Policy,
+  type PolicyNode,
+  parsePolicy,
+} from '../../crypto/access/policy.js';
+import { anyPartiesField, partyField } from './fields.js';
+
+/** The fields of an order that say who is to hold a key. */
+export const holderFields = {
+  /** The new policy, written as in the cluster file. Default: the policy in force. */
+  policy: z.unknown().optional(),
+  /** Parties whose shares are gone for good. They may get new ones. */
+  lost: anyPartiesField.optional(),
+  /** Pairs of a holder and the party that takes its place. The same name twice stands for a new machine. */
+  replace: z
+    .array(z.tuple([partyField, partyField]))
+    .max(MAX_PARTIES)
+    .optional(),
+  add: anyPartiesField.optional(),
+  remove: anyPartiesField.optional(),
+};
+export type HolderChanges = z.output<z.ZodObject<typeof holderFields>>;
+
+/** The parties whose shares are gone. */
+export const lostBy = ({ lost = [], replace = [] }: HolderChanges): PartyName[] => [
+  ...new Set([...lost, ...replace.flatMap(([old, next]) => (old === next ? [old] : []))]),
+];
+
+/** Throws `USAGE` or `CONFIG` for changes that fit no key. */
+export function checkChanges(changes: HolderChanges, cluster: ClusterConfig): void {
+  const { policy, replace = [], add = [], remove = [] } = changes;
+  const named = [...replace.flatMap((pair) => [...new Set(pair)]), ...add, ...remove];
+  if (policy !== undefined && named.length > 0)
+    throw new MpcError('USAGE', 'a new policy does not go with parties to replace, add or remove', {
+      hint: 'give either --policy, or --replace, --add and --remove',
+    });
+  if (policy !== undefined) parsePolicy(policy, partiesOf(cluster), true);
+  const twice = named.find((name, at) => named.indexOf(name) !== at);
+  if (twice !== undefined)
+    throw new MpcError('USAGE', `the changes name ${twice} twice`, { hint: 'name each party once' });
+  const stranger = [...replace.map(([, next]) => next), ...add].find(
+    (name) => !partiesOf(cluster).includes(name),
+  );
+  if (stranger !== undefined)
+    throw new MpcError('USAGE', `${stranger} would get a share, and is not a party of the cluster`, {
+      hint: 'correct the name, or add the party to every cluster.json first',
+    });
+}
+
+/** The policy of a key after the changes. Each threshold stays; `and` still needs all. Throws `USAGE` or `CONFIG` if there is none. */
+export function policyAfter(before: Policy, changes: HolderChanges, cluster: ClusterConfig): Policy {
+  const { policy, replace = [], add = [], remove = [] } = changes;
+  if (policy !== undefined) return parsePolicy(policy, partiesOf(cluster), true);
+  const holders = leaves(before);
+  const unfit = (why: string): MpcError =>
+    new MpcError('USAGE', `${why}: the policy is ${formatPolicy(before)}`, {
+      hint: 'give this key a policy of its own: ecdsa-mpc reshare --key KEY --policy JSON',
+    });
+  const successors = new Map(replace.filter(([old, next]) => old !== next && holders.includes(old)));
+  const holding = [...successors.values()].find((name) => holders.includes(name));
+  if (holding !== undefined) throw unfit(`${holding} holds the key already`);
+  const added = add.filter((name) => !holders.includes(name));
+  if (added.length > 0 && before.children.some(({ kind }) => kind !== 'leaf'))
+    throw unfit(`it is not clear in which group ${added.join(', ')} would be`);
+  if (successors.size + added.length === 0 && !remove.some((name) => holders.includes(name))) return before;
+
+  const jsonOf = (node: PolicyNode): readonly unknown[] => {
+    if (node.kind === 'leaf')
+      return remove.includes(node.name) ? [] : [successors.get(node.name) ?? node.name];
+    const of = [...node.children.flatMap(jsonOf), ...(node === before ? added : [])];
+    if (of.length < (node.kind === 'and' ? 1 : node.threshold))
+      throw unfit(`too few holders would be left without ${remove.join(', ')}`);
+    return [node.kind === 'threshold' ? { threshold: node.threshold, of } : { [node.kind]: of }];
+  };
+  return parsePolicy(jsonOf(before)[0], partiesOf(cluster), true);
+}
+
+/** The changes without the parties that are to leave and are none of `holders`. */
+export const changesAmong = (changes: HolderChanges, holders: readonly PartyName[]): HolderChanges => ({
+  policy: changes.policy,
+  replace: changes.replace?.filter(([old]) => holders.includes(old)),
+  add: changes.add,
+  remove: changes.remove?.filter((name) => holders.includes(name)),
+});
+
+/** Throws `USAGE` if a party is to leave a key that it does not hold. */
+export function checkHeld({ replace = [], remove = [] }: HolderChanges, holders: readonly PartyName[]): void {
+  const stranger = [...replace.map(([old]) => old), ...remove].find((name) => !holders.includes(name));
+  if (stranger !== undefined)
+    throw new MpcError('USAGE', `${stranger} does not hold the key`, {
+      hint: `name one of ${holders.join(', ')}`,
+    });
+}

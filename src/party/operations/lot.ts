@@ -1,0 +1,117 @@
+/**
+ * A lot has the parties approve the refresh, or the resharing, of many keys at once (docs/protocol.md §12). The lot names an ordinary
+ * request for each key, and has no session of its own: see daemon/lots.
+ */
+import { z } from 'zod';
+import { partiesOf } from '../../config/cluster.js';
+import { countOf } from '../../content/kind.js';
+import { toHex } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { allOf } from '../../crypto/access/policy.js';
+import { curveByName } from '../../crypto/curve/curve.js';
+import { LotTree } from '../../storage/audit/lot-tree.js';
+import { backupField } from '../backups/backup-field.js';
+import { entryField, type LotEntry, MAX_LOT_KEYS, readEntries } from '../lots/entry.js';
+import { askedFields, keyField, refused } from './fields.js';
+import { holderFields } from './holder-changes.js';
+import type { KeyHolder, OrderedOperation, Outcome, Participants, ReadMessage } from './operation.js';
+import { resultOf } from './results.js';
+
+const keysField = z.array(keyField.unwrap()).max(MAX_LOT_KEYS).optional();
+
+const refreshOrder = z.strictObject({
+  /** Only these keys. Default: all keys of this party. */
+  keys: keysField,
+  except: keysField,
+  /** Also the keys that an earlier run has done. */
+  again: z.boolean().optional(),
+  /** A public recovery key, PEM, and the absolute path of a folder. */
+  backups: z.strictObject({ to: backupField.shape.to, folder: backupField.shape.file }).optional(),
+});
+const reshareOrder = refreshOrder.extend(holderFields);
+export type LotOrder = z.output<typeof reshareOrder>;
+
+export type LotName = 'refresh-all' | 'reshare-all';
+
+const requestOf = <N extends LotName>(name: N) =>
+  z.strictObject({
+    operation: z.literal(name),
+    ...askedFields,
+    entries: z.array(entryField).min(1).max(MAX_LOT_KEYS),
+  });
+const [refreshRequest, reshareRequest] = [requestOf('refresh-all'), requestOf('reshare-all')];
+export type LotRequest = z.output<typeof refreshRequest | typeof reshareRequest>;
+
+export interface LotOutcome extends Outcome {
+  readonly done: number;
+  readonly skipped: number;
+}
+
+const result = resultOf({ done: z.int(), skipped: z.int() }, ({ done, skipped }: LotOutcome) => ({
+  done,
+  skipped,
+}));
+
+export const treeOf = (entries: readonly LotEntry[]): LotTree =>
+  new LotTree(entries.map(({ id }) => toHex(id)));
+
+const shared = {
+  makesShares: false,
+  result,
+  exclusive: false,
+  nameAfter: (): undefined => undefined,
+
+  requestOf(): never {
+    throw new MpcError('BUG', 'a lot is made of the requests for its keys, and not of an order alone');
+  },
+
+  participants({ operation, entries }: LotRequest, { cluster, store }: KeyHolder): Participants {
+    const isSound =
+      entries.every(({ resharing }) => (resharing === null) === (operation === 'refresh-all')) &&
+      new Set(entries.map(({ key }) => toHex(key))).size === entries.length;
+    if (!isSound) throw refused('the lot names a key twice, or has keys of another operation');
+    const parties = [...new Set(entries.flatMap((entry) => entry.parties))].toSorted();
+    const strangers = parties.filter((name) => !partiesOf(cluster).includes(name));
+    if (strangers.length > 0)
+      throw refused(`${strangers.join(', ')} are not in ${store.party}'s cluster file`);
+    // No key is used: any curve and policy will do that all participants know.
+    return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
+  },
+
+  async read({ entries }: LotRequest, { store }: KeyHolder): Promise<readonly ReadMessage[]> {
+    const { summary, fields } = readEntries(entries, store);
+    return [{ kind: 'lot', path: [], message: new Uint8Array(), summary, fields, facts: {}, digests: [] }];
+  },
+
+  run: (): Promise<never> => Promise.reject(refused('a lot has no session of its own')),
+} as const;
+
+export const refreshAll: OrderedOperation<
+  z.output<typeof refreshOrder>,
+  z.output<typeof refreshRequest>,
+  typeof result
+> = {
+  ...shared,
+  name: 'refresh-all',
+  words: 'refresh the shares of many keys',
+  autoMayApprove: true,
+  order: refreshOrder,
+  request: refreshRequest,
+  facts: ({ entries }) => ({
+    summary: `refresh ${countOf(entries.length, 'key')}`,
+    items: [treeOf(entries).item],
+  }),
+};
+
+export const reshareAll: OrderedOperation<LotOrder, z.output<typeof reshareRequest>, typeof result> = {
+  ...shared,
+  name: 'reshare-all',
+  words: 'give many keys other holders',
+  autoMayApprove: false,
+  order: reshareOrder,
+  request: reshareRequest,
+  facts: ({ entries }) => ({
+    summary: `give ${countOf(entries.length, 'key')} other holders`,
+    items: [treeOf(entries).item],
+  }),
+};

@@ -1,0 +1,261 @@
+// One approval serves all keys of a lot, and gives away no more than an approval of each key.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import type { Grave } from '#src/config/operations.js';
+import { randomBytes } from '#src/core/bytes.js';
+import { approvalOf } from '#src/daemon/approvals/approval.js';
+import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { decodeControl, encodeControl } from '#src/daemon/control-messages.js';
+import type { PartyEvent } from '#src/party/events.js';
+import { MAX_LOT_KEYS } from '#src/party/lots/entry.js';
+import { treeOf } from '#src/party/operations/lot.js';
+import { isInLot } from '#src/storage/audit/lot-tree.js';
+import type { AuditRecord } from '#src/storage/audit/record.js';
+import { Ends } from '#src/storage/history/ends.js';
+import { approveAt, decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
+import { REQUESTS } from '../../support/daemons/control-messages.js';
+import { type DaemonSettings, failure, hasRequests, nobody } from '../../support/daemons/daemons.js';
+import { HOLDERS, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
+import { epochsAt, faultsOf, openLot, orderLot } from '../../support/daemons/lots.js';
+import { until } from '../../support/until.js';
+
+const shared = new HoldersOfKey();
+after(() => shared[Symbol.dispose]());
+
+const ALL = [...HOLDERS, 'dave'];
+const CHANGES = { name: 'changes', operation: 'approvals', approvals: 2 };
+const TWO = { name: 'two', operation: 'refresh', approvals: 2, consoles: 2 };
+
+/** Alice, bob and charlie hold the keys `one` and `two`. Then all daemons start anew with these settings. */
+async function start(settings: DaemonSettings): Promise<Holders> {
+  const holders = await shared.start({}, ALL);
+  await holders.order('alice', 'terms', { name: 'one' });
+  await holders.order('alice', 'keygen', { name: 'two', policy: { and: HOLDERS } });
+  for (const self of ALL) holders.daemons.kill(self);
+  for (const self of ALL) await holders.daemons.start(self, settings);
+  return holders;
+}
+
+/** An operator who approves lots, and rejects all else. */
+function operator() {
+  const seen: ApprovalRequest[] = [];
+  const approval: Approval = async (request) => {
+    seen.push(request);
+    return { decision: request.keys === undefined ? 'rejected' : 'approved', by: 'user' };
+  };
+  return { seen, approval };
+}
+
+const atRest = async (holders: Holders): Promise<void> => {
+  for (const self of ALL) await hasRequests(holders.at(self), 0);
+};
+
+const recordsAt = (holders: Holders, self: string): AuditRecord[] =>
+  holders.daemons.linesOf(self).map((line) => JSON.parse(line));
+
+test('each operator decides once, and sees the keys with their holders before and after', async () => {
+  const { seen, approval } = operator();
+  const holders = await start({ approval });
+  const result = await orderLot(holders.at('alice'), 'reshare-all', { replace: [['charlie', 'dave']] });
+  await atRest(holders);
+  assert.deepEqual([result.done, seen.length], [2, 3]);
+  assert.deepEqual([epochsAt(holders.at('dave')), epochsAt(holders.at('charlie'))], [{ one: 1, two: 1 }, {}]);
+  for (const { messages } of seen) {
+    assert.match(
+      messages[0]!.summary,
+      /1 key held by 2 of alice, bob, charlie, then by 2 of alice, bob, dave/,
+    );
+    assert.match(messages[0]!.summary, /then by 3 of alice, bob, dave.*Keys: (one, two|two, one)$/);
+    assert.ok(messages[0]!.fields.some(({ value }) => value.startsWith('dave SHA256:')));
+  }
+  assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
+  const again = await orderLot(holders.at('alice'), 'reshare-all', { replace: [['charlie', 'dave']] });
+  assert.deepEqual([again.done, again.skipped, seen.length], [0, 2, 3]);
+});
+
+test('a lot serves no other key, no other holders, no key twice, and nothing after its end', async () => {
+  const holders = await start({ approval: operator().approval });
+  const bob = holders.at('bob');
+  const [one, two] = ['one', 'two'].map((key) => holders.request('bob', 'refresh', { key }));
+  const refusal = async (content: typeof one) => (await failure(bob.daemon.ask(content!, nobody()))).code;
+  const lot = await openLot(bob, 'refresh-all', [one!]);
+  await until(() => lot.own.isApproved, 'the approval');
+  assert.equal(await refusal(two), 'REJECTED');
+  assert.equal(
+    await refusal(holders.request('bob', 'reshare', { key: 'one', remove: ['alice'] })),
+    'REJECTED',
+  );
+  await bob.daemon.ask(one!, nobody());
+  assert.equal(await refusal(holders.request('bob', 'refresh', { key: 'one' })), 'REJECTED');
+  await lot.end();
+
+  const late = holders.request('bob', 'refresh', { key: 'two' });
+  await (await openLot(bob, 'refresh-all', [late])).end();
+  await atRest(holders);
+  assert.equal(await refusal(late), 'REJECTED');
+  assert.deepEqual(epochsAt(holders.at('alice')), { one: 1, two: 0 });
+});
+
+test('a request must be what its lot has shown', async () => {
+  const holders = await start({ approval: operator().approval });
+  const bob = holders.at('bob');
+  const reshare = () => holders.request('bob', 'reshare', { key: 'one', replace: [['alice', 'dave']] });
+  const forgeries: Parameters<typeof openLot>[3][] = [
+    (entry) => ({ ...entry, name: 'rehearsal' }),
+    (entry) => ({ ...entry, resharing: { ...entry.resharing!, policy: entry.before } }),
+  ];
+  for (const forge of forgeries) {
+    const content = reshare();
+    const lot = await openLot(bob, 'reshare-all', [content], forge);
+    await until(() => lot.own.isApproved, 'the approval');
+    assert.match((await failure(bob.daemon.ask(content, nobody()))).message, /another name or other holders/);
+    await lot.end();
+  }
+  assert.deepEqual(epochsAt(holders.at('dave')), {});
+});
+
+test('an operator who takes the approval back ends the requests that the lot has served', async () => {
+  const holders = await start({ approval: operator().approval });
+  const [alice, bob] = [holders.at('alice'), holders.at('bob')];
+  const content = holders.request('bob', 'refresh', { key: 'one' });
+  const lot = await openLot(bob, 'refresh-all', [content]);
+  await until(() => lot.own.isApproved, 'the approval');
+  bob.context.post('alice', 'request', { content, lasts: true });
+  const part = await until(
+    () => alice.daemon.participant.list().find(({ request, isApproved }) => request.facts.lot && isApproved),
+    'the approved request',
+  );
+  assert.equal(part.lasts, false);
+  alice.daemon.participant.withdraw(lot.own.request.id);
+  assert.deepEqual([part.state, alice.daemon.participant.list()], ['rejected', []]);
+  await lot.end();
+});
+
+test('"auto" and programs that know no lots decide on each key, and gravity stays', async () => {
+  const manualApprovals = new ManualApprovals();
+  const script = `const { operation, messages } = JSON.parse(require('fs').readFileSync(0));
+    process.exit(operation === 'reshare' && messages[0].summary.includes('And') ? 1 : 0)`;
+  const program = { program: process.execPath, args: ['-e', script], folder: '/', timeoutMillis: 60_000 };
+  let decide = approvalOf({ by: 'auto' }, { manualApprovals });
+  const holders = await start({ approval: (...asked) => decide(...asked) });
+  const alice = holders.at('alice');
+  assert.match((await failure(orderLot(alice, 'reshare-all'))).message, /needs the approval of a person/);
+
+  const byProgram = (also: Grave[]) => approvalOf({ by: 'command', ...program }, { manualApprovals, also });
+  decide = byProgram(['reshare']);
+  assert.equal((await failure(orderLot(alice, 'reshare-all'))).message, '1 of 2 keys is left: two');
+  assert.deepEqual(epochsAt(alice), { one: 1, two: 0 });
+  decide = byProgram(['reshare', 'lots']);
+  await orderLot(alice, 'reshare-all');
+  assert.deepEqual(epochsAt(alice), { one: 1, two: 1 });
+});
+
+test('the approval policy allows a lot only if it allows every key', async () => {
+  const holders = await start({
+    policy: policyWith({ ...TWO, key: 'one', approvals: 0, consoles: undefined }, CHANGES),
+  });
+  const alice = holders.at('alice');
+  assert.match((await failure(orderLot(alice, 'refresh-all'))).message, /for the key two/);
+  assert.match((await failure(orderLot(alice, 'reshare-all'))).message, /the rule is for refresh/);
+  assert.deepEqual(epochsAt(alice), { one: 0, two: 0 });
+  await orderLot(alice, 'refresh-all', { except: ['two'] });
+  assert.deepEqual(epochsAt(alice), { one: 1, two: 0 });
+});
+
+test('people approve a lot once; the audit log and the history tie each key to them', async () => {
+  const free = { name: 'free', operation: 'refresh', key: 'one', approvals: 0 };
+  const holders = await start({ policy: policyWith(free, TWO, CHANGES) });
+  const [alice, bob] = [holders.at('alice'), holders.at('bob')];
+  const done = orderLot(alice, 'refresh-all');
+  const id = await waitingAt(bob);
+  assert.deepEqual(epochsAt(alice), { one: 0, two: 0 });
+  await Promise.all([done, approveAt(alice, bob)]);
+  await atRest(holders);
+  assert.deepEqual(epochsAt(bob), { one: 1, two: 1 });
+  assert.deepEqual(await faultsOf(holders.daemons, HOLDERS), []);
+
+  const records = recordsAt(holders, 'charlie');
+  const ends = new Ends();
+  const lines = records.flatMap((record) => ends.take(record) ?? []).filter(({ lot }) => lot === id);
+  assert.deepEqual(
+    lines
+      .map(({ keyName, rule, people }) => `${keyName} ${rule} ${people?.map(({ person }) => person).sort()}`)
+      .sort(),
+    ['one free ann,bea', 'two two ann,bea'],
+  );
+  const faultsWith = (change: (record: AuditRecord) => AuditRecord): string => {
+    const checker = new RecordedApprovals();
+    return records.flatMap((record) => checker.faultOf(change(record)) ?? []).join('\n');
+  };
+  const ofKeys = (change: object) => (record: AuditRecord) =>
+    'lot' in record ? { ...record, ...change } : record;
+  assert.match(faultsWith(ofKeys({ lotProof: [] })), /which does not name it/);
+  assert.match(faultsWith(ofKeys({ lot: 'ab'.repeat(32) })), /which is not approved, or has ended/);
+  assert.match(faultsWith(ofKeys({ lot: undefined })), /without the approvals that its rule needs/);
+});
+
+for (const what of ['rejection', 'suspension', 'cancellation'])
+  test(`a ${what} ends what is left of a lot`, async () => {
+    const holders = await start({ policy: policyWith(TWO, CHANGES) });
+    const [alice, bob] = [holders.at('alice'), holders.at('bob')];
+    let id = '';
+    const states: string[] = [];
+    const emit = (event: PartyEvent): void => {
+      if (event.event === 'request') id = event.id;
+      if (event.event !== 'lot-key') return;
+      states.push(event.state);
+      if (event.state !== 'done') return;
+      if (what === 'suspension') alice.context.policyApprovals.suspend('bea', true);
+      else if (what === 'cancellation') alice.daemon.initiator.cancel(id);
+      else alice.daemon.exchange.decide(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' }));
+    };
+    const [{ code }] = await Promise.all([
+      failure(orderLot(alice, 'refresh-all', {}, emit)),
+      approveAt(alice, bob),
+    ]);
+    await atRest(holders);
+    assert.equal(code, what === 'cancellation' ? 'INTERRUPTED' : 'REJECTED');
+    assert.deepEqual(states, ['waiting', 'waiting', 'done', 'left']);
+    assert.deepEqual(Object.values(epochsAt(alice)).sort(), [0, 1]);
+    assert.deepEqual(await faultsOf(holders.daemons, HOLDERS), []);
+  });
+
+test('a peer that is lost leaves the key without waiting, and the next run does the rest', async () => {
+  const { approval } = operator();
+  const holders = await start({ approval });
+  const alice = holders.at('alice');
+  let isCut = false;
+  holders.rule = (from, _to, frame) => {
+    const isSecond = Object.values(epochsAt(alice)).includes(1) && alice.context.running.list().length > 0;
+    if (isCut || !isSecond || from !== 'bob' || frame.kind !== 'round' || frame.step !== 'agree on sharing')
+      return undefined;
+    isCut = true;
+    setImmediate(() => void holders.daemons.restart('bob', { approval }));
+    return [];
+  };
+  assert.equal((await failure(orderLot(alice, 'refresh-all'))).code, 'PEER_LEFT');
+  await until(() => alice.context.isUp('bob'), 'bob is back');
+  const { done, skipped } = await orderLot(alice, 'refresh-all');
+  assert.deepEqual([done, skipped, epochsAt(alice)], [1, 1, { one: 1, two: 1 }]);
+  assert.equal((await orderLot(alice, 'refresh-all')).done, 2);
+});
+
+test('the largest lot fits into a message, and each of its requests has a proof', () => {
+  const content = REQUESTS['reshare-all'];
+  const entries = Array.from({ length: MAX_LOT_KEYS }, () => ({
+    ...content.entries[0]!,
+    id: randomBytes(32),
+  }));
+  const body = { content: { ...content, entries } };
+  assert.deepEqual(decodeControl('request', encodeControl('request', body)).body, body);
+  assert.throws(() =>
+    encodeControl('request', { content: { ...content, entries: [...entries, entries[0]!] } }),
+  );
+  const tree = treeOf(entries);
+  const hex = (place: number): string => Buffer.from(entries[place]!.id).toString('hex');
+  assert.ok(entries.every((_, place) => isInLot(hex(place), tree.proofOf(place), tree.item)));
+  assert.ok(!isInLot(hex(0), tree.proofOf(2), tree.item));
+});

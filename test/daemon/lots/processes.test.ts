@@ -1,0 +1,127 @@
+// `refresh --all` and `reshare --all` as users run them: with daemons over TLS, and without daemons.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import type { PartyName } from '#src/core/errors.js';
+import { decideAtProcess, policyWith } from '../../support/approvals/people.js';
+import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders, eventsIn } from '../../support/processes/cluster-folder.js';
+import { openKeystore } from '../../support/storage/stored-keys.js';
+import { either } from '../../support/torture.js';
+
+const ALL = ['alice', 'bob', 'charlie', 'dave'];
+const WITHOUT_DAVE = ALL.slice(0, 3);
+/** Keys of three of all four, beside `cold` and `small`. */
+const MANY = either(1, 48);
+const makeFolder = clusterFolders();
+let daemons: DaemonProcesses;
+
+before(async () => {
+  const { cwd } = await makeFolder('lots', ALL, { multiplication: 'ot', policy: { threshold: 3, of: ALL } });
+  daemons = await DaemonProcesses.prepare(cwd, ALL, () => ({ approval: 'auto' }));
+  await daemons.startAll();
+  for (let n = 1; n <= MANY; n++) await daemons.request('alice', 'keygen', { name: `key-${n}` });
+  await daemons.request('alice', 'keygen', {
+    name: 'cold',
+    curve: 'secp256k1',
+    policy: { threshold: 2, of: ALL },
+  });
+  await daemons.request('alice', 'keygen', { name: 'small', policy: { threshold: 2, of: WITHOUT_DAVE } });
+  await daemons.stopAll();
+});
+after(() => daemons.stopAll());
+
+const epochsAt = async (self: PartyName): Promise<Record<string, number>> =>
+  Object.fromEntries((await daemons.order(self, 'keys', {})).keys.map(({ name, epoch }) => [name, epoch]));
+
+/** Dave gets a new machine, with an empty state folder. */
+async function loseDave(settings: object): Promise<void> {
+  rmSync(daemons.stateOf('dave'), { recursive: true });
+  (await openKeystore(daemons.stateOf('dave'), { party: 'dave' }))[Symbol.dispose]();
+  for (const self of ALL) daemons.configure(self, settings);
+}
+
+test('without daemons: keys of an absent party are left, and the next run does only those', async () => {
+  const first = await Promise.all(
+    WITHOUT_DAVE.map((self) => daemons.run(self, 'refresh', '--all', '--connect-timeout=10s')),
+  );
+  for (const { status, stdout, stderr } of first) {
+    assert.equal(status, 3, stderr);
+    assert.match(stdout, new RegExp(`✗ 1 key refreshed, ${MANY + 1} left`));
+    assert.match(stderr, /1\/1 ✓ small/);
+  }
+  const folder = join(daemons.cwd, 'backups');
+  mkdirSync(folder);
+  assert.equal((await daemons.run('dave', 'backup', 'keygen', '--out', 'recovery')).status, 0);
+  const backups = ['--backup-to=recovery.pub.pem', '--backup-out=backups'];
+  const second = await Promise.all(
+    ALL.map((self) => daemons.run(self, 'refresh', '--all', '--json', ...(self === 'dave' ? backups : []))),
+  );
+  assert.deepEqual(
+    second.map(resultIn).map(({ done, skipped }) => [done, skipped]),
+    ALL.map((self) => [MANY + 1, self === 'dave' ? 0 : 1]),
+  );
+  assert.equal(readdirSync(folder).length, MANY + 1);
+  assert.match((await daemons.run('alice', 'reshare', '--all')).stderr, /only daemons can/);
+});
+
+test('a new machine gets all its keys by one command, and one approval of each operator', async () => {
+  await loseDave({ approval: 'manual' });
+  await daemons.startAll();
+  const running = daemons.run('alice', 'reshare', '--all', '--lost', 'dave');
+  const { id } = await daemons.waiting('dave');
+  const shown = (await daemons.run('bob', 'requests', id)).stdout;
+  for (const text of [/key cold:/, /held then by/, /SHA256:/]) assert.match(shown, text);
+  await daemons.approve(ALL.slice(1));
+  const { status, stdout, stderr } = await running;
+  assert.equal(status, 0, stderr);
+  assert.match(stdout, new RegExp(`✓ ${MANY + 1} keys reshared, 1 skipped\n$`));
+  assert.match(stderr, /\d+\/\d+ ✓ cold/);
+  await daemons.atRest();
+  const { small, ...others } = await epochsAt('alice');
+  assert.deepEqual([small, await epochsAt('dave')], [1, others]);
+  assert.equal(
+    resultIn(await daemons.run('alice', 'reshare', '--all', '--replace=dave=dave', '--json')).done,
+    0,
+  );
+  assert.match((await daemons.run('bob', 'history')).stdout, new RegExp(`in the lot ${id.slice(0, 16)}`));
+
+  const message = 'with the new share';
+  const items = [{ message: new TextEncoder().encode(message) }];
+  const signing = daemons.request('dave', 'sign', { key: 'key-1', items, quorum: ALL.slice(1) });
+  await daemons.approve(['bob', 'charlie']);
+  assertSigned(await signing, message);
+  await daemons.stopAll();
+});
+
+test('under an approval policy two people approve once, and a key that fails stops no other', async () => {
+  await loseDave({ approval: 'policy' });
+  const rules = ['reshare', 'refresh', 'approvals'].map((name) => ({
+    name,
+    operation: name,
+    approvals: 2,
+    consoles: 2,
+  }));
+  writeFileSync(join(daemons.cwd, 'approvals.json'), policyWith(...rules));
+  for (const self of ALL)
+    assert.equal((await daemons.run(self, 'approvals', 'install', 'approvals.json')).status, 0);
+  await daemons.startAll();
+  const approved = async (...args: string[]) => {
+    const running = daemons.run('alice', ...args, '--all', '--json');
+    await decideAtProcess(daemons, 'alice', 'ann');
+    await decideAtProcess(daemons, 'bob', 'bea');
+    const ended = await running;
+    await daemons.atRest();
+    return ended;
+  };
+  const partly = await approved('refresh');
+  assert.match(errorIn(partly).message, new RegExp(`^${MANY + 1} of ${MANY + 2} keys are left`));
+  assert.ok(eventsIn(partly.stdout).some((each) => each.event === 'lot-key' && each.state === 'done'));
+  assert.equal(resultIn(await approved('reshare', '--lost=dave')).done, MANY + 1);
+  assert.equal((await epochsAt('dave')).cold, (await epochsAt('alice')).cold);
+  const logs = WITHOUT_DAVE.map((self) => join(daemons.stateOf(self), 'audit.log'));
+  const verified = await daemons.run('alice', 'audit', 'verify', ...logs);
+  assert.equal(verified.status, 0, verified.stdout + verified.stderr);
+});

@@ -1,0 +1,55 @@
+/** The approval of a lot serves only the requests that it has shown, and only while the lot stands. */
+import type { Edit, Mutant } from '../mutant.js';
+
+const PEER_LOTS = 'daemon/lots/peer-lots';
+const CHECKER = 'approvals/recorded-approvals';
+
+const ROWS: readonly (readonly [name: string, file: string, edit: Edit, named: string])[] = [
+  [
+    'a request differs from what its lot has shown',
+    PEER_LOTS,
+    ['!isSameEntry(entry, entryOf(request, store, entry.name))', 'false'],
+    'what its lot has shown',
+  ],
+  [
+    'the requests of a lot outlive it',
+    'daemon/requests/peer-requests',
+    ['this.#endLot(request, ending);', ''],
+    'takes the approval back',
+  ],
+  [
+    'a request of a lot is made to last',
+    'daemon/requests/peer-requests',
+    ['|| open.request.facts.lot !== undefined', ''],
+    'takes the approval back',
+  ],
+  [
+    'a program that knows no lots approves one',
+    'daemon/approvals/approval',
+    ["isLot(request.operation) && !allowed.has('lots')", 'false'],
+    'programs that know no lots',
+  ],
+  [
+    'a lot is allowed although one of its keys is not',
+    'daemon/lots/judge-lot',
+    [
+      'judged.filter(({ decision }) => decision !== ',
+      'judged.filter(({ decision }) => false && decision !== ',
+    ],
+    'only if it allows every key',
+  ],
+  [
+    'a log puts any request under a lot',
+    CHECKER,
+    ['isInLot(id, lotProof, request.items?.[0])', 'true'],
+    'tie each key to them',
+  ],
+];
+
+export const mutants: readonly Mutant[] = ROWS.map(([name, file, edit, named]) => ({
+  name,
+  file,
+  edits: [edit],
+  test: 'daemon/lots/approval',
+  named,
+}));
