@@ -60,9 +60,9 @@ function keysAt(socket: string, access: PartyAccess): PartyKeys {
 export const findKeyAt =
   ({ socket, signal }: ClientOptions): FindKey =>
   async (key, path) => {
-    const { keyId, publicKey } = await runCommand({ socket, signal }, 'public-key', { key, path });
+    const { keyId, curve, publicKey } = await runCommand({ socket, signal }, 'public-key', { key, path });
     const { keys } = await runCommand({ socket, signal }, 'keys', { after: keyId.slice(0, -1) });
-    return { keyId, publicKey, kinds: keys.find((each) => each.keyId === keyId)?.kinds ?? [] };
+    return { keyId, curve, publicKey, kinds: keys.find((each) => each.keyId === keyId)?.kinds ?? [] };
   };
 
 export interface OperationOptions<Order> extends PartyAccess {

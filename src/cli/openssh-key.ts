@@ -1,20 +1,25 @@
 /** Private keys as ssh-keygen writes them (OpenSSH's PROTOCOL.key), with or without a passphrase. */
-import { createDecipheriv, createECDH, type DecipherGCM } from 'node:crypto';
+
+import { createDecipheriv, type DecipherGCM } from 'node:crypto';
 import { equalBytes, Secret, viewOf } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { savedBase64 } from '../core/saved-text.js';
 import { printable } from '../core/untrusted.js';
+import { type CurveName, curveByName } from '../crypto/curve/curve.js';
+import { scalarOfSeed } from '../crypto/schnorr/seed.js';
 import { bcryptPbkdf } from './bcrypt-pbkdf.js';
 
 const MAGIC = 'openssh-key-v1\0';
-const TYPE = 'ecdsa-sha2-nistp256';
+const CURVES: ReadonlyMap<string, CurveName> = new Map([
+  ['ecdsa-sha2-nistp256', 'P-256'],
+  ['ssh-ed25519', 'Ed25519'],
+]);
 /** ssh-keygen takes 16 or 24. A hundred take about a second. */
 const MAX_ROUNDS = 2000;
 
 const OTHER_TYPES: Readonly<Record<string, string>> = {
-  'ssh-ed25519': 'for Ed25519, not for ECDSA',
-  'ssh-rsa': 'for RSA, not for ECDSA',
-  'ssh-dss': 'for DSA, not for ECDSA',
+  'ssh-rsa': 'for RSA, not for ECDSA or Ed25519',
+  'ssh-dss': 'for DSA, not for ECDSA or Ed25519',
   'ecdsa-sha2-nistp384': 'on P-384',
   'ecdsa-sha2-nistp521': 'on P-521',
 };
@@ -51,8 +56,13 @@ class Fields {
 /** Calls `attempt` with passphrases until it returns a key. */
 export type Unlock = (attempt: (passphrase: Secret) => Secret | undefined) => Promise<Secret>;
 
-/** The 32 bytes of the P-256 key in `pem`, which the caller disposes. Throws `FILE` for any other key. */
-export async function opensshKey(pem: string, unlock: Unlock): Promise<Secret> {
+interface PublicKey {
+  readonly curve: CurveName;
+  readonly point: Uint8Array;
+}
+
+/** The scalar of the key in `pem`, 32 bytes, which the caller disposes. Throws `FILE` unless the key is on P-256 or Ed25519. */
+export async function opensshKey(pem: string, unlock: Unlock): Promise<{ key: Secret; curve: CurveName }> {
   const bytes = savedBase64(/-----BEGIN OPENSSH PRIVATE KEY-----([^-]*)-----END/.exec(pem)?.[1] ?? '');
   if (bytes === undefined) throw damaged();
   using file = Secret.own(bytes);
@@ -60,32 +70,35 @@ export async function opensshKey(pem: string, unlock: Unlock): Promise<Secret> {
   if (new TextDecoder().decode(fields.bytes(MAGIC.length)) !== MAGIC) throw damaged();
   const [cipher, kdf, options, count] = [fields.text(), fields.text(), fields.string(), fields.number()];
   if (count !== 1) throw damaged();
-  const point = pointOf(fields.string());
+  const publicKey = publicKeyOf(fields.string());
+  const { curve } = publicKey;
   const sealed = fields.string();
   if (cipher !== 'none') {
     const decrypt = decryptorOf(cipher, kdf, new Fields(options), sealed, fields);
-    return await unlock((passphrase) => {
+    const key = await unlock((passphrase) => {
       using plain = decrypt(passphrase);
-      return plain && keyIn(plain.bytes, point);
+      return plain && keyIn(plain.bytes, publicKey);
     });
+    return { key, curve };
   }
-  const key = keyIn(sealed, point);
+  const key = keyIn(sealed, publicKey);
   if (key === undefined) throw damaged();
-  return key;
+  return { key, curve };
 }
 
-/** The point of a public key. The file shows it without a passphrase, so nobody is asked for one in vain. */
-function pointOf(publicKey: Uint8Array): Uint8Array {
-  const fields = new Fields(publicKey);
+/** The file shows the public key without a passphrase, so nobody is asked for one in vain. */
+function publicKeyOf(blob: Uint8Array): PublicKey {
+  const fields = new Fields(blob);
   const type = fields.text();
-  if (type !== TYPE) {
+  const curve = CURVES.get(type);
+  if (curve === undefined) {
     const what = Object.hasOwn(OTHER_TYPES, type) ? OTHER_TYPES[type] : `of the type ${printable(type, 40)}`;
     throw new MpcError('FILE', `the file holds an OpenSSH key ${what}`, {
-      hint: `of OpenSSH's keys only ${TYPE} can be imported; make a new key with \`ecdsa-mpc keygen --curve P-256\``,
+      hint: `of OpenSSH's keys only ${[...CURVES.keys()].join(' and ')} can be imported; make a new key with \`ecdsa-mpc keygen --curve P-256\``,
     });
   }
-  fields.string();
-  return fields.string();
+  if (curve === 'P-256') fields.string();
+  return { curve, point: fields.string() };
 }
 
 /** Decrypts `sealed`, or finds that the passphrase is wrong. In `after` follows the tag of GCM. */
@@ -124,21 +137,27 @@ function decryptorOf(
 }
 
 /** The private key of `point` in the private part of a file. `undefined` when that part is anything else. */
-function keyIn(plain: Uint8Array, point: Uint8Array): Secret | undefined {
-  const key = Secret.own(new Uint8Array(32));
+function keyIn(plain: Uint8Array, { curve, point }: PublicKey): Secret | undefined {
+  let key: Secret | undefined;
   try {
-    const fields = new Fields(plain);
-    // Two numbers that show a wrong passphrase; then type, curve and point. The comparison below finds more.
-    fields.bytes(8);
-    for (let skipped = 0; skipped < 3; skipped += 1) fields.string();
-    const scalar = fields.string().subarray(-32);
-    key.bytes.set(scalar, 32 - scalar.length);
-    const pair = createECDH('prime256v1');
-    pair.setPrivateKey(key.bytes);
-    if (equalBytes(pair.getPublicKey(), point)) return key;
+    key = scalarIn(new Fields(plain), curve);
+    const group = curveByName(curve);
+    const x = key.toBigint();
+    if (x > 0n && x < group.q && equalBytes(group.multiplyBase(x).toUncompressed(), point)) return key;
   } catch {
-    // The fields are none, or the number is no private key.
+    // The fields are none.
   }
-  key.dispose();
+  key?.dispose();
   return undefined;
+}
+
+function scalarIn(fields: Fields, curve: CurveName): Secret {
+  // Two numbers that show a wrong passphrase; then the type and the public key. The caller's comparison finds more.
+  fields.bytes(8);
+  for (let left = curve === 'P-256' ? 3 : 2; left > 0; left -= 1) fields.string();
+  const secret = fields.string();
+  if (curve === 'Ed25519') return scalarOfSeed(secret.subarray(0, 32));
+  const [key, scalar] = [Secret.own(new Uint8Array(32)), secret.subarray(-32)];
+  key.bytes.set(scalar, 32 - scalar.length);
+  return key;
 }

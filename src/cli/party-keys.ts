@@ -9,7 +9,8 @@ import type { CommandContext, SharedOptions } from './options.js';
 export interface KeyFacts {
   readonly keyId: string;
   readonly kinds: readonly string[];
-  /** SEC 1 uncompressed, hex. */
+  readonly curve: string;
+  /** As users get it, hex. */
   readonly publicKey: string;
 }
 

@@ -1,11 +1,11 @@
 /**
  * Private keys in the files of other programs: PKCS #8 and SEC 1 as OpenSSL writes them, in PEM or DER; a key of OpenSSH; 64 hex
- * digits; an Ethereum keystore of version 3; a WIF key of Bitcoin; an extended private key of BIP-32.
+ * digits; an Ethereum keystore of version 3; a key pair of Solana; a WIF key of Bitcoin; an extended private key of BIP-32.
  */
 
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { NETWORKS } from '../content/networks.js';
-import { Secret, toHex } from '../core/bytes.js';
+import { equalBytes, Secret, toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { jsonSlip } from '../core/json-slips.js';
 import { passphraseForms } from '../core/saved-passphrase.js';
@@ -13,14 +13,15 @@ import { savedPem } from '../core/saved-pem.js';
 import { forgetLastMatch, savedHex, savedText, unwrapped } from '../core/saved-text.js';
 import { soundKey } from '../core/sound-key.js';
 import { printable } from '../core/untrusted.js';
-import type { CurveName } from '../crypto/curve/curve.js';
+import { type CurveName, curveByName } from '../crypto/curve/curve.js';
+import { scalarOfSeed } from '../crypto/schnorr/seed.js';
 import { jsonIn, readBytes } from '../storage/files/files.js';
 import { opensshKey } from './openssh-key.js';
 import type { Prompt } from './prompt.js';
 import { looksLikeWif, WRITTEN_NETWORKS, type WrittenNetwork, wifKey } from './wif-key.js';
 
 export interface PrivateKeyFile extends Disposable {
-  /** 32 bytes. Wiped when the whole is disposed. */
+  /** 32 bytes: the big-endian scalar, unless the file names no curve. Wiped when the whole is disposed. */
   readonly privateKey: Secret;
   /** The curve, if the file names one. */
   readonly curve?: CurveName;
@@ -37,7 +38,7 @@ const FORMS =
 
 /**
  * Reads the private key in the file at `path`, which the caller disposes. Asks for its passphrase if it is encrypted; there is no
- * `prompt` without a terminal. Throws `FILE` for anything but one key on P-256 or secp256k1, and for a wrong passphrase.
+ * `prompt` without a terminal. Throws `FILE` for anything but one key on a curve of this program, and for a wrong passphrase.
  */
 export async function readPrivateKey(path: string, prompt: Prompt | undefined): Promise<PrivateKeyFile> {
   const ask: Prompt = (question) => {
@@ -60,10 +61,11 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
     if (/^(?:0x)?[0-9a-f]{64}$/i.test(word)) return found(Secret.own(savedHex(word)!));
     if (/^[xztv]prv/.test(word)) return await extendedKey(word);
     if (looksLikeWif(word)) return bitcoinKey(word);
+    if (/^\[\d/.test(word)) return solanaKey(word);
     if (word.startsWith('{')) return await ethereumKey(keystoreIn(text, path), ask);
     if (text.includes('-----BEGIN OPENSSH PRIVATE KEY-----')) {
-      const key = await opensshKey(text, (attempt) => unlocked(ask, 'the OpenSSH key', attempt));
-      return found(key, { curve: 'P-256' });
+      const { key, curve } = await opensshKey(text, (attempt) => unlocked(ask, 'the OpenSSH key', attempt));
+      return found(key, { curve, warning: curve === 'Ed25519' ? SEED : undefined });
     }
     if (!text.includes('-----BEGIN ')) return await opensslKey(bytes, false, ask, hintFor(word));
     using pem = Secret.own(new TextEncoder().encode(text));
@@ -132,13 +134,17 @@ async function opensslKey(
     });
   if (key === undefined) throw unreadable('the file holds no private key', hint);
   const { asymmetricKeyType: type = 'unknown', asymmetricKeyDetails } = key;
-  if (type !== 'ec') throw unreadable(`the key is for ${type.toUpperCase()}, not for ECDSA`);
+  if (type === 'ed25519') {
+    using seed = Secret.own(Buffer.from(key.export({ format: 'jwk' }).d ?? '', 'base64url'));
+    return found(scalarOfSeed(seed.bytes), { curve: 'Ed25519', warning: SEED });
+  }
+  if (type !== 'ec') throw unreadable(`the key is for ${type.toUpperCase()}, not for ECDSA or Ed25519`);
   const { namedCurve = 'a curve without a name' } = asymmetricKeyDetails ?? {};
   const curve = CURVES[namedCurve];
   if (curve === undefined)
     throw unreadable(
       `the key is on ${printable(namedCurve)}`,
-      'only keys on P-256 and secp256k1 can be imported',
+      'only keys on P-256, secp256k1 and Ed25519 can be imported',
     );
   const { d = '' } = key.export({ format: 'jwk' });
   return found(Secret.own(Buffer.from(d, 'base64url')), { curve });
@@ -166,6 +172,24 @@ function openKey(
       isEncrypted ||= NO_PASSPHRASE.includes((error as NodeJS.ErrnoException).code ?? '');
     }
   return isEncrypted ? 'encrypted' : undefined;
+}
+
+export const SEED =
+  'only the one key of this seed is imported. Keys that a wallet derives from the seed do not come along, and an export gives no seed back';
+
+/** What solana-keygen writes: the seed and the public key, as a JSON list of 64 bytes. */
+function solanaKey(word: string): PrivateKeyFile {
+  const numbers = /^\[\d{1,3}(?:,\d{1,3}){63}\]$/.test(word) ? word.slice(1, -1).split(',').map(Number) : [];
+  const hint = 'copy the whole file as solana-keygen has written it';
+  if (numbers.length === 0 || numbers.some((byte) => byte > 255))
+    throw unreadable('the file is not a key pair of Solana, which is a list of 64 bytes', hint);
+  using pair = Secret.own(Uint8Array.from(numbers));
+  numbers.fill(0);
+  const x = scalarOfSeed(pair.bytes.subarray(0, 32));
+  const publicKey = curveByName('Ed25519').multiplyBase(x.toBigint()).toUncompressed();
+  if (equalBytes(publicKey, pair.bytes.subarray(32))) return found(x, { curve: 'Ed25519', warning: SEED });
+  x.dispose();
+  throw unreadable('the key pair is damaged: its public key is not that of its seed', hint);
 }
 
 const MASTER_KEY =

@@ -1,9 +1,11 @@
 /** The formats in which `keys export-public` writes a public key. */
+
 import { jwkOf } from '../content/jwk.js';
-import { keyBlob } from '../content/ssh/wire.js';
+import { algorithmOf, keyBlob } from '../content/ssh/wire.js';
 import { fromHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import type { CurveName } from '../crypto/curve/curve.js';
+import { compressed } from '../crypto/curve/public-key.js';
 import type { CommandResult } from '../service/schemas.js';
 
 export type PublicFormat = 'pem' | 'jwk' | 'jwks' | 'ssh';
@@ -23,8 +25,11 @@ export function publicKeyText(key: CommandResult<'public-key'>, format: PublicFo
     const value = format === 'jwk' ? jwk : { keys: [jwk] };
     return { file: `${JSON.stringify(value)}\n`, fields: { [format]: value } };
   }
-  if (key.curve !== 'P-256')
-    throw new MpcError('USAGE', `SSH knows no keys on ${key.curve}`, { hint: 'use a key on P-256' });
-  const ssh = `ecdsa-sha2-nistp256 ${Buffer.from(keyBlob(point)).toString('base64')} ${key.keyId}`;
+  if (key.curve !== 'P-256' && key.curve !== 'Ed25519')
+    throw new MpcError('USAGE', `SSH knows no keys on ${key.curve}`, {
+      hint: 'use a key on P-256 or Ed25519',
+    });
+  const short = compressed(point);
+  const ssh = `${algorithmOf(short)} ${Buffer.from(keyBlob(short)).toString('base64')} ${key.keyId}`;
   return { file: `${ssh}\n`, fields: { ssh } };
 }

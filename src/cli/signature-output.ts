@@ -5,7 +5,7 @@ import type { Format, Output, Writer } from './signing.js';
 import { tellResult } from './ui.js';
 
 export interface OutputOptions {
-  readonly format: Format;
+  readonly format?: Format | undefined;
   readonly out?: string;
   readonly json?: boolean;
 }

@@ -3,20 +3,27 @@
 import { type KindName, plainMessage } from '../content/content.js';
 import { finisherOf, isSignedInBinary } from '../content/signed.js';
 import { fromHex } from '../core/bytes.js';
-import { invariant } from '../core/errors.js';
-import { Signature } from '../crypto/curve/ecdsa.js';
+import { invariant, type MpcError } from '../core/errors.js';
+import { isEcdsa } from '../crypto/curve/names.js';
+import { compressed } from '../crypto/curve/public-key.js';
+import { noSuchForm } from '../crypto/schnorr/signature.js';
+import { signatureOf, usualHex } from '../crypto/signatures/described.js';
 import { kindOf } from '../party/operations/sign.js';
 import type { OrderOf } from '../party/operations/table.js';
 import type { DescribedSignature } from '../service/schemas.js';
 import { type MessageOptions, messagesOf } from './messages.js';
 import type { FindKey } from './party-keys.js';
 
-/** Signatures alone, in hex. */
+/** Signatures alone, in hex. `undefined`: the scheme has no such form. */
 const ENCODINGS = {
-  der: ({ der }: DescribedSignature) => der,
-  compact: ({ r, s }: DescribedSignature) => r + s,
-  ethereum: ({ r, s, recovery }: DescribedSignature) => r + s + (27 + recovery).toString(16),
-} as const;
+  der: ({ der }) => der,
+  compact: ({ r, s }) => r + s,
+  ethereum: ({ r, s, recovery }) =>
+    recovery === undefined ? undefined : r + s + (27 + recovery).toString(16),
+} as const satisfies Record<string, (signature: DescribedSignature) => string | undefined>;
+
+const onlyForEcdsa = (format: Format): MpcError =>
+  noSuchForm(format, 'leave out --format, or choose compact or signed');
 
 export type Format = keyof typeof ENCODINGS | 'signed';
 
@@ -26,7 +33,8 @@ export interface SigningOptions extends MessageOptions {
   readonly derive?: string;
   readonly quorum?: readonly string[];
   readonly receiver?: string;
-  readonly format: Format;
+  /** Default: the usual form of the scheme. */
+  readonly format?: Format | undefined;
 }
 
 /** One signature, or one signed message. */
@@ -37,29 +45,27 @@ export interface Output {
   /** Whether a pipe gets the bytes, too. */
   readonly isBinary?: boolean;
   /** Of a signature alone. */
-  readonly recovery?: number;
+  readonly recovery?: number | undefined;
 }
 
 /** Writes all signatures of a request in one format. */
 export type Writer = (signatures: readonly DescribedSignature[]) => Promise<Output[]>;
 
 export const signatureWriter =
-  (format: keyof typeof ENCODINGS): Writer =>
+  (format: keyof typeof ENCODINGS | undefined): Writer =>
   async (signatures) =>
     signatures.map((each) => {
-      const text = ENCODINGS[format](each);
+      const text = format === undefined ? usualHex(each) : ENCODINGS[format](each);
+      if (text === undefined) throw onlyForEcdsa(format!);
       return { text, bytes: fromHex(text)!, recovery: each.recovery };
     });
 
-/** `publicKey` is the signer's, SEC 1 uncompressed, hex. Throws `USAGE` if the messages have no signed form. */
+/** `publicKey` is the signer's, as users get it, hex. Throws `USAGE` if the messages have no signed form. */
 export function signedWriter(kind: KindName, messages: readonly Uint8Array[], publicKey: string): Writer {
   const finish = finisherOf(kind, messages);
   const isBinary = isSignedInBinary(kind);
   return async (signatures) => {
-    const texts = await finish(
-      signatures.map(({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery)),
-      compressed(fromHex(publicKey)!),
-    );
+    const texts = await finish(signatures.map(signatureOf), compressed(fromHex(publicKey)!));
     return texts.map((text) => ({ text, bytes: Buffer.from(text, isBinary ? 'base64' : 'utf8'), isBinary }));
   };
 }
@@ -87,6 +93,9 @@ export class Signing {
   readonly complete = async (findKey: FindKey): Promise<Order> => {
     const { format } = this.#options;
     if (format !== 'signed') {
+      const needsEcdsa = format === 'der' || format === 'ethereum';
+      if (needsEcdsa && !isEcdsa((await findKey(this.#options.key, undefined)).curve))
+        throw onlyForEcdsa(format);
       this.#writer = signatureWriter(format);
       return this.order;
     }
@@ -114,7 +123,3 @@ export class Signing {
     return { key, items, quorum: quorum && [...quorum], receiver };
   }
 }
-
-/** SEC 1 §2.3.3. */
-const compressed = (point: Uint8Array): Uint8Array =>
-  Uint8Array.of(2 + (point[64]! & 1), ...point.subarray(1, 33));

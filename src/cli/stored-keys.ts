@@ -79,8 +79,8 @@ export async function withStoredKeys<T>(
       },
       async findKey(key, path) {
         const stored = chooseKey(store, key);
-        const { keyId, publicKey } = await describePublicKey(self, stored, path);
-        return { keyId, publicKey, kinds: stored.terms.kinds };
+        const { keyId, curve, publicKey } = await describePublicKey(self, stored, path);
+        return { keyId, curve, publicKey, kinds: stored.terms.kinds };
       },
     }),
   );

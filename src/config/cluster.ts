@@ -10,7 +10,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { allOf, isPartyName, MAX_PARTIES, type Policy, parsePolicy } from '../crypto/access/policy.js';
 import type { CurveName } from '../crypto/curve/curve.js';
-import { CURVE_NAMES } from '../crypto/curve/parameters.js';
+import { CURVE_NAMES } from '../crypto/curve/names.js';
 import type { SecurityBits } from '../crypto/math/params.js';
 import { plainFingerprint } from '../network/certificate.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
@@ -167,7 +167,12 @@ export const clusterSchema = z.strictObject({
     .min(2)
     .max(MAX_PARTIES)
     .describe(`2 to ${MAX_PARTIES} parties; two parties connect when each lists the other`),
-  curve: z.enum(CURVE_NAMES).default('P-256').describe('`"P-256"` or `"secp256k1"`'),
+  curve: z
+    .enum(CURVE_NAMES)
+    .default('P-256')
+    .describe(
+      '`"P-256"` or `"secp256k1"` for ECDSA; `"Ed25519"` or `"BIP-340"` for stored keys that make Schnorr signatures',
+    ),
   security: z
     .literal([112, 128])
     .default(112)

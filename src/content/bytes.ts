@@ -10,6 +10,7 @@ const MAX_TEXT_BYTES = 1024 * 1024;
 export const bytes: Kind = {
   about: 'any bytes',
   hash: 'SHA-256',
+  curves: ['P-256', 'secp256k1', 'Ed25519'],
   anything: true,
   forms: undefined,
   signed: undefined,

@@ -14,6 +14,7 @@
 import { MpcError } from '../core/errors.js';
 import { block, folded, WIDTH } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
+import { ECDSA_CURVES } from '../crypto/curve/names.js';
 import { bitcoinMessage } from './bitcoin/message.js';
 import { bitcoin } from './bitcoin/psbt.js';
 import { bytes } from './bytes.js';
@@ -61,6 +62,11 @@ export type KindName = keyof typeof KINDS;
 
 /** What a key signs unless its users say otherwise, and what keys of version 0.1.0 sign. */
 export const DEFAULT_KINDS: readonly KindName[] = ['bytes'];
+
+export const defaultKindsOn = (curve: CurveName): KindName[] =>
+  curve === 'BIP-340' ? ['bitcoin'] : [...DEFAULT_KINDS];
+
+const curvesOf = ({ curves = ECDSA_CURVES }: Kind): readonly CurveName[] => curves;
 
 const ALL = Object.entries(KINDS) as readonly (readonly [KindName, Kind])[];
 
@@ -112,12 +118,17 @@ function explained(error: MpcError, name: KindName, message: Uint8Array): MpcErr
 export async function readContent(name: KindName, message: Uint8Array, context: Context): Promise<Reading> {
   const kind: Kind = KINDS[name];
   const { curve } = context.key;
-  if (kind.curves !== undefined && !kind.curves.includes(curve))
-    throw refusal(`no key on ${curve} signs ${name}`, `use a key on ${kind.curves.join(' or ')}`);
+  if (!curvesOf(kind).includes(curve))
+    throw refusal(`no key on ${curve} signs ${name}`, `use a key on ${curvesOf(kind).join(' or ')}`);
   if (kind.hash === 'SHA-256' && curve === 'secp256k1' && message.length === 32)
     throw refusal(
       'the message has 32 bytes: its signature could be a payment on Bitcoin, which signs the hash of a hash',
       'sign a longer or shorter message; sign Bitcoin payments as kind bitcoin',
+    );
+  if (curve === 'Ed25519' && !kind.anything && [32, 64].includes(message.length))
+    throw refusal(
+      `the message has ${message.length} bytes, like a hash: other systems take its signature for that of a payment or a file`,
+      'sign a longer or shorter message, or use a key that signs the kind bytes',
     );
   for (const [other, { hash, resembles }] of ALL)
     if (other !== name && !kind.anything && hash === kind.hash && resembles?.(message))
@@ -139,9 +150,10 @@ export function checkKinds(names: readonly KindName[], curve: CurveName): void {
   const refuse = (message: string, hint: string) => new MpcError('USAGE', message, { hint });
   if (names.length === 0) throw refuse('a key must sign something', 'name at least one kind');
   for (const [index, name] of names.entries()) {
-    const { curves, anything, hash }: Kind = KINDS[name];
+    const { anything, hash }: Kind = KINDS[name];
+    const curves = curvesOf(KINDS[name]);
     if (names.indexOf(name) !== index) throw refuse(`the kind ${name} is named twice`, 'name each kind once');
-    if (curves !== undefined && !curves.includes(curve))
+    if (!curves.includes(curve))
       throw refuse(`a key on ${curve} cannot sign ${name}`, `make a key on ${curves.join(' or ')}`);
     const rival = names.find((other) => other !== name && (hash === 'none' || KINDS[other].hash === hash));
     if (anything && rival !== undefined)

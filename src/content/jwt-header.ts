@@ -1,4 +1,5 @@
 /** The header of a token. A receiver may act on any field, so only those pass that change nothing in what the claims say. */
+
 import { createHash, ECDH, X509Certificate } from 'node:crypto';
 import { toHex } from '../core/bytes.js';
 import { soundKey } from '../core/sound-key.js';
@@ -28,22 +29,30 @@ export interface Header {
 
 export function readHeader(header: JsonObject, context: Context): Header {
   const { curve } = context.key;
-  if (header.alg !== ALGORITHMS[curve])
+  if (!ALGORITHMS[curve].some((alg) => alg === header.alg))
     throw refusal(
-      `the token's header does not have "alg": "${ALGORITHMS[curve]}"`,
+      `the token's header does not have "alg": "${ALGORITHMS[curve][0]}"`,
       `a key on ${curve} signs with that algorithm`,
     );
-  const named = curve === 'P-256' ? 'prime256v1' : curve;
-  const own = (): Jwk =>
-    jwkOf(
-      curve,
-      ECDH.convertKey(publicKeyOf(context), named, undefined, undefined, 'uncompressed') as Buffer,
-    );
+  const own = (): Jwk => jwkOf(curve, wholePoint(context));
   const fields = Object.entries(header).flatMap(([name, value]) => {
     if (name === 'jwk') return keyField(value, own());
     return name === 'x5c' ? chainFields(value, header, own()) : textField(name, value);
   });
   return { fields, grave: GRAVE.some((name) => name in header) ? ['key-headers'] : undefined };
+}
+
+/** The key that signs, as users get it. */
+function wholePoint(context: Context): Uint8Array {
+  const [{ curve }, point] = [context.key, publicKeyOf(context)];
+  if (curve === 'Ed25519') return point.subarray(1);
+  return ECDH.convertKey(
+    point,
+    curve === 'P-256' ? 'prime256v1' : curve,
+    undefined,
+    undefined,
+    'uncompressed',
+  ) as Buffer;
 }
 
 function textField(name: string, value: Json): Field {

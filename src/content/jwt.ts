@@ -11,6 +11,7 @@ import { excerpt, type Field, type Kind, one, refusal, sha256, timeText, utf8 } 
 export const jwt: Kind = {
   about: 'a JSON Web Token without its signature: base64url(header).base64url(claims)',
   hash: 'SHA-256',
+  curves: ['P-256', 'secp256k1', 'Ed25519'],
   resembles: startsLikeToken,
   forms: {
     fits: (message) => matches(message, /^[\w+/=-]+\.[\w+/=-]+(?:\.[\w+/=-]+)?$/) && startsLikeToken(message),

@@ -16,7 +16,7 @@ export interface SigningKey {
   /** Its Bitcoin network. Default: the main network. */
   readonly network?: NetworkName | undefined;
   /**
-   * The public key at `path`, SEC 1 compressed, 33 bytes: this key for the empty path, else one derived from it.
+   * The public key at `path` in 33 bytes, SEC 1 compressed or 0xED and the key of Ed25519: this key for the empty path, else one derived from it.
    * `undefined` when there is none: the path is hardened or too long, or the key has no chain code.
    */
   readonly publicKey: (path: Path) => Uint8Array | undefined;
@@ -123,7 +123,7 @@ export interface InnerCall {
 
 /** One signature that is wanted. */
 export interface Digest {
-  /** 32 bytes, which ECDSA signs as they are. */
+  /** 32 bytes, which ECDSA and BIP-340 sign as they are. Ed25519 signs the whole message, and this is its SHA-256. */
   readonly digest: Uint8Array;
   /** Of the derived key that signs it; empty: the key itself. */
   readonly path: Path;
@@ -171,7 +171,7 @@ export interface Forms {
 export interface Signer {
   /** Takes the next signature. A message has one for each of its digests. */
   readonly next: () => Signature;
-  /** Of the key or derived key that the request names, SEC 1 compressed. */
+  /** Of the key or derived key that the request names, in 33 bytes. */
   readonly publicKey: Uint8Array;
 }
 
@@ -189,7 +189,7 @@ export interface Kind {
   /** What a message is, for help and documentation. */
   readonly about: string;
   readonly hash: HashName;
-  /** The curves on which its signatures are of use. Default: all. */
+  /** The curves on which its signatures are of use. Default: those of ECDSA. */
   readonly curves?: readonly CurveName[] | undefined;
   /** Whether its messages may be anything, so that no other kind of the same digests is safe beside it. */
   readonly anything?: true;
@@ -216,7 +216,7 @@ export const sha256 = (message: Uint8Array): Uint8Array =>
 /** The one digest of most kinds, signed by the key that the request names. */
 export const one = (digest: Uint8Array, { path = [] }: Context): readonly Digest[] => [{ digest, path }];
 
-/** The public key that signs, SEC 1 compressed. Throws `CONTENT` when the request names a derived key that is none. */
+/** The public key that signs, in 33 bytes. Throws `CONTENT` when the request names a derived key that is none. */
 export function publicKeyOf({ key, path = [] }: Context): Uint8Array {
   const publicKey = key.publicKey(path);
   if (publicKey === undefined)

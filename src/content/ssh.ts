@@ -1,5 +1,5 @@
 /**
- * `ssh`: what an ssh-agent is asked to sign with a key on P-256: a login (ssh/login.ts), or an SSH signature (OpenSSH's
+ * `ssh`: what an ssh-agent is asked to sign with a key on P-256 or Ed25519: a login (ssh/login.ts), or an SSH signature (OpenSSH's
  * PROTOCOL.sshsig), as git makes it for commits and tags and `ssh-keygen -Y` for files.
  */
 import { concatBytes, equalBytes, toHex } from '../core/bytes.js';
@@ -19,7 +19,7 @@ const HASHES: Readonly<Record<string, number>> = { sha256: 32, sha512: 64 };
 export const ssh: Kind = {
   about: 'what an ssh-agent is asked to sign: a login, or a signature of git or ssh-keygen',
   hash: 'SHA-256',
-  curves: ['P-256'],
+  curves: ['P-256', 'Ed25519'],
   // Only programs write these messages, and they need the signature of the bytes that they have sent.
   forms: undefined,
   signed: {
@@ -37,7 +37,7 @@ const isForFile = (message: Uint8Array): boolean =>
 function signatureFile(message: Uint8Array, { next, publicKey }: Signer): string {
   const fields = new Fields(message.subarray(SIGNATURE.length));
   const [namespace, reserved, algorithm] = [fields.string(), fields.string(), fields.string()];
-  const signature = signatureBlob(next().compact);
+  const signature = signatureBlob(publicKey, next().compact);
   const parts = [keyBlob(publicKey), namespace, reserved, algorithm, signature].map(string);
   return armored('SSH SIGNATURE', concatBytes(SIGNATURE, VERSION, ...parts), 70);
 }

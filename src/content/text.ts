@@ -9,6 +9,7 @@ const FOR_FILES =
 export const text: Kind = {
   about: 'a text in UTF-8',
   hash: 'SHA-256',
+  curves: ['P-256', 'secp256k1', 'Ed25519'],
   forms: undefined,
   signed: undefined,
   read: (message, context) => {

@@ -14,6 +14,7 @@ import { CollectedBytes } from '../core/collected-bytes.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { curveByName } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
+import { compressed } from '../crypto/curve/public-key.js';
 import { inForce } from '../party/key-ring.js';
 import { printId } from '../protocol/key-share.js';
 import { SSH_AGENT } from '../service/clients/clients.js';
@@ -194,10 +195,11 @@ export class SshAgent {
   /** The key with that public key or certificate, if it signs for SSH. */
   #keyOf(identity: Uint8Array): StoredKey | undefined {
     const blob = issuedCertificate(identity)?.holder.blob ?? identity;
-    // At the end of the blob stand the coordinates of the point.
-    const [x, y] = [blob.subarray(-64, -32), blob.subarray(-32)];
-    const point = P256.point(concatBytes(Uint8Array.of(2 + ((y.at(-1) ?? 0) & 1)), x));
-    const key = point && this.#store.key(keyIdOf(P256, point));
+    // At the end of the blob stands the point.
+    const isEdwards = blob.length === ED25519_BLOB_BYTES;
+    const curve = curveByName(isEdwards ? 'Ed25519' : 'P-256');
+    const point = curve.point(compressed(blob.subarray(isEdwards ? -32 : -65)));
+    const key = point && this.#store.key(keyIdOf(curve, point));
     return key && signsSsh(key) && equalBytes(blobOf(key), blob) ? key : undefined;
   }
 
@@ -209,13 +211,13 @@ export class SshAgent {
     const { outcome } = await this.#service.ask('sign', { key: printId(key.keyId), items }, asker);
     const { signatures = [] } = await outcome;
     const { r, s } = signatures[0]!;
-    return signatureBlob(fromHex(r + s)!);
+    return signatureBlob(inForce(key).sharing.publicKey.toBytes(), fromHex(r + s)!);
   }
 }
 
-const P256 = curveByName('P-256');
+const ED25519_BLOB_BYTES = 51;
 
-/** Only keys on P-256 can have these kinds. */
+/** Only keys on P-256 and Ed25519 can have these kinds. */
 const signsSsh = ({ terms }: ListedKey): boolean =>
   terms.state === 'enabled' && (terms.kinds.includes('ssh') || terms.kinds.includes('ssh-certificate'));
 

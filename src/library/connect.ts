@@ -10,7 +10,9 @@
 
 import { fromHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
-import { Signature } from '../crypto/curve/ecdsa.js';
+import type { Signature } from '../crypto/curve/ecdsa.js';
+import type { CurveName } from '../crypto/curve/names.js';
+import { signatureOf } from '../crypto/signatures/described.js';
 import {
   bytesOf,
   checkArgument,
@@ -37,6 +39,7 @@ import { socketDoor } from './socket.js';
 
 export { MpcError } from '../core/errors.js';
 export { Signature } from '../crypto/curve/ecdsa.js';
+export { SchnorrSignature } from '../crypto/schnorr/signature.js';
 export type {
   Descriptors,
   DetachedRequest,
@@ -172,8 +175,8 @@ export class Key {
     return this.#facts.path;
   }
 
-  get curve(): 'P-256' | 'secp256k1' {
-    return this.#facts.curve as 'P-256' | 'secp256k1';
+  get curve(): CurveName {
+    return this.#facts.curve as CurveName;
   }
 
   /** PEM (SubjectPublicKeyInfo). */
@@ -181,7 +184,7 @@ export class Key {
     return this.#facts.pem;
   }
 
-  /** The point, SEC 1 uncompressed, 65 bytes. */
+  /** The point, SEC 1 uncompressed, 65 bytes; on Ed25519 the 32 bytes of RFC 8032. */
   get point(): Uint8Array {
     return fromHex(this.#facts.publicKey)!;
   }
@@ -274,7 +277,7 @@ function signaturesOf({ signatures }: Signed): Signature[] {
     throw new MpcError('UNDECIDED', 'the daemon did not get the signature', {
       hint: 'ask the receiver of the signature',
     });
-  return signatures.map(({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery));
+  return signatures.map(signatureOf);
 }
 
 /** The fields of a lasting request, without those of the answer that has brought it. */

@@ -117,6 +117,6 @@ export interface SignOrder {
 export interface Signed {
   /** `r` and `s` are hex. Missing when another party was the receiver. */
   readonly signatures?:
-    | readonly { readonly r: string; readonly s: string; readonly recovery: number }[]
+    | readonly { readonly r: string; readonly s: string; readonly recovery?: number | undefined }[]
     | undefined;
 }

@@ -1,4 +1,5 @@
 /** Asks a daemon over HTTPS, as one of its clients. A proxy may stand between, and may answer in the daemon's place. */
+
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { type RequestOptions, request } from 'node:https';
 import { z } from 'zod';
@@ -6,6 +7,7 @@ import { CollectedBytes } from '../core/collected-bytes.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import { printable } from '../core/untrusted.js';
+import { CURVE_NAMES } from '../crypto/curve/names.js';
 import { AWAY_MILLIS, keepAsking } from '../doors/keep-asking.js';
 import { checkArgument } from './arguments.js';
 import {
@@ -35,8 +37,8 @@ const scalar = z.string().regex(/^[0-9a-f]{64}$/);
 const text = z.string().optional();
 const keyFacts = z.looseObject({
   keyId: z.string(),
-  curve: z.enum(['P-256', 'secp256k1']),
-  publicKey: z.string().regex(/^04[0-9a-f]{128}$/),
+  curve: z.enum(CURVE_NAMES),
+  publicKey: z.string().regex(/^(?:04[0-9a-f]{64})?[0-9a-f]{64}$/),
   pem: z.string(),
   path: z.string().optional(),
   ethereum: text,
@@ -48,7 +50,11 @@ const keyFacts = z.looseObject({
   keyExpression: text,
 });
 const keyList = z.object({ keys: z.array(z.object({ keyId: z.string(), kinds: z.array(z.string()) })) });
-const signatures = z.array(z.looseObject({ r: scalar, s: scalar, recovery: z.int().min(0).max(3) })).min(1);
+const signature = z.union([
+  z.object({ r: scalar, s: scalar, recovery: z.int().min(0).max(3) }),
+  z.object({ r: scalar, s: scalar, signature: z.string().length(128) }),
+]);
+const signatures = z.array(signature).min(1);
 const requestId = z.string().regex(/^[\w-]{1,100}$/);
 const state = z.enum(REQUEST_STATES);
 const progress = z.union([

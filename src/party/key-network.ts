@@ -8,11 +8,13 @@ import { isPending } from './key-ring.js';
 
 export const networkOfSharing = ({ history }: Sharing): NetworkName => history?.network ?? MAIN_NETWORK;
 
+export const isForBitcoin = (curve: CurveName): boolean => curve === 'secp256k1' || curve === 'BIP-340';
+
 /** Throws `USAGE` for a test network on a curve that Bitcoin does not use. */
 export function checkNetwork({ network }: OnNetwork, curve: CurveName): void {
-  if (network === undefined || curve === 'secp256k1') return;
+  if (network === undefined || isForBitcoin(curve)) return;
   throw new MpcError('USAGE', `a key on ${curve} cannot belong to Bitcoin's ${network}`, {
-    hint: 'use a key on secp256k1, or name no network',
+    hint: 'use a key on secp256k1 or BIP-340, or name no network',
   });
 }
 

@@ -6,7 +6,6 @@
  * it. So this party, or any other, may end at any moment and go on later.
  */
 
-import type { ClusterConfig } from '../config/cluster.js';
 import { equalBytes } from '../core/bytes.js';
 import type { Clock } from '../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
@@ -388,7 +387,7 @@ export function toStore(
 /** Whether a set-up is of the wanted kind, and among the wanted parties or more. */
 export const serves = (
   setup: SetupInfo,
-  wanted: Pick<ClusterConfig, 'multiplication' | 'security'> & Pick<SetupInfo, 'parties'>,
+  wanted: { readonly multiplication: keyof typeof SETUP_FORMS } & Pick<SetupInfo, 'security' | 'parties'>,
 ): boolean =>
   setup.multiplication === SETUP_FORMS[wanted.multiplication] &&
   setup.security === wanted.security &&

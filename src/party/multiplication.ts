@@ -1,8 +1,10 @@
 /** The two-party multiplication that a cluster asks for. */
 import type { ClusterConfig } from '../config/cluster.js';
 import type { Curve } from '../crypto/curve/curve.js';
+import { isEcdsa } from '../crypto/curve/names.js';
 import { securityLevel } from '../crypto/math/params.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
+import { noMultiplication } from '../protocol/multiplication/none.js';
 import { otMultiplication } from '../protocol/multiplication/ot.js';
 import { type PrimeSource, paillierMultiplication } from '../protocol/multiplication/paillier.js';
 
@@ -14,6 +16,8 @@ export const multiplicationOf = (
   curve: Curve,
   primes: PrimeSource,
 ): Multiplication =>
-  multiplication === 'ot'
-    ? otMultiplication(curve)
-    : paillierMultiplication(curve, securityLevel(security), primes);
+  !isEcdsa(curve.name)
+    ? noMultiplication(curve)
+    : multiplication === 'ot'
+      ? otMultiplication(curve)
+      : paillierMultiplication(curve, securityLevel(security), primes);

@@ -60,7 +60,7 @@ interface Signed {
   readonly party: PartyName;
   readonly epoch?: number | undefined;
   readonly receivers?: readonly PartyName[] | undefined;
-  readonly signatures?: readonly { readonly der: string }[] | undefined;
+  readonly signatures?: readonly { readonly der?: string | undefined }[] | undefined;
 }
 
 /** Hears the events of the signing of one message, and makes the event `signature` of its result. */
@@ -82,11 +82,12 @@ export class SignatureTeller {
   }
 }
 
-/** The event `signature` of a result. Undefined where this party took no part, or there are several signatures. */
+/** The event `signature` of a result. Undefined where this party took no part, there are several signatures, or the one has no DER. */
 export function signatureEvent(
   { party, epoch, receivers, signatures = [] }: Signed,
   quorum: readonly PartyName[],
 ): PartyEvent | undefined {
   if (epoch === undefined || receivers === undefined || signatures.length > 1) return undefined;
+  if (signatures.some(({ der }) => der === undefined)) return undefined;
   return { event: 'signature', party, epoch, quorum, receivers, der: signatures[0]?.der };
 }

@@ -6,16 +6,16 @@
 import { z } from 'zod';
 import { bytesToBigint, equalBytes, type Secret, toHex } from '../core/bytes.js';
 import { bytesField, listField } from '../core/codec.js';
-import type { PartyName } from '../core/errors.js';
-import { invariant, MpcError, throwIfAborted } from '../core/errors.js';
+import { invariant, MpcError } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { hash, hashToScalar } from '../core/transcript.js';
 import type { Curve, Point } from '../crypto/curve/curve.js';
 import { Signature } from '../crypto/curve/ecdsa.js';
 import { scalarField } from '../crypto/curve/fields.js';
+import { answerRound, type Delivery, deliverShares } from './deliver-shares.js';
 import { scalarsIn } from './multiplication/multiplication.js';
 import type { Presignature } from './presign.js';
-import type { AnyRound, Run } from './session/run.js';
+import type { AnyRound, PeerMap, Run } from './session/run.js';
 import { directRound, ofPeer, toEach } from './session/run.js';
 import type { Descriptor } from './session/session.js';
 
@@ -107,39 +107,17 @@ const itemTerms = (
 ];
 
 /** This party's share of one signature: (w_i, u'_i), which fit only the re-randomised nonce point R' and one digest. */
-export interface SignatureShare extends Partial {
+export interface EcdsaShare extends Partial {
   readonly R: Point;
 }
 
-/** The store of a party whose shares must outlast the session. Nothing leaves the party until a promise resolves. */
-export interface ShareKeeper {
-  /**
-   * Called with the new shares before `ready` leaves: so no signer's share leaves before all signers have stored theirs.
-   * Resolves to whether all of the shares are stored.
-   */
-  readonly made: (shares: readonly SignatureShare[]) => Promise<boolean> | undefined;
-  /** Called at a receiver, before the other signers hear that it has the signatures. */
-  readonly signed: (signatures: readonly Signature[]) => Promise<void> | undefined;
-}
-
-interface Delivery {
-  /** The parties that get the signatures: members of the quorum. */
-  readonly receivers: readonly PartyName[];
-  /**
-   * Called once for all items before this party's shares of the signatures leave it, or are used here if nobody else gets
-   * them. They wait until it resolves. If it rejects, the session ends, and nobody has received anything.
-   */
-  readonly beforeShares?: (() => Promise<void> | undefined) | undefined;
-  readonly keeper?: ShareKeeper | undefined;
-}
-
-export interface SignInput extends Delivery {
+export interface SignInput extends Delivery<EcdsaShare> {
   readonly reserved: ReservedItems;
 }
 
 /** A signature of an earlier session, with the share that this party has stored for it. */
 export interface StoredItem extends Pick<SigningItem, 'digest' | 'publicKey'> {
-  readonly share: SignatureShare;
+  readonly share: EcdsaShare;
   /** The name of the presignature that the share was made of. */
   readonly presignature: Uint8Array;
 }
@@ -162,12 +140,7 @@ const signRoundsOf = memoized((curve: Curve, count: number) => ({
     }),
     maxBytes: 64 + 80 * count,
   }),
-  answer: directRound({
-    step,
-    name: 'answer',
-    direct: z.strictObject({ ok: z.literal(true) }),
-    maxBytes: 16,
-  }),
+  answer: answerRound(step),
 }));
 
 /** The rounds of a session that makes `count` signatures. */
@@ -223,7 +196,7 @@ export const storedDescriptor = (items: readonly StoredItem[]): Descriptor =>
 export function signAgain(
   run: Run,
   items: readonly StoredItem[],
-  delivery: Delivery,
+  delivery: Delivery<EcdsaShare>,
 ): Promise<readonly Signature[] | undefined> {
   const { curve } = items[0]!.publicKey;
   const signed = items.map(({ digest, publicKey }) => ({ publicKey, h: curve.mod(bytesToBigint(digest)) }));
@@ -238,44 +211,27 @@ type Signed = Pick<ReservedItem, 'publicKey' | 'h'>;
 async function exchangeShares(
   run: Run,
   items: readonly Signed[],
-  shares: readonly SignatureShare[],
-  input: Delivery,
+  shares: readonly EcdsaShare[],
+  input: Delivery<EcdsaShare>,
   areStored: boolean,
 ): Promise<readonly Signature[] | undefined> {
-  const { receivers } = input;
   const { curve } = items[0]!.publicKey;
   const rounds = signRoundsOf(curve, items.length);
-  const otherReceivers = receivers.filter((name) => name !== run.self);
-  const isReceiver = receivers.includes(run.self);
 
   // Round 1: no message of a round is returned before the hello echoes of all signers have been compared
   const digest = hash('nonce points', [run.sid, shares.map(({ R }) => R.toBytes())]);
   const ready = await run.exchange(rounds.ready, toEach(run.peers, { nonces: digest }));
   await run.check('nonce points', (peer) => equalBytes(ofPeer(ready, peer).nonces, digest));
 
-  // Round 2: the shares of the signatures. Stored shares that stay here count as used only when the others have come:
-  // until then this party can still sign with another quorum.
+  // Rounds 2 and 3
   const own = shares.map(({ w, u }) => ({ w, u }));
-  const isUsedLate = areStored && otherReceivers.length === 0;
-  if (!isUsedLate) await input.beforeShares?.();
-  throwIfAborted(run.signal);
-  if (otherReceivers.length > 0) run.onFailure((failure) => undecided(otherReceivers, failure));
-  const partials = await run.exchange(
-    rounds.partial,
-    toEach(otherReceivers, { items: own }),
-    isReceiver ? run.peers : [],
+  const signaturesOf = (others: PeerMap<{ readonly items: readonly Partial[] }>): Signature[] =>
+    assemble(run, curve, items, shares, [own, ...Array.from(others.values(), (each) => each.items)]);
+  return await deliverShares(
+    run,
+    { rounds, message: { items: own }, areStored, assemble: signaturesOf },
+    input,
   );
-  if (isUsedLate) await input.beforeShares?.();
-  const signatures = isReceiver
-    ? assemble(run, curve, items, shares, [own, ...Array.from(partials.values(), (each) => each.items)])
-    : undefined;
-  const storing = signatures && input.keeper?.signed(signatures);
-  if (storing !== undefined) await storing;
-
-  // Round 3: receivers answer the other signers
-  const answered = isReceiver ? run.peers.filter((peer) => !receivers.includes(peer)) : [];
-  await run.exchange(rounds.answer, toEach(answered, { ok: true as const }), isReceiver ? [] : receivers);
-  return signatures;
 }
 
 /** δ_b = H("rerandomise/2"; sid, b, key id, X_e, R_b), R'_b = R_b + δ_b·G. */
@@ -312,7 +268,7 @@ function assemble(
   run: Run,
   curve: Curve,
   items: readonly Signed[],
-  shares: readonly SignatureShare[],
+  shares: readonly EcdsaShare[],
   partials: readonly (readonly Partial[])[],
 ): Signature[] {
   const nonces = shares.map(({ R }) => ({ R, r: curve.mod(R.x) }));
@@ -333,10 +289,3 @@ function assemble(
   if (!areValid) run.fail('the assembled signature does not verify');
   return nonces.map(({ R }, b) => Signature.of(curve, R, s[b]!));
 }
-
-const undecided = (receivers: readonly PartyName[], failure: MpcError): MpcError =>
-  new MpcError('UNDECIDED', `${receivers.join(' or ')} may have the signature: ${failure.message}`, {
-    culprits: failure.culprits,
-    cause: failure,
-    hint: `ask ${receivers.join(' and ')}; count the message as signed until you know that it is not`,
-  });

@@ -10,7 +10,7 @@ import { leaves, MAX_PARTIES, policyBytes, policyFromPlain } from '../crypto/acc
 import { isConsistent } from '../crypto/access/sharing.js';
 import { type Curve, curveByName, POINT_BYTES, type Point } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
-import { CURVE_NAMES } from '../crypto/curve/parameters.js';
+import { CURVE_NAMES } from '../crypto/curve/names.js';
 import { makeSharing, type Sharing, type SharingHistory } from './key-share.js';
 
 export const historySchema = z.strictObject({

@@ -8,7 +8,7 @@ import { equalBytes, toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
-import { publicKeyPem } from '../crypto/curve/ecdsa.js';
+import { publicKeyPem } from '../crypto/curve/pem.js';
 import { describeMessage, graveIn } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
@@ -16,7 +16,7 @@ import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
 import type { PeerFacts } from '../network/tls-transport.js';
 import type { MadeBackupFile } from '../party/backups/stored-backup.js';
 import { checkComplete, storedName } from '../party/choose-key.js';
-import { networkOfSharing } from '../party/key-network.js';
+import { isForBitcoin, networkOfSharing } from '../party/key-network.js';
 import { inForce, isPending } from '../party/key-ring.js';
 import type { Outcome } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
@@ -116,7 +116,7 @@ export function describeKey(key: StoredKey): KeyDescription {
     ...facts,
     name: terms.name ?? undefined,
     kinds: [...terms.kinds],
-    network: used.sharing.curve.name === 'secp256k1' ? networkOfSharing(used.sharing) : undefined,
+    network: isForBitcoin(used.sharing.curve.name) ? networkOfSharing(used.sharing) : undefined,
     state: terms.state,
     deletedAt: terms.deletedAt ?? undefined,
     share,

@@ -17,7 +17,7 @@ import { earlierRejections, historyCommands } from './history-schemas.js';
 import { requestIdField as id, LASTING_COMMANDS } from './lasting-schemas.js';
 import { WAITING_COMMANDS } from './waiting-schemas.js';
 
-export type { DescribedSignature } from '../party/operations/sign.js';
+export type { DescribedSignature } from '../crypto/signatures/described.js';
 export type { OperationResult } from './operation-result.js';
 
 const party = z.string();

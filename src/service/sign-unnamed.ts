@@ -1,7 +1,9 @@
 /** Signs for a door whose protocol names no kind, and whose socket's permissions are the only right that it checks. */
+
 import { isKindName, KINDS, type KindName } from '../content/content.js';
 import { fromHex, toHex } from '../core/bytes.js';
 import { messageDigest } from '../crypto/curve/digest.js';
+import { isEcdsa } from '../crypto/curve/names.js';
 import { chooseKey } from '../party/choose-key.js';
 import { itemOrder, readOrdered } from '../party/operations/sign.js';
 import { printId } from '../protocol/key-share.js';
@@ -18,7 +20,8 @@ export const signsDigests = ({ terms }: ListedKey): boolean => terms.kinds.inclu
 
 /** Whether the key signs the SHA-256 of any message. */
 export const signsSha256 = (key: ListedKey): boolean =>
-  signsDigests(key) || key.terms.kinds.some((kind) => isKindName(kind) && KINDS[kind].hash === 'SHA-256');
+  isEcdsa(key.curve.name) &&
+  (signsDigests(key) || key.terms.kinds.some((kind) => isKindName(kind) && KINDS[kind].hash === 'SHA-256'));
 
 /** Makes one request, and returns r ‖ s. Throws `CONTENT` before any request when the message is of no kind that the key signs. */
 export async function signUnnamed(

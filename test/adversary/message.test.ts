@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
-import { signWith } from '#src/party/operations/sign.js';
+import { signWith } from '#src/party/signing/ecdsa.js';
 import { assertNobodyNamed, CHEAT, failureOf } from '../support/cheats/cheating.js';
 import { Presigners, sessionOf } from '../support/cheats/presigning.js';
 import { errorAt, runParties, type TestParty } from '../support/protocol/memory-network.js';

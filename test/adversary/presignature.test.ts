@@ -14,7 +14,7 @@ import type { Point } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import { Signature } from '#src/crypto/curve/ecdsa.js';
 import { scalarField } from '#src/crypto/curve/fields.js';
-import { signWith } from '#src/party/operations/sign.js';
+import { signWith } from '#src/party/signing/ecdsa.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { Run } from '#src/protocol/session/run.js';
 import { assertNobodyNamed, CHEAT, cheatingAs, withRun } from '../support/cheats/cheating.js';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
-import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
+import { publicKeyPem } from '#src/crypto/curve/pem.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { command } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';

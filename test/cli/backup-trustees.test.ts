@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
-import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
+import { publicKeyPem } from '#src/crypto/curve/pem.js';
 import { readRecipientText } from '#src/party/backups/recipient-text.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { recipientFromText } from '#src/protocol/backup/trustees-file.js';

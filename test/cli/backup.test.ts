@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';
-import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
+import { publicKeyPem } from '#src/crypto/curve/pem.js';
 import { backupToText } from '#src/protocol/backup/backup-file.js';
 import { recipientFromPem } from '#src/protocol/backup/recipient.js';
 import { command, type Ended } from '../support/processes/command.js';

@@ -160,7 +160,7 @@ test('an extended private key, with its chain code', async () => {
 
 test('what is no private key, or none that can be imported, is refused by name', async () => {
   const rsa = openssl('genpkey', '-algorithm', 'RSA', '-pkeyopt', 'rsa_keygen_bits:2048');
-  assert.match(await refusal(rsa), /^FILE: the key is for RSA, not for ECDSA$/);
+  assert.match(await refusal(rsa), /^FILE: the key is for RSA, not for ECDSA or Ed25519$/);
   const other = openssl('ecparam', '-name', 'secp384r1', '-genkey', '-noout');
   assert.match(await refusal(other), /^FILE: the key is on secp384r1$/);
   const own = openssl('ecparam', '-name', 'prime256v1', '-genkey', '-noout');
@@ -262,7 +262,6 @@ test('keys of OpenSSH that are damaged, too costly or of another type are refuse
   questions.length = 0;
   assert.match(await refusal(costly), /needs 2147483648 rounds/);
   for (const [what, ...args] of [
-    ['for Ed25519', '-t', 'ed25519'],
     ['for RSA', '-t', 'rsa', '-b', '1024'],
     ['on P-384', '-t', 'ecdsa', '-b', '384'],
   ])

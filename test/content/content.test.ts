@@ -1,4 +1,5 @@
 // What holds for all kinds: which stand together, what no kind signs, and how a reading looks.
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -9,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { checkKinds, describe, isKindName, KINDS, type KindName, readContent } from '#src/content/content.js';
 import type { Kind } from '#src/content/kind.js';
 import { toHex } from '#src/core/bytes.js';
+import type { CurveName } from '#src/crypto/curve/names.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
 import { modulesIn, packagesIn } from '../support/processes/loaded-packages.js';
 
@@ -17,7 +19,7 @@ const secp256k1 = { key: keyOn('secp256k1') };
 
 test('kinds that hash alike stand together only where none can pass for another', () => {
   const together =
-    (names: readonly KindName[], curve: 'P-256' | 'secp256k1' = 'secp256k1') =>
+    (names: readonly KindName[], curve: CurveName = 'secp256k1') =>
     () =>
       checkKinds(names, curve);
   for (const name of Object.keys(KINDS) as KindName[]) together([name], KINDS[name].curves?.[0])();

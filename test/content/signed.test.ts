@@ -13,7 +13,8 @@ import { type KindName, readContent } from '#src/content/content.js';
 import { finisherOf } from '#src/content/signed.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
-import { privateKeyPem, Signature } from '#src/crypto/curve/ecdsa.js';
+import { Signature } from '#src/crypto/curve/ecdsa.js';
+import { privateKeyPem } from '#src/crypto/curve/pem.js';
 import {
   opensslDraft,
   psbtSpending,

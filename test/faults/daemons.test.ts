@@ -118,7 +118,7 @@ class Storm {
         const order = { items: [{ message: Buffer.from(text) }], quorum };
         const result = await this.#daemons.request(self, 'sign', order, emit);
         assertSigned(result, text);
-        asked.signature = result.signatures![0]!.der;
+        asked.signature = result.signatures![0]!.der!;
       });
     }
   }

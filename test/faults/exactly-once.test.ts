@@ -258,7 +258,7 @@ test(`${PAYMENTS} payments are signed once each, while daemons are killed`, asyn
     assert.ok(!replies.some(({ code }) => code === 'UNDECIDED'), told);
     assert.equal(signatures.length, 1, told);
     for (const { r, s, recovery } of answered.slice(0, 1)) {
-      const signature = { r: `0x${r}`, s: `0x${s}`, v: 27 + recovery };
+      const signature = { r: `0x${r}`, s: `0x${s}`, v: 27 + recovery! };
       assert.equal(recoverAddress(transaction.unsignedHash, signature), account, told);
     }
     const signings = records.filter((record) => record.event === 'signing');

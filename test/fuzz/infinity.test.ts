@@ -9,7 +9,7 @@ import { certificateIn, readPrivateKey as readPartyKey } from '#src/certificates
 import { readPrivateKey } from '#src/cli/private-key-file.js';
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { element } from '#src/core/der.js';
-import { publicKeyFromPem } from '#src/crypto/curve/ecdsa.js';
+import { publicKeyFromPem } from '#src/crypto/curve/pem.js';
 import { standIn } from '#src/doors/pkcs11/certificates.js';
 import { isWeak } from '#src/network/certificate.js';
 import { privateKeyFromPem, recipientFromPem } from '#src/protocol/backup/recipient.js';

@@ -8,7 +8,7 @@ import { coefficients } from '#src/crypto/access/sharing.js';
 import type { Point } from '#src/crypto/curve/curve.js';
 import { type Curve, type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
-import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
+import { publicKeyPem } from '#src/crypto/curve/pem.js';
 import { MemoryCluster, runParties, testParty, valuesOf } from '../support/protocol/memory-network.js';
 import { keygenAt, presignAt, quickKey, signAt, testMultiplication } from '../support/protocol/protocols.js';
 import { verify } from '../support/protocol/signatures.js';

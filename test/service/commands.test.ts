@@ -9,7 +9,7 @@ import { after, before, test } from 'node:test';
 import type { z } from 'zod';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
-import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
+import { publicKeyPem } from '#src/crypto/curve/pem.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { encodeControl, MAX_REQUEST_BYTES } from '#src/daemon/control-messages.js';
@@ -397,8 +397,8 @@ test('sign, refresh, keygen: all participants take part', async () => {
   assert.deepEqual(events, ['command', 'request', 'decision', 'settled']);
   assert.deepEqual(rest, { ...result, receivers: ['alice'] });
   const [{ r, s, recovery, der }] = signatures as [DescribedSignature];
-  assert.ok(isSigned(key, message, der));
-  assert.equal(recoveredKey(key.curve, message, r + s, recovery), key.publicKey);
+  assert.ok(isSigned(key, message, der!));
+  assert.equal(recoveredKey(key.curve, message, r + s, recovery!), key.publicKey);
   const forBob = await carryOut('sign', { items: [HELLO], receiver: 'bob' });
   assert.deepEqual(forBob, { ...result, receivers: ['bob'] });
 

@@ -1,8 +1,10 @@
 /** `ecdsa-mpc backup export`: the whole key, from the backups of a quorum. */
 
-import type { Secret } from '../../core/bytes.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
-import { privateKeyPem } from '../../crypto/curve/ecdsa.js';
+import { fromHex, Secret, toHex } from '../../core/bytes.js';
+import { invariant, MpcError, type PartyName } from '../../core/errors.js';
+import type { CurveName, Point } from '../../crypto/curve/curve.js';
+import { privateKeyPem } from '../../crypto/curve/pem.js';
+import { reducedScalar } from '../../crypto/schnorr/seed.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { isTrusteeBackup } from '../../protocol/backup/opening.js';
@@ -45,16 +47,38 @@ export async function exportKey(
       );
     }
     using x = rebuildKey(subject, shares);
-    using pem = privateKeyPem(subject.curve, x);
-    writeNewFile(out, pem.bytes, SECRET);
+    using file =
+      subject.curve.name === 'Ed25519' ? scalarFile(x, subject.publicKey) : privateKeyPem(subject.curve, x);
+    writeNewFile(out, file.bytes, SECRET);
   } finally {
     for (const share of shares.values()) share.dispose();
   }
   const network = subject.history?.network;
-  if (json) return printJson({ exported: true, keyId, out, network });
+  const form = FORMS[subject.curve.name];
+  if (json) return printJson({ exported: true, keyId, out, network, note: form });
   printLine(`✓ The key ${keyId} is in ${out}`);
+  if (form !== undefined) printLine(`  ${form}`);
   if (network !== undefined)
     printLine(`  The file does not name the key's network: import it with --network ${network}`);
+}
+
+/** What the user must know of a file, by the curve of its key. */
+const FORMS: Readonly<Partial<Record<CurveName, string>>> = {
+  Ed25519:
+    'The file has the scalar of the key in hex, little-endian. It is no seed: a program that reads it as one gets another key. ' +
+    'Import it with --curve Ed25519 --scalar',
+  'BIP-340':
+    'The file has the internal key of Taproot, as a key on secp256k1. Import it with --curve BIP-340',
+};
+
+/** A key that parties have made has no seed, and a PEM file holds one. The file is read back as `import` reads it. */
+function scalarFile(x: Secret, X: Point): Secret {
+  using littleEndian = Secret.own(Uint8Array.from(x.bytes).reverse());
+  const text = toHex(littleEndian.bytes);
+  using written = Secret.own(fromHex(text)!);
+  using read = reducedScalar(written.bytes);
+  invariant(X.curve.multiplyBase(read.toBigint()).equals(X), 'the exported scalar is that of another key');
+  return Secret.own(new TextEncoder().encode(`${text}\n`));
 }
 
 /** The share in the backup, opened with the matching key of `keys`, or by its trustees. */

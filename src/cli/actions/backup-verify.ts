@@ -4,7 +4,8 @@ import { randomBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedHex, unwrapped } from '../../core/saved-text.js';
 import type { Curve, Point } from '../../crypto/curve/curve.js';
-import { publicKeyFromPem } from '../../crypto/curve/ecdsa.js';
+import { groupNameOf, publicKeyFromPem } from '../../crypto/curve/pem.js';
+import { compressed } from '../../crypto/curve/public-key.js';
 import { type Expected, type VerifiedAgainst, verifyBackup } from '../../protocol/backup/backup.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
@@ -61,11 +62,12 @@ function expectation(curve: Curve, { publicKey, shareOf, publicShare }: VerifyOp
 }
 
 function readPublicKey(curve: Curve, fileOrHex: string): Point {
-  if (/^(?:0x)?[0-9a-f]{66,}$/i.test(unwrapped(fileOrHex)))
+  if (/^(?:0x)?[0-9a-f]{64,}$/i.test(unwrapped(fileOrHex)))
     return pointOfHex(curve, fileOrHex) ?? notAPoint(curve);
   const text = readPem(fileOrHex);
-  if (savedHex(text) === undefined) return publicKeyFromPem(text).point;
-  return pointOfHex(curve, text) ?? notAPoint(curve);
+  if (savedHex(text) !== undefined) return pointOfHex(curve, text) ?? notAPoint(curve);
+  const { point } = publicKeyFromPem(text);
+  return point.curve.name === groupNameOf(curve.name) ? curve.point(point.toBytes())! : point;
 }
 
 function notAPoint(curve: Curve): never {
@@ -73,15 +75,15 @@ function notAPoint(curve: Curve): never {
     'USAGE',
     `the public key or share is not the hex of a point of ${curve.name}, the curve of the backup`,
     {
-      hint: 'copy the value as the parties print it: 04 and 128 hex digits, or 02 or 03 and 64',
+      hint: `copy the value as the parties print it: ${curve.name === 'Ed25519' ? '64 hex digits' : '04 and 128 hex digits, or 02 or 03 and 64'}`,
     },
   );
 }
 
-/** The point of `hex`, SEC1 compressed or uncompressed. */
+/** The point of `hex`, in 33 bytes or as users get it. */
 function pointOfHex(curve: Curve, hex: string): Point | undefined {
   const bytes = Buffer.from(savedHex(hex) ?? []);
-  if (bytes.length !== 65) return curve.point(bytes);
-  const point = curve.point(Uint8Array.of(bytes.at(-1)! % 2 === 0 ? 2 : 3, ...bytes.subarray(1, 33)));
+  if (bytes.length === 33) return curve.point(bytes);
+  const point = curve.point(compressed(bytes));
   return point !== undefined && bytes.equals(point.toUncompressed()) ? point : undefined;
 }

@@ -2,14 +2,17 @@
 
 import type { KindName } from '../../content/content.js';
 import { MAIN_NETWORK, type NetworkName } from '../../core/bitcoin-networks.js';
+import type { Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
+import { groupNameOf } from '../../crypto/curve/pem.js';
+import { reducedScalar, scalarOfSeed } from '../../crypto/schnorr/seed.js';
 import { orderedNetwork } from '../../party/operations/fields.js';
 import { requireDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { readPrivateKey } from '../private-key-file.js';
+import { type PrivateKeyFile, readPrivateKey, SEED } from '../private-key-file.js';
 import { terminalPrompt } from '../prompt.js';
 import { tellResult } from '../ui.js';
 import { inFile } from './backup-files.js';
@@ -17,6 +20,8 @@ import { inFile } from './backup-files.js';
 interface ImportOptions extends SharedOptions {
   readonly name?: string;
   readonly curve?: CurveName;
+  readonly seed?: boolean;
+  readonly scalar?: boolean;
   readonly policy?: string;
   readonly kinds?: readonly KindName[];
   readonly network?: string;
@@ -35,11 +40,13 @@ export async function importKey(
     // The daemon is looked for before the user is asked for a passphrase.
     await requireDaemon(options, self);
     using read = await inFile(file, () => readPrivateKey(file, terminalPrompt(context.signal)));
-    const { privateKey, chainCode, warning } = read;
+    const { chainCode, warning = options.seed ? SEED : undefined } = read;
+    const curve = curveOf(file, read.curve, options.curve);
+    using privateKey = scalarOf(file, read, curve, options);
     if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`);
     const order = {
-      ...{ privateKey, chainCode, name },
-      curve: curveOf(file, read.curve, options.curve),
+      ...{ privateKey, chainCode, name, curve },
+      isScalar: curve === 'Ed25519' || undefined,
       policy: policy && parseJson(policy),
       kinds: kinds && [...kinds],
       network: networkOf(file, read.network, named),
@@ -54,16 +61,37 @@ export async function importKey(
   });
 }
 
+/** The scalar of the key, which the caller disposes. On Ed25519 the same hex digits are one key as a seed, and another as a scalar. */
+function scalarOf(
+  file: string,
+  read: PrivateKeyFile,
+  curve: CurveName,
+  { seed, scalar }: ImportOptions,
+): Secret {
+  const { privateKey } = read;
+  if (curve !== 'Ed25519' || read.curve !== undefined) {
+    if (!seed && !scalar) return privateKey.clone();
+    throw new MpcError('USAGE', '--seed and --scalar are for 64 hex digits of a key on Ed25519', {
+      hint: 'leave the option out',
+    });
+  }
+  if (seed) return scalarOfSeed(privateKey.bytes);
+  if (scalar) return reducedScalar(privateKey.bytes);
+  throw new MpcError('USAGE', `${file} does not say whether its digits are a seed or a scalar`, {
+    hint: 'add --seed for the private key of another program, or --scalar for a file of `ecdsa-mpc backup export`',
+  });
+}
+
 /** The curve that the file or the user names. */
 function curveOf(file: string, read: CurveName | undefined, named: CurveName | undefined): CurveName {
-  if (read !== undefined && named !== undefined && read !== named)
+  if (read !== undefined && named !== undefined && read !== groupNameOf(named))
     throw new MpcError('USAGE', `${file} has a key on ${read}, not on ${named}`, {
       hint: 'leave out --curve',
     });
-  const curve = read ?? named;
+  const curve = named ?? read;
   if (curve !== undefined) return curve;
   throw new MpcError('USAGE', `${file} does not say on which curve its key is`, {
-    hint: 'add --curve secp256k1 for Ethereum and Bitcoin, or --curve P-256',
+    hint: 'add --curve secp256k1 for Ethereum and Bitcoin, --curve BIP-340 for Taproot, --curve P-256 or --curve Ed25519',
   });
 }
 

@@ -27,9 +27,8 @@ interface WaitOptions extends SharedOptions {
   readonly out?: string;
 }
 
-export async function wait(digits: string, given: WaitOptions, context: CommandContext): Promise<void> {
-  const self = requireSelf(given);
-  const options = { ...given, format: given.format ?? 'der' };
+export async function wait(digits: string, options: WaitOptions, context: CommandContext): Promise<void> {
+  const self = requireSelf(options);
   const { format, out } = options;
   await asParty(
     self,
@@ -53,11 +52,11 @@ export async function wait(digits: string, given: WaitOptions, context: CommandC
       });
       using waiting = new WaitingTeller(client.socket, access);
       if (request?.ended === undefined) waiting.follow(id);
-      if (request === undefined) return await watch(id, given, access);
+      if (request === undefined) return await watch(id, options, access);
       const end = async (): Promise<RequestFacts> =>
         request.ended === undefined ? await follow(client.socket, request.id, access, options) : request;
       if (request.operation !== 'sign') {
-        if (given.format !== undefined || out !== undefined)
+        if (format !== undefined || out !== undefined)
           throw new MpcError('USAGE', `a request for ${request.operation} has no signature`, {
             hint: 'leave out --format and --out',
           });

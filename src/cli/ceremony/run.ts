@@ -3,9 +3,10 @@
 import { clusterParty, partiesOf } from '../../config/cluster.js';
 import { type Secret, toHex } from '../../core/bytes.js';
 import { systemClock } from '../../core/clock.js';
-import type { PartyName } from '../../core/errors.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
+import { isEcdsa } from '../../crypto/curve/names.js';
 import type { RecoveryKey } from '../../party/backups/recovery.js';
 import type { CeremonyDone } from '../../party/events.js';
 import { type Party, type PartyOptions, withParty } from '../../party/party.js';
@@ -57,6 +58,14 @@ async function newRecoveryKey({ background }: Party): Promise<RecoveryKey> {
  */
 export async function runParty(options: RunOptions): Promise<RunResult> {
   const { cluster, self, message, emit } = options;
+  if (!isEcdsa(cluster.curve))
+    throw new MpcError(
+      'CONFIG',
+      `the ceremony shows ECDSA, and the cluster file names the curve ${cluster.curve}`,
+      {
+        hint: `name P-256 or secp256k1 there; a stored key can be made with: ecdsa-mpc keygen --curve ${cluster.curve}`,
+      },
+    );
   const parties = partiesOf(cluster);
   const quorum = resolveQuorum(parties, cluster.policy, options.quorum, options.receiver);
   const recipient = options.backupKeyPem === undefined ? undefined : recipientFromPem(options.backupKeyPem);

@@ -175,7 +175,7 @@ function exportCommand({ signal }: CommandContext): Command {
     .summary('put the whole key into one file: the last resort')
     .description(
       'Rebuild the private key from the backups of parties that satisfy its policy, and write it to a new ' +
-        'file that only its owner can read, as PKCS #8 in PEM without a passphrase. The command works offline. ' +
+        'file that only its owner can read, as PKCS #8 in PEM without a passphrase. A key on Ed25519 has no seed, and so no PEM: its file has the scalar in hex. The command works offline. ' +
         'Whoever has that file can sign alone, for ever: no refresh changes that. You confirm the export with ' +
         'the first eight digits of the key id.',
     )

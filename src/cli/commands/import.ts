@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc import`. */
 
 import { Command, Option } from 'commander';
+import { CURVE_NAMES } from '../../crypto/curve/names.js';
 import { noteOption } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, networkOption } from '../options.js';
@@ -15,7 +16,7 @@ export function importCommand(context: CommandContext): Command {
     .summary('share an existing private key among the parties')
     .description(
       'Share a private key among the parties of a policy. The file is a private key of OpenSSL (PKCS #8 or ' +
-        'SEC 1, PEM or DER) or of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a WIF key, or an ' +
+        'SEC 1, PEM or DER) or of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a key pair of Solana, a WIF key, or an ' +
         'extended private key (xprv, zprv, tprv, vprv). The command asks for the passphrase of an encrypted file. The daemons of ' +
         'all parties must run, and each approves the request. The file is not deleted: whoever has a copy can ' +
         'sign alone, whatever the policy says.',
@@ -23,16 +24,26 @@ export function importCommand(context: CommandContext): Command {
     .argument('<file>', 'the private key')
     .option('--name <name>', 'a name for the key, accepted wherever a key id is')
     .addOption(
-      new Option('--curve <curve>', 'curve of the key, if the file names none').choices([
-        'P-256',
-        'secp256k1',
-      ]),
+      new Option(
+        '--curve <curve>',
+        'curve of the key, if the file names none; BIP-340 takes a key of secp256k1 for Taproot',
+      ).choices(CURVE_NAMES),
+    )
+    .addOption(
+      new Option(
+        '--seed',
+        'on Ed25519: the 64 hex digits are a seed (RFC 8032), as other programs keep it',
+      ).conflicts('scalar'),
+    )
+    .option(
+      '--scalar',
+      'on Ed25519: the 64 hex digits are the scalar, little-endian, as `backup export` writes it',
     )
     .option(
       '--policy <json>',
       'who can sign, written as in the cluster file (default: the policy of that file)',
     )
-    .addOption(kindsOption('bytes'))
+    .addOption(kindsOption('bytes; bitcoin on BIP-340'))
     .addOption(networkOption('testnet if the file has a key of a test network, else mainnet'))
     .addOption(noteOption())
     .action(async (file: string, _options, self: Command) =>

@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc keygen`. */
 
 import { Command, Option } from 'commander';
+import { CURVE_NAMES } from '../../crypto/curve/names.js';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, networkOption } from '../options.js';
@@ -27,16 +28,15 @@ export function keygenCommand(context: CommandContext): Command {
     )
     .option('--name <name>', 'a name for the key, accepted wherever a key id is')
     .addOption(
-      new Option('--curve <curve>', 'curve of the key (default: as in the cluster file)').choices([
-        'P-256',
-        'secp256k1',
-      ]),
+      new Option('--curve <curve>', 'curve of the key (default: as in the cluster file)').choices(
+        CURVE_NAMES,
+      ),
     )
     .option(
       '--policy <json>',
       'who can sign, written as in the cluster file (default: the policy of that file)',
     )
-    .addOption(kindsOption('bytes'))
+    .addOption(kindsOption('bytes; bitcoin on BIP-340'))
     .addOption(networkOption('mainnet'))
     .action(async (_options, self: Command) =>
       (await import('../actions/keygen.js')).keygen(self.optsWithGlobals(), context),

@@ -15,7 +15,7 @@ export const formatOption = (): Option =>
   new Option(
     '--format <format>',
     'DER; r and s, 64 bytes; r, s and v, 65 bytes, for Ethereum; or the signed transaction, PSBT, token or ' +
-      'certificate',
+      'certificate. A Schnorr signature has no DER, and is compact by default',
   ).choices(FORMATS);
 
 export const outOption = (): Option =>
@@ -64,8 +64,10 @@ export function signCommand(context: CommandContext): Command {
     .addOption(receiverOption())
     .addOption(formatOption().default('der'))
     .addOption(outOption())
-    .action(async (_options, self: Command) =>
-      (await import('../actions/sign.js')).sign(self.optsWithGlobals(), context),
-    );
+    .action(async (_options, self: Command) => {
+      // The default is the usual form of the key's scheme.
+      const format = self.getOptionValueSource('format') === 'default' ? undefined : self.opts().format;
+      await (await import('../actions/sign.js')).sign({ ...self.optsWithGlobals(), format }, context);
+    });
   return addExamples(withAskingOptions(command), EXAMPLES);
 }

@@ -47,7 +47,7 @@ export const CERTIFICATE_LINE: TextForm = {
 export const sshCertificate: Kind = {
   about: 'an SSH certificate for a user or a host, without its signature',
   hash: 'SHA-256',
-  curves: ['P-256'],
+  curves: ['P-256', 'Ed25519'],
   forms: {
     fits: (message) => certificateTypeOf(message) !== undefined,
     texts: [HEX, BASE64, CERTIFICATE_LINE],
@@ -56,8 +56,8 @@ export const sshCertificate: Kind = {
   read,
 };
 
-function signedLine(message: Uint8Array, { next }: Signer): string {
-  const whole = concatBytes(message, string(signatureBlob(next().compact)));
+function signedLine(message: Uint8Array, { next, publicKey }: Signer): string {
+  const whole = concatBytes(message, string(signatureBlob(publicKey, next().compact)));
   return `${certificateTypeOf(message)} ${Buffer.from(whole).toString('base64')}\n`;
 }
 

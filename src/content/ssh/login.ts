@@ -22,7 +22,7 @@ import { parseCertificate, validityText } from './certificate-fields.js';
 import { CERTIFIED } from './keys.js';
 import { serverOf } from './server.js';
 import { isSignatureOf } from './verify.js';
-import { ALGORITHM, Fields, fingerprintOf, keyBlob, string, unreadable } from './wire.js';
+import { algorithmOf, Fields, fingerprintOf, keyBlob, string, unreadable } from './wire.js';
 
 const USERAUTH_REQUEST = 50;
 const PLAIN = 'publickey';
@@ -107,8 +107,9 @@ export function readLogin(message: Uint8Array, context: Context): Reading {
 
 /** Checks that the login is with the key that signs. Returns the fields of its certificate, which the server judges. */
 function readUserKey({ algorithm, key }: Login, context: Context): readonly Field[] {
-  const certificate = algorithm === ALGORITHM + CERTIFIED ? parseCertificate(key) : undefined;
-  if (certificate === undefined && algorithm !== ALGORITHM) throw unreadable();
+  const own = algorithmOf(publicKeyOf(context));
+  const certificate = algorithm === own + CERTIFIED ? parseCertificate(key) : undefined;
+  if (certificate === undefined && algorithm !== own) throw unreadable();
   if (!equalBytes(certificate?.holder.blob ?? key, keyBlob(publicKeyOf(context))))
     throw refusal(
       'the login is with another key than the one that signs it',

@@ -1,9 +1,15 @@
-/** The fields of SSH's messages (RFC 4251 §5), and keys and signatures on P-256 in that form (RFC 5656 §3.1). */
+/** The fields of SSH's messages (RFC 4251 §5), and keys and signatures in that form: on P-256 (RFC 5656 §3.1) and Ed25519 (RFC 8709). */
+
 import { createHash, ECDH } from 'node:crypto';
 import { bytesToBigint, concatBytes } from '../../core/bytes.js';
+import { isOnEd25519 } from '../../crypto/curve/public-key.js';
 import { refusal, utf8 } from '../kind.js';
 
-export const ALGORITHM = 'ecdsa-sha2-nistp256';
+const ECDSA = 'ecdsa-sha2-nistp256';
+const ED25519 = 'ssh-ed25519';
+
+/** The type of a public key of 33 bytes, which is also that of its signatures. */
+export const algorithmOf = (publicKey: Uint8Array): string => (isOnEd25519(publicKey) ? ED25519 : ECDSA);
 
 /** A text or bytes with the length before them. */
 export function string(value: string | Uint8Array): Uint8Array {
@@ -24,18 +30,20 @@ function integer(bytes: Uint8Array): Uint8Array {
   return string(digits[0]! >= 0x80 ? concatBytes(Uint8Array.of(0), digits) : digits);
 }
 
-/** A public key, given in SEC 1. */
+/** A public key, given in 33 bytes. */
 export function keyBlob(publicKey: Uint8Array): Uint8Array {
+  if (isOnEd25519(publicKey)) return concatBytes(string(ED25519), string(publicKey.subarray(1)));
   const point = ECDH.convertKey(publicKey, 'prime256v1', undefined, undefined, 'uncompressed') as Buffer;
-  return concatBytes(...[ALGORITHM, 'nistp256', new Uint8Array(point)].map(string));
+  return concatBytes(...[ECDSA, 'nistp256', new Uint8Array(point)].map(string));
 }
 
-/** A signature, given as r and s in 64 bytes. */
-export const signatureBlob = (compact: Uint8Array): Uint8Array =>
-  concatBytes(
-    string(ALGORITHM),
-    string(concatBytes(integer(compact.subarray(0, 32)), integer(compact.subarray(32)))),
-  );
+/** A signature of the key `publicKey`, given in 64 bytes. */
+export function signatureBlob(publicKey: Uint8Array, compact: Uint8Array): Uint8Array {
+  const body = isOnEd25519(publicKey)
+    ? compact
+    : concatBytes(integer(compact.subarray(0, 32)), integer(compact.subarray(32)));
+  return concatBytes(string(algorithmOf(publicKey)), string(body));
+}
 
 /** The fingerprint of a public key, as `ssh-keygen -l` prints it. */
 export const fingerprintOf = (blob: Uint8Array): string =>

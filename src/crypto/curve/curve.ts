@@ -1,40 +1,40 @@
 /**
- * Elliptic curves, their points and their scalars, over @noble/curves (SEC 1, SEC 2; NIST SP 800-186).
+ * Elliptic curves, their points and their scalars, over @noble/curves (SEC 1, SEC 2; NIST SP 800-186; RFC 8032).
  *
  * Three rules differ from noble's: the identity neither encodes nor decodes, multiplying by 0 gives the identity
- * instead of throwing, and an encoding has exactly 33 bytes (compressed). Both groups have prime order, so every point
- * on a curve is in its group.
+ * instead of throwing, and an encoding has exactly 33 bytes (compressed). Every group has prime order, and only
+ * its own points decode. To add a curve of 256 bits, provide its `Group`, name it in names.ts, and add it to the table at the end.
  *
  * Scalars are BigInts, whose arithmetic is not constant time. Multiplications by long-lived secrets therefore run in
  * OpenSSL, in constant time: multiples of the base point on both curves (37 µs on P-256, 450 µs on secp256k1), and of
  * other points on P-256 (0.3 ms). On secp256k1, BigInt multiplies other points, with blinded scalars (0.7 ms; noble
  * takes 2.4). It also multiplies the base point by secrets that are used in one session only.
  */
-import { createECDH } from 'node:crypto';
-import { normalizeZ } from '@noble/curves/abstract/curve.js';
-import { bigintToBytes, bytesToBigint, type Random } from '../../core/bytes.js';
+import { bigintToBytes, type Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { mod, modInverse } from '../math/modular.js';
 import { sampleBelow } from '../math/sample.js';
-import { affineOf, uncompressed } from './decoder.js';
+import { ED25519 } from './ed25519.js';
+import type { Group, GroupPoint } from './group.js';
+import type { CurveName } from './names.js';
 import { P256 } from './p256.js';
-import type { CurveName, CurveParameters, NoblePoint } from './parameters.js';
 import { quotients } from './quotients.js';
+import { sec1Group } from './sec1.js';
 import { SECP256K1 } from './secp256k1.js';
 
-export type { CurveName } from './parameters.js';
+export type { CurveName } from './names.js';
 
-/** Length of a compressed point and of a scalar on either curve. */
+/** Length of a compressed point and of a scalar on every curve. */
 export const POINT_BYTES = 33;
 export const SCALAR_BYTES = 32;
 
 /** An element of a curve's group, including the identity. Immutable. */
 export class Point {
   readonly curve: Curve;
-  readonly #value: NoblePoint;
+  readonly #value: GroupPoint;
 
   /** Only for {@link Curve}, from which all other code gets its points. */
-  constructor(curve: Curve, value: NoblePoint) {
+  constructor(curve: Curve, value: GroupPoint) {
     this.curve = curve;
     this.#value = value;
   }
@@ -81,28 +81,28 @@ export class Point {
     return this.#value.equals(this.#operand(other));
   }
 
-  /** The 33 bytes of SEC 1's compressed encoding. Throws `BUG` for the identity, which no message may contain. */
+  /** 33 bytes: SEC 1's compressed encoding, or that of ed25519.ts. Throws `BUG` for the identity, which no message may contain. */
   toBytes(): Uint8Array {
     invariant(!this.isIdentity, 'the identity has no encoding');
-    return this.#value.toBytes(true);
+    return this.curve.parameters.encode(this.#value);
   }
 
-  /** The 65 bytes of SEC 1's uncompressed encoding. Throws `BUG` for the identity. */
+  /** What users get: the 65 bytes of SEC 1's uncompressed encoding. Ed25519 has only its 32 bytes. Throws `BUG` for the identity. */
   toUncompressed(): Uint8Array {
     invariant(!this.isIdentity, 'the identity has no encoding');
-    return this.#value.toBytes(false);
+    return this.curve.parameters.encodeForUsers(this.#value);
   }
 
   /** Only for {@link Curve}. */
-  static valuesOf(points: readonly Point[], curve: Curve): NoblePoint[] {
+  static valuesOf(points: readonly Point[], curve: Curve): GroupPoint[] {
     return points.map((point) => curve.G.#operand(point));
   }
 
-  #with(value: NoblePoint): Point {
+  #with(value: GroupPoint): Point {
     return new Point(this.curve, value);
   }
 
-  #operand(other: Point): NoblePoint {
+  #operand(other: Point): GroupPoint {
     invariant(other.curve === this.curve, 'the points are on different curves');
     return other.#value;
   }
@@ -119,9 +119,9 @@ export class Curve {
   readonly G: Point;
   readonly identity: Point;
   /** Only for this folder. */
-  readonly parameters: CurveParameters;
+  readonly parameters: Group;
 
-  constructor(parameters: CurveParameters) {
+  constructor(parameters: Group) {
     const { name, group } = parameters;
     this.parameters = parameters;
     this.name = name;
@@ -134,7 +134,7 @@ export class Curve {
   point(bytes: Uint8Array): Point | undefined {
     if (bytes.length !== POINT_BYTES) return undefined;
     try {
-      return this.#fromUncompressed(uncompressed(this.parameters.openSslName, bytes));
+      return new Point(this, this.parameters.decode(bytes));
     } catch {
       return undefined;
     }
@@ -142,16 +142,8 @@ export class Curve {
 
   /** k·G for a secret k. */
   multiplyBase(k: bigint): Point {
-    const scalar = this.scalarBytes(k);
-    if (bytesToBigint(scalar) === 0n) return this.identity;
-    // A new object each time, because the object keeps the scalar.
-    const ecdh = createECDH(this.parameters.openSslName);
-    try {
-      ecdh.setPrivateKey(scalar);
-      return this.#fromUncompressed(ecdh.getPublicKey());
-    } finally {
-      scalar.fill(0);
-    }
+    const scalar = this.mod(k);
+    return scalar === 0n ? this.identity : new Point(this, this.parameters.multiplyBase(scalar));
   }
 
   /** k_i·G for secret k_i that are used in one session only. */
@@ -273,13 +265,9 @@ export class Curve {
     return scalars.map((k) => this.mod(k));
   }
 
-  #fromUncompressed(encoded: Uint8Array): Point {
-    return new Point(this, this.parameters.group.fromAffine(affineOf(encoded)));
-  }
-
   /** Makes Z = 1, except for the identity. Most values have it already. */
-  #points(values: NoblePoint[]): Point[] {
-    const affine = values.every(({ Z }) => Z === 1n) ? values : normalizeZ(this.parameters.group, values);
+  #points(values: GroupPoint[]): Point[] {
+    const affine = values.every(({ Z }) => Z === 1n) ? values : this.parameters.normalize(values);
     return affine.map((value) => new Point(this, value));
   }
 }
@@ -288,8 +276,10 @@ const areSums = (sums: readonly Point[], As: readonly Point[], Bs: readonly Poin
   sums.every((sum, i) => sum.equals(As[i]!.add(Bs[i]!)));
 
 const CURVES: Readonly<Record<CurveName, Curve>> = {
-  'P-256': new Curve(P256),
-  secp256k1: new Curve(SECP256K1),
+  'P-256': new Curve(sec1Group(P256)),
+  secp256k1: new Curve(sec1Group(SECP256K1)),
+  Ed25519: new Curve(ED25519),
+  'BIP-340': new Curve(sec1Group({ ...SECP256K1, name: 'BIP-340' })),
 };
 
 export const curveByName = (name: CurveName): Curve => CURVES[name];

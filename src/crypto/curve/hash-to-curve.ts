@@ -15,13 +15,19 @@
 import { hash_to_field } from '@noble/curves/abstract/hash-to-curve.js';
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bigintToBytes } from '../../core/bytes.js';
+import { invariant } from '../../core/errors.js';
 import { mod } from '../math/modular.js';
 import { type Curve, POINT_BYTES, type Point } from './curve.js';
-import type { Polynomial } from './parameters.js';
+import type { HashSuite, Polynomial } from './parameters.js';
 import { quotients } from './quotients.js';
 
+function hashSuiteOf({ name, parameters: { hashSuite } }: Curve): HashSuite {
+  invariant(hashSuite !== undefined, `nothing is hashed to ${name}`);
+  return hashSuite;
+}
+
 /** The name of the curve's suite. Every domain separation tag ends with it (§3.1). */
-export const suiteOf = (curve: Curve): string => curve.parameters.hashSuite.name;
+export const suiteOf = (curve: Curve): string => hashSuiteOf(curve).name;
 
 export interface HashInput {
   readonly message: Uint8Array;
@@ -70,7 +76,7 @@ function decode(curve: Curve, x: bigint | undefined, u: bigint): Point | undefin
 
 /** x1 and x2 of §6.6.2 for each u. */
 function candidatesOf(curve: Curve, us: readonly bigint[]): [bigint, bigint][] {
-  const { A, B, Z } = curve.parameters.hashSuite;
+  const { A, B, Z } = hashSuiteOf(curve);
   const { Fp } = curve.parameters.group;
   const p = Fp.ORDER;
   const Zu2 = us.map((u) => mod(Z * u * u, p));
@@ -91,7 +97,7 @@ function candidatesOf(curve: Curve, us: readonly bigint[]): [bigint, bigint][] {
  * have order 3.
  */
 function imagesOf(curve: Curve, xs: readonly bigint[]): readonly (bigint | undefined)[] {
-  const { isogeny } = curve.parameters.hashSuite;
+  const { isogeny } = hashSuiteOf(curve);
   if (isogeny === undefined) return xs;
   const { Fp } = curve.parameters.group;
   const p = Fp.ORDER;
@@ -111,7 +117,7 @@ function withSigns(
   found: readonly { readonly x: bigint; readonly point: Point }[],
   us: readonly bigint[],
 ): Point[] {
-  const { isogeny } = curve.parameters.hashSuite;
+  const { isogeny } = hashSuiteOf(curve);
   if (isogeny === undefined) return found.map(({ point }) => point);
   const { Fp } = curve.parameters.group;
   const p = Fp.ORDER;

@@ -1,12 +1,6 @@
-/**
- * What distinguishes one curve from another. Each curve has a file that provides it: p256.ts, secp256k1.ts. To add a
- * curve of 256 bits, write such a file, add the name here, and add the curve to the table at the end of curve.ts.
- */
+/** What distinguishes one Weierstrass curve from another. Each has a file that provides it: p256.ts, secp256k1.ts. */
 import type { WeierstrassPoint, WeierstrassPointCons } from '@noble/curves/abstract/weierstrass.js';
-
-export const CURVE_NAMES = ['P-256', 'secp256k1'] as const;
-
-export type CurveName = (typeof CURVE_NAMES)[number];
+import type { CurveName } from './names.js';
 
 /** A point as @noble/curves represents it, with projective coordinates. */
 export type NoblePoint = WeierstrassPoint<bigint>;
@@ -36,7 +30,6 @@ export interface HashSuite {
 
 /** All scalars below are in [0, q). The Z-coordinates of results are arbitrary. */
 export interface CurveParameters {
-  /** Also the name in JSON Web Keys (RFC 7518, RFC 8812). */
   readonly name: CurveName;
   readonly openSslName: string;
   readonly group: WeierstrassPointCons<bigint>;

@@ -1,7 +1,8 @@
 /** Stores the shares of one session, for those of its requests that last. A session may serve other requests, too. */
 import { invariant, MpcError } from '../../core/errors.js';
 import type { ShareFacts, StoredSigning } from '../../party/operations/operation.js';
-import type { ShareKeeper } from '../../protocol/sign.js';
+import type { ShareKeeper } from '../../protocol/deliver-shares.js';
+import type { SignatureShare } from '../../protocol/signature-share.js';
 import type { DaemonContext } from '../context.js';
 import type { OpenRequest } from './open-request.js';
 import { partsOf, type ValidRequest } from './validate-request.js';
@@ -38,7 +39,7 @@ export class AttemptShares {
   }
 
   /** `signal` ends the session. */
-  keeperOf(facts: ShareFacts, signal: AbortSignal): ShareKeeper {
+  keeperOf(facts: ShareFacts, signal: AbortSignal): ShareKeeper<SignatureShare> {
     return {
       made: (shares) => {
         // A session that has ended must not take the place of an earlier one.

@@ -106,7 +106,7 @@ export class Initiator {
     if (this.#stopping) throw this.#stopping;
     caller.signal.throwIfAborted();
     const { id, operation, content } = request;
-    const kind = operation.presignatures?.(content);
+    const kind = operation.presignatures?.(content, request.participants);
     if (kind !== undefined && settings.presignatures > 0) pool.want(kind);
     if (!caller.isResumed || !audit.unfinished().has(id)) recordRequested(this.#context, request);
     recordFacts(this.#context, request);

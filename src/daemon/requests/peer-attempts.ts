@@ -151,10 +151,10 @@ export class PeerAttempts {
 
   /** This party's parts of the presignatures that the initiator has named. */
   #presignatures(requests: readonly ValidRequest[], names: readonly Uint8Array[]): Presignature[] {
-    const [{ from, operation, content }] = requests as [ValidRequest];
+    const [{ from, operation, content, participants }] = requests as [ValidRequest];
     if (names.length > 0 && names.length !== countSignatures(requests))
       throw new MpcError('DISAGREEMENT', 'every signature needs one presignature');
-    const wanted = operation.presignatures?.(content);
+    const wanted = operation.presignatures?.(content, participants);
     const taken = names.map((name) => this.#context.pool.takeHeld(from, name));
     const presignatures = taken.filter((presignature) => presignature !== undefined);
     const fit = presignatures.every(

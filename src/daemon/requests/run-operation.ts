@@ -141,7 +141,7 @@ export async function runOperation(
     const outcome = await ran.catch((cause: unknown) => {
       // Every failure after a share has left is `UNDECIDED`. After a bug, nobody knows.
       const error = asMpcError(cause);
-      if (error.code === 'EQUIVOCATION' && counted !== undefined) kept.erase();
+      if (WRONG_SHARE.includes(error.code) && counted !== undefined) kept.erase();
       if (error.code !== 'UNDECIDED' && error.code !== 'BUG') counted?.takeBack((each) => kept.isGiven(each));
       throw cause;
     });
@@ -155,6 +155,9 @@ export async function runOperation(
     });
   });
 }
+
+/** The codes for a wrong share of a signature at its only receiver. ECDSA cannot name its sender. */
+const WRONG_SHARE: readonly string[] = ['EQUIVOCATION', 'PROTOCOL'];
 
 const disposableAll = (all: readonly Disposable[]): Disposable => ({
   [Symbol.dispose]: () => {
@@ -183,5 +186,5 @@ const doneRecord = (id: string, { sharing, signatures }: Outcome): AuditEvent =>
   id,
   key: sharing && printId(sharing.keyId),
   epoch: sharing?.epoch,
-  signatures: signatures?.map(({ der }) => toHex(der)),
+  signatures: signatures?.map(({ bytes }) => toHex(bytes)),
 });

@@ -158,9 +158,13 @@ export class Scheduler {
   }
 
   /** Runs a session for what waits in the queue, as soon as there is room. There may be nothing left by then. */
-  async #serve(queue: Queue, { operation, content, facts }: ValidRequest, mode: Mode): Promise<void> {
+  async #serve(
+    queue: Queue,
+    { operation, content, facts, participants }: ValidRequest,
+    mode: Mode,
+  ): Promise<void> {
     const { locks, pool, signal } = this.#context;
-    const kind = operation.presignatures?.(content);
+    const kind = operation.presignatures?.(content, participants);
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
     if (this.#isGathering) await this.#gather();
     const isDry = kind !== undefined && ready() === 0;
@@ -271,10 +275,13 @@ export class Scheduler {
     const requests = batch.map((own) => own.request);
     const exclusive = mode === 'exclusive';
     const isAgain = mode === 'again';
-    const kind = mode === 'prepared' ? request.operation.presignatures?.(request.content) : undefined;
+    const kind =
+      mode === 'prepared'
+        ? request.operation.presignatures?.(request.content, request.participants)
+        : undefined;
     const presignatures = kind ? pool.take(kind, countSignatures(requests)) : [];
     const named = presignatures.map(({ binding }) => binding.sid);
-    if (kind !== undefined && named.length === 0) for (const own of batch) own.mode = 'shared';
+    if (mode === 'prepared' && named.length === 0) for (const own of batch) own.mode = 'shared';
     const attempts = batch.map((own) => {
       own.number += 1;
       own.attempts += 1;

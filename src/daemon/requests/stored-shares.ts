@@ -3,23 +3,23 @@
  * has one stored share at most. The next attempt takes its place only while the audit log has no record `signing`.
  */
 import { z } from 'zod';
-import { bigintToBytes, bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
+import { equalBytes, toHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { bytesField } from '../../core/codec.js';
 import { MAX_DURATION_MILLIS } from '../../core/duration.js';
 import { asMpcError, invariant, type MpcError, type PartyName } from '../../core/errors.js';
-import { curveByName, POINT_BYTES, SCALAR_BYTES } from '../../crypto/curve/curve.js';
+import { curveByName } from '../../crypto/curve/curve.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
-import { CURVE_NAMES } from '../../crypto/curve/parameters.js';
+import { CURVE_NAMES } from '../../crypto/curve/names.js';
 import type { StoredSigning } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
+import { fromStoredShare, storedShareField, toStoredShare } from '../../protocol/signature-share.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Journal, Shelf } from '../../storage/journal/journal.js';
 import type { ControlBody } from '../control-messages.js';
 import type { Recording } from '../recorder.js';
 import { failureRecord } from './validate-request.js';
 
-const scalar = bytesField(SCALAR_BYTES);
 const parties = z.array(z.string());
 
 const entrySchema = z.strictObject({
@@ -28,18 +28,10 @@ const entrySchema = z.strictObject({
   epoch: z.int(),
   quorum: parties,
   receivers: parties,
-  items: z.array(
-    z.strictObject({
-      digest: bytesField(32),
-      presignature: bytesField(32),
-      R: bytesField(POINT_BYTES),
-      w: scalar,
-      u: scalar,
-    }),
-  ),
+  items: z.array(storedShareField({ digest: bytesField(32), presignature: bytesField(32) })),
   /** The record `signing` is about these shares. A journal that is older than the audit log may have others. */
   isGiven: z.boolean(),
-  /** At a receiver that is not the initiator: DER, hex. */
+  /** At a receiver that is not the initiator: in their usual form, hex. */
   signatures: z.array(z.string()).optional(),
 });
 type Entry = z.output<typeof entrySchema>;
@@ -96,7 +88,7 @@ export class StoredShares {
       ...{ keyId, epoch, quorum, receivers },
       digests: items.map(({ digest }) => digest),
       presignatures: items.map(({ presignature }) => presignature),
-      shares: items.map(({ R, w, u }) => ({ R: curve.point(R)!, w: bytesToBigint(w), u: bytesToBigint(u) })),
+      shares: items.map((item) => fromStoredShare(curve, item)),
     };
   }
 
@@ -106,12 +98,10 @@ export class StoredShares {
     const { keyId, epoch, digests, presignatures, shares } = signing;
     const quorum = [...signing.quorum];
     if (!isGiven && this.#isOwn(id)) this.#noteGivenUp(id, quorum);
-    const items = shares.map(({ R, w, u }, b) => ({
+    const items = shares.map((share, b) => ({
       digest: digests[b]!,
       presignature: presignatures[b]!,
-      R: R.toBytes(),
-      w: bigintToBytes(w, SCALAR_BYTES),
-      u: bigintToBytes(u, SCALAR_BYTES),
+      ...toStoredShare(share),
     }));
     const curve = shares[0]!.R.curve.name;
     this.#entries.put(id, { curve, keyId, epoch, quorum, receivers: [...signing.receivers], items, isGiven });
@@ -121,7 +111,7 @@ export class StoredShares {
   putSignatures(id: string, signatures: readonly Signature[]): void {
     const entry = this.#entryOf(id);
     if (entry !== undefined)
-      this.#entries.put(id, { ...entry, signatures: signatures.map(({ der }) => toHex(der)) });
+      this.#entries.put(id, { ...entry, signatures: signatures.map(({ bytes }) => toHex(bytes)) });
   }
 
   /** Erases a share that has not left this party: no signature can come of its attempt any more. */

@@ -2,7 +2,9 @@
  * Carries out the orders of the control socket, and adds the short fields of party/one-message.ts. Clients do not come this way:
  * their rights are checked on `items`, and their lists have no whole messages.
  */
+
 import { quoted } from '../../core/untrusted.js';
+import { usualHex } from '../../crypto/signatures/described.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
 import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import { hashFields, messageFields, SignatureTeller } from '../../party/one-message.js';
@@ -77,7 +79,7 @@ async function signMessage(
   const event = teller.eventOf(result);
   if (event !== undefined) emit(event);
   const [only, another] = result.signatures ?? [];
-  return another === undefined ? { ...result, signature: only?.der } : result;
+  return another === undefined ? { ...result, signature: only && usualHex(only) } : result;
 }
 
 /** The open requests by their ids: all of them, or only the request `id`. */

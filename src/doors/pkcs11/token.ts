@@ -6,7 +6,7 @@ import { createHash, createPublicKey } from 'node:crypto';
 import type { Pkcs11Place } from '../../config/settings.js';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { asMpcError } from '../../core/errors.js';
-import { publicKeyPem } from '../../crypto/curve/ecdsa.js';
+import { publicKeyPem } from '../../crypto/curve/pem.js';
 import { inForce, isPending, newestOf } from '../../party/key-ring.js';
 import { signsDigests, signsSha256 } from '../../service/sign-unnamed.js';
 import type { Keystore, ListedKey } from '../../storage/keystore/keystore.js';

@@ -5,7 +5,7 @@
 
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
-import { checkKinds, DEFAULT_KINDS } from '../../content/content.js';
+import { checkKinds, defaultKindsOn } from '../../content/content.js';
 import type { Field } from '../../content/kind.js';
 import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import { equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
@@ -14,7 +14,7 @@ import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isPartyName, parsePolicy } from '../../crypto/access/policy.js';
 import { type Curve, curveByName, POINT_BYTES, type Point } from '../../crypto/curve/curve.js';
 import { keyIdOf } from '../../crypto/curve/key-id.js';
-import { CURVE_NAMES } from '../../crypto/curve/parameters.js';
+import { CURVE_NAMES, type CurveName } from '../../crypto/curve/names.js';
 import { importRounds, importKey as importSession } from '../../protocol/import.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { policyField } from '../../protocol/stored-sharing.js';
@@ -36,7 +36,7 @@ import {
   testNetworkField,
 } from './fields.js';
 import { complete, partiesUnder, setUpKey, termsText } from './keygen.js';
-import type { ImportInputs, KeyContext, OrderedOperation } from './operation.js';
+import type { ImportInputs, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
 
 /** A private key: 32 bytes, in JSON as hex. */
@@ -50,6 +50,8 @@ const order = z.strictObject({
   /** The private key goes to the daemon of the importer, and no further. */
   privateKey: privateKeyField,
   curve: z.enum(CURVE_NAMES),
+  /** Must be true on Ed25519, where other programs take the private key for a seed. Here it is the scalar, big-endian. */
+  isScalar: z.boolean().optional(),
   /** Name, policy, kinds and network are as for a new key. */
   name: keyNameField.optional(),
   policy: z.unknown().optional(),
@@ -99,10 +101,14 @@ export const importKey: OrderedOperation<
 
   privateKey: (ordered) => ordered.privateKey,
 
-  requestOf({ privateKey, curve: name, policy, kinds = [...DEFAULT_KINDS], ...asked }, party) {
+  requestOf({ privateKey, curve: name, policy, kinds = defaultKindsOn(name), ...asked }, party) {
     const { cluster, store, clock, random, client, note, fingerprintOf } = party;
     if (fingerprintOf === undefined) throw needsDaemon(store.party, 'import a key');
     const curve = curveByName(name);
+    if (name === 'Ed25519' && asked.isScalar !== true)
+      throw new MpcError('USAGE', 'the order does not say that its private key is a scalar, and no seed', {
+        hint: 'give the scalar with "isScalar": true, or let `ecdsa-mpc import` read the seed',
+      });
     const x = privateKey.toBigint();
     if (x === 0n || x >= curve.q)
       throw new MpcError('USAGE', `the private key is not valid on ${name}`, { hint: 'name its curve' });
@@ -125,6 +131,7 @@ export const importKey: OrderedOperation<
     const { curve, keyId } = keyOf(asked);
     checkKinds(kinds, curve.name);
     checkNetwork(asked, curve.name);
+    checkScheme(asked, store);
     const parties = partiesUnder(policy);
     const strangers = parties.filter((party) => !partiesOf(cluster).includes(party));
     if (strangers.length > 0) throw refused(`the policy names ${strangers.join(', ')}, not a party here`);
@@ -190,6 +197,38 @@ export const importKey: OrderedOperation<
     return { sharing };
   },
 };
+
+const TWINS: Readonly<Partial<Record<CurveName, CurveName>>> = {
+  secp256k1: 'BIP-340',
+  'BIP-340': 'secp256k1',
+};
+
+/** Throws `USAGE` for a chain code on Ed25519, and for a private key that this party uses in the other scheme, also negated. */
+function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store: KeyHolder['store']): void {
+  if (name === 'Ed25519' && chainCode !== null)
+    throw new MpcError(
+      'USAGE',
+      'a key on Ed25519 takes no chain code: wallets derive their keys in another way',
+      {
+        hint: 'import each key by itself',
+      },
+    );
+  const twin = TWINS[name];
+  if (twin === undefined) return;
+  const curve = curveByName(twin);
+  const X = curve.point(publicKey)!;
+  const held = [X, X.negate()]
+    .map((point) => keyIdOf(curve, point))
+    .find((id) => store.key(id) !== undefined);
+  if (held !== undefined)
+    throw new MpcError(
+      'USAGE',
+      `${store.party} has this private key on ${twin}, as ${printId(held)}: no key makes both ECDSA and Schnorr signatures`,
+      {
+        hint: `make a new key on ${name}, and move the coins`,
+      },
+    );
+}
 
 /** Whether an imported key is what the request asks for. */
 const isAskedFor = (asked: ImportRequest, { policy, history }: Sharing, terms: KeyTerms): boolean =>

@@ -2,13 +2,13 @@
 
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
-import { checkKinds, DEFAULT_KINDS } from '../../content/content.js';
+import { checkKinds, defaultKindsOn } from '../../content/content.js';
 import { MAIN_NETWORK, type OnNetwork, type TestNetwork } from '../../core/bitcoin-networks.js';
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, leaves, type Policy, parsePolicy, policyBytes } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
-import { CURVE_NAMES } from '../../crypto/curve/parameters.js';
+import { CURVE_NAMES } from '../../crypto/curve/names.js';
 import { dkg, dkgRounds } from '../../protocol/dkg.js';
 import type { Sharing } from '../../protocol/key-share.js';
 import { completePending, pendingRounds } from '../../protocol/pending.js';
@@ -39,7 +39,7 @@ const order = z.strictObject({
   /** By default, curve and policy are those of the cluster file. */
   curve: z.enum(CURVE_NAMES).optional(),
   policy: z.unknown().optional(),
-  /** The kinds that the key signs. Default: `bytes`. */
+  /** The kinds that the key signs. Default: `bytes`, and `bitcoin` on BIP-340. */
   kinds: kindsField.optional(),
   network: networkField,
 });
@@ -70,11 +70,9 @@ export const keygen: OrderedOperation<
   result: keyResult,
   exclusive: true,
 
-  requestOf(
-    { name = null, curve, policy, kinds = [...DEFAULT_KINDS], network },
-    { cluster, clock, random, client, note },
-  ) {
+  requestOf({ name = null, curve, policy, kinds: named, network }, { cluster, clock, random, client, note }) {
     const wanted = curve ?? cluster.curve;
+    const kinds = named ?? defaultKindsOn(wanted);
     checkKinds(kinds, wanted);
     const on = orderedNetwork(network);
     checkNetwork(on, wanted);

@@ -13,9 +13,10 @@ import type { Random, Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
+import type { ShareKeeper } from '../../protocol/deliver-shares.js';
 import type { KeyShare, Sharing } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
-import type { ShareKeeper, SignatureShare } from '../../protocol/sign.js';
+import type { SignatureShare } from '../../protocol/signature-share.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { BackupContext, BackupTarget, MadeBackupFile } from '../backups/stored-backup.js';
 import type { PartyEvent } from '../events.js';
@@ -66,7 +67,7 @@ export interface Operation<
   /** Reads the messages of the request, for the approver. Throws `CONTENT` unless every part of them is understood. */
   read?(request: Request, party: KeyHolder): Promise<readonly ReadMessage[]>;
   /** The presignatures that can serve the request, if there are such. */
-  presignatures?(request: Request): PresignatureKind;
+  presignatures?(request: Request, participants: KeyKind): PresignatureKind | undefined;
   /** Merges requests that have key, quorum and receivers in common. Without this member each request runs alone. */
   together?(requests: readonly Request[]): Request;
   /** Runs the operation, together with all other participants. */
@@ -187,7 +188,7 @@ export interface SignInputs {
   /** Called before shares of signatures leave this party. The shares wait for the promise, and none leaves if it rejects. */
   readonly beforeShares?: ((facts: ShareFacts) => Promise<void>) | undefined;
   /** Gives the store for the shares with these facts. Only daemons have this function. */
-  readonly keeperOf?: ((facts: ShareFacts) => ShareKeeper) | undefined;
+  readonly keeperOf?: ((facts: ShareFacts) => ShareKeeper<SignatureShare>) | undefined;
   /** The shares of an earlier attempt. The run finishes that attempt, and makes no share. */
   readonly stored?: StoredSigning | undefined;
 }
@@ -231,7 +232,7 @@ export interface ShareFacts {
   readonly quorum: readonly PartyName[];
   readonly receivers: readonly PartyName[];
   readonly digests: readonly Uint8Array[];
-  /** The names of the presignatures: the sids that they were made with. */
+  /** The names of the presignatures: the sids that they were made with. Of Schnorr signatures: the names of their nonces. */
   readonly presignatures: readonly Uint8Array[];
 }
 

@@ -1,5 +1,6 @@
 /** Makes presignatures (docs/protocol.md §8): for a signature at once, or for a daemon's pool. */
 import { reduceQuorum } from '../../crypto/access/policy.js';
+import { isEcdsa } from '../../crypto/curve/names.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import { presign, presignRounds } from '../../protocol/presign.js';
@@ -23,7 +24,8 @@ export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store 
   const needed = reduceQuorum(policy, new Set(quorum)) ?? [];
   if (needed.length === 0 || needed.toSorted().join() !== quorum.join())
     throw refused(`${quorum.join(', ')} are no quorum of the key's policy`);
-  const { multiplication, security } = cluster;
+  const { security } = cluster;
+  const multiplication = isEcdsa(curve.name) ? cluster.multiplication : 'none';
   const hasSetup = setups.some((setup) => serves(setup, { multiplication, security, parties: quorum }));
   return { parties: quorum, curve, policy, sharing, hasSetup };
 }
@@ -35,6 +37,7 @@ export async function makePresignatures(
   count: number,
 ): Promise<{ readonly presignatures: Presignature[]; readonly epoch: number }> {
   const { session, name, shared } = context;
+  if (!isEcdsa(session.curve.name)) throw refused(`keys on ${session.curve.name} have no presignatures`);
   const terms = { quorum: listOf(quorum), count };
   const use = { operation: 'presign', parties: quorum, terms, shared };
   using state = await context.keys.open(context, keyId, use);

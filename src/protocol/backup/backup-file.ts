@@ -24,7 +24,7 @@ import {
 import { type Curve, curveByName } from '../../crypto/curve/curve.js';
 import { pointField, scalarField } from '../../crypto/curve/fields.js';
 import { KEY_ID_BYTES, keyIdOf } from '../../crypto/curve/key-id.js';
-import { CURVE_NAMES } from '../../crypto/curve/parameters.js';
+import { CURVE_NAMES } from '../../crypto/curve/names.js';
 import type { Sharing, SharingHistory } from '../key-share.js';
 import { historySchema, sharingFromFile } from '../stored-sharing.js';
 import { type Ciphertext, type Cut, cover, cutOf, SALT_BYTES, SEED_BYTES, seedAt } from './pve.js';

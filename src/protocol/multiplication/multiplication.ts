@@ -3,6 +3,7 @@
  * end with additive shares c_l + d_l = a_l·χ mod q.
  *
  * There are two implementations, paillier.ts and ot.ts. Nothing outside this folder may depend on which of them runs.
+ * Keys for Schnorr signatures have none.ts.
  */
 import type { z } from 'zod';
 import { whenAborted } from '../../core/abort-signal.js';
@@ -122,7 +123,7 @@ export interface MultiplicationSetup extends Disposable {
  * Names the form in which the set-ups of a multiplication are stored. A form that changes gets a new name: then a stored
  * set-up of the old form is not used any more, and the next use of the key makes a new one.
  */
-export const SETUP_FORMS = { paillier: 'paillier', ot: 'ot 2' } as const;
+export const SETUP_FORMS = { paillier: 'paillier', ot: 'ot 2', none: 'none' } as const;
 
 /** One kind of multiplication, for a curve and a security level. */
 export interface Multiplication {

@@ -2,7 +2,7 @@
 import { finisherOf } from '../../content/signed.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type MpcErrorDetails } from '../../core/errors.js';
-import { Signature } from '../../crypto/curve/ecdsa.js';
+import { signatureOf } from '../../crypto/signatures/described.js';
 import type { Order } from '../clients/clients.js';
 import { NEW_KEY_ADVICE, resultOfLasting } from '../lasting.js';
 import type { ServiceParts } from '../parts.js';
@@ -59,9 +59,7 @@ export async function signedBy(
     throw new RequestError(request, { code, message: what, hint: own?.join('; ') || undefined });
   });
   if (result === undefined) throw stillOpen(request);
-  const signatures = result.signatures!.map(
-    ({ r, s, recovery }) => new Signature(BigInt(`0x${r}`), BigInt(`0x${s}`), recovery),
-  );
+  const signatures = result.signatures!.map(signatureOf);
   const [signed] = await finisherOf(kind, [message])(signatures, fromHex(result.publicKey!)!);
   return signed!;
 }

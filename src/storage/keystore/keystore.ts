@@ -49,6 +49,7 @@ export { checkStateFolder, isStateFolder, type KeystoreOptions } from './opening
 /** What is stored of one key: public facts only. */
 export interface StoredKey {
   readonly keyId: Uint8Array;
+  readonly curve: Sharing['curve'];
   readonly terms: KeyTerms;
   /** Highest epoch first. Of the same epoch, the newest stored first. */
   readonly sharings: readonly SharingInfo[];
@@ -437,9 +438,9 @@ function inOrder<S extends ListedSharing>(
   manifest: (Omit<ListedKey, 'sharings'> & { readonly sharings: readonly S[] }) | undefined,
 ) {
   if (manifest === undefined || manifest.sharings.length === 0) return undefined;
-  const { keyId, terms, successors, backups } = manifest;
+  const { keyId, curve, terms, successors, backups } = manifest;
   const sharings = manifest.sharings.toSorted((a, b) => b.sharing.epoch - a.sharing.epoch);
-  return { keyId, terms, sharings, successors, backups };
+  return { keyId, curve, terms, sharings, successors, backups };
 }
 
 /** The manifest with other set-ups of one sharing. */

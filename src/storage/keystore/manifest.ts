@@ -18,7 +18,7 @@ import {
 import { isConsistent } from '../../crypto/access/sharing.js';
 import { type Curve, curveByName, POINT_BYTES, type Point } from '../../crypto/curve/curve.js';
 import { keyIdOf } from '../../crypto/curve/key-id.js';
-import { CURVE_NAMES } from '../../crypto/curve/parameters.js';
+import { CURVE_NAMES } from '../../crypto/curve/names.js';
 import type { Confirmation, Sharing } from '../../protocol/key-share.js';
 import { confirmationSchema } from '../../protocol/share-proof.js';
 import {
@@ -84,7 +84,7 @@ export interface Manifest {
 
 /** A manifest without what takes arithmetic to read: the points. Every {@link Manifest} is one. */
 export interface ListedManifest
-  extends Pick<Manifest, 'keyId' | 'terms' | 'successors' | 'departure' | 'backups' | 'condemned'> {
+  extends Pick<Manifest, 'keyId' | 'curve' | 'terms' | 'successors' | 'departure' | 'backups' | 'condemned'> {
   readonly sharings: readonly ListedSharing[];
 }
 
@@ -238,7 +238,7 @@ const fieldsOf = (bytes: Uint8Array, version: number): z.output<typeof manifestS
 
 /** What is listed of the key `keyId`, in a tenth of the time that {@link decodeManifest} takes to check all of it. */
 export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Array): ListedManifest {
-  const { terms, sharings, successors, departure, backups, condemned } = fieldsOf(bytes, version);
+  const { curve, terms, sharings, successors, departure, backups, condemned } = fieldsOf(bytes, version);
   const listed = sharings.map(({ shid, epoch, parties, confirmed, origin }) => ({
     sharing: { shid, epoch, parties },
     confirmed,
@@ -246,6 +246,7 @@ export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Arr
   }));
   return {
     keyId,
+    curve: curveByName(curve),
     terms,
     sharings: listed,
     successors,

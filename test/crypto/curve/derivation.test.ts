@@ -13,7 +13,7 @@ import {
   MAX_PATH_LENGTH,
   parsePath,
 } from '#src/crypto/curve/derivation.js';
-import { CURVE_NAMES, type CurveName } from '#src/crypto/curve/parameters.js';
+import { type CurveName, ECDSA_CURVES } from '#src/crypto/curve/names.js';
 
 const keyOf = (curve: CurveName, publicKey: string, chainCode: string): ExtendedKey => ({
   publicKey: curveByName(curve).point(fromHex(publicKey)!)!,
@@ -117,7 +117,7 @@ test('secp256k1: random paths lead to the keys that @scure/bip32 derives', () =>
   );
 });
 
-for (const name of CURVE_NAMES) {
+for (const name of ECDSA_CURVES) {
   const curve = curveByName(name);
 
   test(`${name}: a derived key is the root plus its offset times G`, () => {

@@ -5,8 +5,9 @@ import * as fc from 'fast-check';
 import { bigintToBytes, bytesToBigint, concatBytes, fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { curveByName, type Point } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
-import { publicKeyFromPem, publicKeyPem, Signature } from '#src/crypto/curve/ecdsa.js';
-import { CURVE_NAMES } from '#src/crypto/curve/parameters.js';
+import { Signature } from '#src/crypto/curve/ecdsa.js';
+import { ECDSA_CURVES } from '#src/crypto/curve/names.js';
+import { publicKeyFromPem, publicKeyPem } from '#src/crypto/curve/pem.js';
 import { decodeDer, NOBLE, verify } from '../../support/protocol/signatures.js';
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
@@ -40,7 +41,7 @@ test('RFC 6979 A.2.5: signatures made from the published key, nonce and message 
   }
 });
 
-for (const name of CURVE_NAMES) {
+for (const name of ECDSA_CURVES) {
   const curve = curveByName(name);
   const message = text('Hello, MPC World!');
   const digest = messageDigest(message);
@@ -146,7 +147,7 @@ test('PEM: anything but a public key on one of the curves is refused', () => {
     'private key, SEC 1': ec.privateKey.export({ type: 'sec1', format: 'pem' }) as string,
     RSA: pemOf(generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey),
     'P-384': pemOf(generateKeyPairSync('ec', { namedCurve: 'P-384' }).publicKey),
-    Ed25519: pemOf(generateKeyPairSync('ed25519').publicKey),
+    Ed448: pemOf(generateKeyPairSync('ed448').publicKey),
     // The last base64 digits belong to y. Another y is not on the curve.
     'off the curve': good.replace(/.{8}\n-----END/, 'AAAAAA==\n-----END'),
   };

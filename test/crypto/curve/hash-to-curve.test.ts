@@ -5,12 +5,13 @@ import { p256, p256_hasher } from '@noble/curves/nist.js';
 import { secp256k1, secp256k1_hasher } from '@noble/curves/secp256k1.js';
 import * as fc from 'fast-check';
 import { toHex } from '#src/core/bytes.js';
-import { type Curve, type CurveName, curveByName } from '#src/crypto/curve/curve.js';
+import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
 import { hashToCurve, mapToCurve, suiteOf } from '#src/crypto/curve/hash-to-curve.js';
+import type { CurveOf } from '#src/crypto/curve/names.js';
 
 type Vector = readonly [message: string, x: string, y: string];
 
-const VECTORS: Readonly<Record<CurveName, readonly Vector[]>> = {
+const VECTORS: Readonly<Record<CurveOf<'ecdsa'>, readonly Vector[]>> = {
   'P-256': [
     [
       '',

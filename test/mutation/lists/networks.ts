@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'readers are not told the network',
-    file: 'party/operations/sign',
+    file: 'party/signing/messages',
     edits: [['history?.chainCode, history?.network', 'history?.chainCode']],
     test: 'daemon/keys/network',
     named: 'over HTTPS',

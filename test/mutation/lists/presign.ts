@@ -236,7 +236,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'shares leave before they are recorded',
-    file: 'protocol/sign',
+    file: 'protocol/deliver-shares',
     edits: [
       ['if (!isUsedLate) await input.beforeShares?.();', 'void input.beforeShares?.()?.catch(() => {});'],
     ],
@@ -245,14 +245,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a session that has failed is undecided',
-    file: 'protocol/sign',
+    file: 'protocol/deliver-shares',
     edits: [['throwIfAborted(run.signal);', '']],
     test: 'protocol/sign',
     named: 'leaves no doubt there',
   },
   {
     name: 'a failure after the shares have left is not undecided',
-    file: 'protocol/sign',
+    file: 'protocol/deliver-shares',
     edits: [['if (otherReceivers.length > 0)', 'if (false)']],
     test: 'protocol/sign',
     named: 'undecided: a party gave out its share',

@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an OpenSSH key is not compared with its public key',
     file: 'cli/openssh-key',
-    edits: [['equalBytes(pair.getPublicKey(), point)', 'true']],
+    edits: [['equalBytes(group.multiplyBase(x).toUncompressed(), point)', 'true']],
     test: 'cli/private-key-file',
     named: 'keys of OpenSSH that are damaged',
   },

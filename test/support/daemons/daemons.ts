@@ -10,6 +10,7 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
+import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { assemble, cutOff } from '#src/daemon/assemble.js';
@@ -24,6 +25,7 @@ import type { Outcome, PresignatureKind, ShareFacts } from '#src/party/operation
 import type { SignRequest } from '#src/party/operations/sign.js';
 import type { Request } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
+import { noMultiplication } from '#src/protocol/multiplication/none.js';
 import { Clients } from '#src/service/clients/clients.js';
 import { AUDIT_FILE, AuditLog } from '#src/storage/audit/log.js';
 import { FORMAT_VERSION } from '#src/storage/audit/record.js';
@@ -162,7 +164,13 @@ export class Daemons {
           name === self || this.#running.has(name) ? testFingerprint(name) : undefined,
         send: (to, subject, body) => party.router.sendControlMessage(to, subject, body),
         during: ({ curve, policy }, signal, act) =>
-          act({ ...session, curve, policy, signal: AbortSignal.any([signal, end.signal]) }),
+          act({
+            ...session,
+            ...(!isEcdsa(curve.name) && { multiplication: noMultiplication(curve) }),
+            curve,
+            policy,
+            signal: AbortSignal.any([signal, end.signal]),
+          }),
       },
       approval(policyApprovals) {
         if (settings.policy !== undefined) policyApprovals.install(settings.policy);

@@ -8,7 +8,7 @@ import type { DoneEvent } from '#src/cli/ui.js';
 import { fromHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { publicKeyPem } from '#src/crypto/curve/ecdsa.js';
+import { publicKeyPem } from '#src/crypto/curve/pem.js';
 import type { ErrorEvent, StepName } from '#src/party/events.js';
 import { TcpProxy } from '../network/proxy.js';
 import { type Chance, either } from '../torture.js';

@@ -4,7 +4,7 @@ import { createHash, createPublicKey, verify as opensslVerify } from 'node:crypt
 import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { toHex } from '#src/core/bytes.js';
-import type { Curve, CurveName, Point } from '#src/crypto/curve/curve.js';
+import type { Curve, Point } from '#src/crypto/curve/curve.js';
 import { factsOf } from '#src/party/sharing-facts.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 
@@ -43,7 +43,7 @@ export function recoveredKey(
   recovery: number,
 ): string {
   const digest = createHash('sha256').update(message).digest();
-  const signature = NOBLE[curve as CurveName].Signature.fromHex(compact).addRecoveryBit(recovery);
+  const signature = NOBLE[curve as keyof typeof NOBLE].Signature.fromHex(compact).addRecoveryBit(recovery);
   return signature.recoverPublicKey(digest).toHex(false);
 }
 
@@ -53,4 +53,8 @@ export const decodeDer = (der: Uint8Array): { readonly r: bigint; readonly s: bi
 
 /** Whether `der` is the low-s signature of `digest` (32 bytes) under `X`. */
 export const verify = (curve: Curve, X: Point, digest: Uint8Array, der: Uint8Array): boolean =>
-  NOBLE[curve.name].verify(der, digest, X.toBytes(), { prehash: false, lowS: true, format: 'der' });
+  NOBLE[curve.name as keyof typeof NOBLE].verify(der, digest, X.toBytes(), {
+    prehash: false,
+    lowS: true,
+    format: 'der',
+  });

@@ -4,6 +4,7 @@
  */
 import { MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
+import { usualHex } from '../../../crypto/signatures/described.js';
 import type { FieldsOf } from '../../../party/operations/table.js';
 import type { FinalEnd } from '../../../storage/audit/begun-requests.js';
 import type { AuditEvent } from '../../../storage/audit/record.js';
@@ -52,7 +53,7 @@ export function missingRecord(
     const { keyId, epoch, signatures } = jsonOf(result, 'a stored result', 'FILE') as Partial<
       FieldsOf<'sign'>
     >;
-    return { event: 'done', id, key: keyId, epoch, signatures: signatures?.map(({ der }) => der) };
+    return { event: 'done', id, key: keyId, epoch, signatures: signatures?.map(usualHex) };
   }
   const { state, error } = failureOf(stored, isSigning);
   return failureRecord(id, error, logged.hasBegun ? 'undecided' : state);

@@ -3,7 +3,6 @@ import { z } from 'zod';
 import { checkKinds, type KindName } from '../../../content/content.js';
 import { MpcError } from '../../../core/errors.js';
 import type { CurveName } from '../../../crypto/curve/curve.js';
-import { CURVE_NAMES } from '../../../crypto/curve/parameters.js';
 import type { Client } from '../../../service/clients/clients.js';
 import { checkRight } from '../../../service/clients/rights.js';
 import type { ClientSession } from '../../../service/clients/session.js';
@@ -54,9 +53,11 @@ const unsupported = (message: string): KmsError => new KmsError('UnsupportedOper
 function curveOf({ CustomerMasterKeySpec, KeySpec = CustomerMasterKeySpec }: KeyMembers): CurveName {
   if (CustomerMasterKeySpec !== undefined && CustomerMasterKeySpec !== KeySpec)
     throw new KmsError('ValidationException', 'KeySpec and CustomerMasterKeySpec differ: give KeySpec only');
-  const curve = CURVE_NAMES.find((name) => KEY_SPECS[name] === KeySpec);
-  if (curve !== undefined) return curve;
-  throw unsupported(`the keys here are for ECDSA: give the KeySpec ${Object.values(KEY_SPECS).join(' or ')}`);
+  const spec = KEY_SPECS.find(({ name }) => name === KeySpec);
+  if (spec !== undefined) return spec.curve;
+  throw unsupported(
+    `the keys here are for ECDSA or Ed25519: give the KeySpec ${KEY_SPECS.map(({ name }) => name).join(' or ')}`,
+  );
 }
 
 /** Refuses what a caller could rely on, and would not get. */
@@ -74,7 +75,7 @@ function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: Ke
  * was given that kind.
  */
 function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): KindName[] {
-  if (kinds.includes('digest')) return ['digest'];
+  if (kinds.includes('digest') && canSignAll(['digest'], curve)) return ['digest'];
   if (!limitsMade) return ['bytes'];
   const chosen: KindName[] = kinds.includes('bytes') ? ['bytes'] : [];
   for (const kind of kinds) if (canSignAll([...chosen, kind], curve)) chosen.push(kind);

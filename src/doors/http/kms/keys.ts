@@ -2,18 +2,40 @@
 import { z } from 'zod';
 import type { CurveName } from '../../../crypto/curve/curve.js';
 import { checkComplete } from '../../../party/choose-key.js';
-import { inForce } from '../../../party/key-ring.js';
 import { printId } from '../../../protocol/key-share.js';
 import type { ClientSession } from '../../../service/clients/session.js';
 import type { ListedKey, StoredKey } from '../../../storage/keystore/keystore.js';
 import { KmsError } from './errors.js';
 
-export const ALGORITHM = 'ECDSA_SHA_256';
 export const KEY_USAGE = 'SIGN_VERIFY';
-export const KEY_SPECS: Readonly<Record<CurveName, string>> = {
-  'P-256': 'ECC_NIST_P256',
-  secp256k1: 'ECC_SECG_P256K1',
-};
+
+interface Spec {
+  readonly curve: CurveName;
+  readonly name: string;
+  readonly algorithm: string;
+}
+
+/** AWS's names. It has none for BIP-340, so these keys do not exist at this door. */
+export const KEY_SPECS: readonly Spec[] = [
+  { curve: 'P-256', name: 'ECC_NIST_P256', algorithm: 'ECDSA_SHA_256' },
+  { curve: 'secp256k1', name: 'ECC_SECG_P256K1', algorithm: 'ECDSA_SHA_256' },
+  { curve: 'Ed25519', name: 'ECC_NIST_EDWARDS25519', algorithm: 'ED25519_SHA_512' },
+];
+
+const findSpec = ({ curve }: ListedKey): Spec | undefined =>
+  KEY_SPECS.find((spec) => spec.curve === curve.name);
+
+export const hasSpec = (key: ListedKey): boolean => findSpec(key) !== undefined;
+
+export function namesOf(key: ListedKey): Spec {
+  const spec = findSpec(key);
+  if (spec !== undefined) return spec;
+  throw new KmsError(
+    'UnsupportedOperationException',
+    `the key is on ${key.curve.name}, for which KMS has no algorithm: sign at /v1/sign`,
+  );
+}
+
 export const ACCOUNT = '000000000000';
 export const ARN = `arn:aws:kms:local:${ACCOUNT}:`;
 
@@ -35,6 +57,7 @@ export function keyNamed(session: ClientSession, KeyId: string): StoredKey {
   const key = wanted === undefined ? undefined : session.key(wanted);
   if (key !== undefined) {
     checkComplete(key);
+    namesOf(key);
     return key;
   }
   throw new KmsError('NotFoundException', `the client has no key ${JSON.stringify(KeyId.slice(0, 200))}`);
@@ -70,8 +93,8 @@ export const secondsOf = (time: Date): number => time.getTime() / 1000;
 
 /** The members that tell the curve and the use of a key. */
 export function specOf(key: StoredKey): object {
-  const spec = KEY_SPECS[inForce(key).sharing.curve.name];
-  return { KeySpec: spec, CustomerMasterKeySpec: spec, KeyUsage: KEY_USAGE, SigningAlgorithms: [ALGORITHM] };
+  const { name: spec, algorithm } = namesOf(key);
+  return { KeySpec: spec, CustomerMasterKeySpec: spec, KeyUsage: KEY_USAGE, SigningAlgorithms: [algorithm] };
 }
 
 export async function metadataOf(session: ClientSession, key: StoredKey): Promise<object> {

@@ -1,13 +1,24 @@
 /** The commands that list and describe keys. Every export is a command, and every client may give it. */
 import { z } from 'zod';
-import { publicKeyPem } from '../../../crypto/curve/ecdsa.js';
+import { publicKeyPem } from '../../../crypto/curve/pem.js';
 import { inForce } from '../../../party/key-ring.js';
 import { kindsOf } from '../../../service/clients/clients.js';
 import type { ClientSession } from '../../../service/clients/session.js';
 import type { StoredKey } from '../../../storage/keystore/keystore.js';
 import { KmsError } from './errors.js';
 import { membersOf, pageOf } from './input.js';
-import { ACCOUNT, ARN, arnOf, keyIdMember, keyNamed, metadataOf, secondsOf, specOf, uuidOf } from './keys.js';
+import {
+  ACCOUNT,
+  ARN,
+  arnOf,
+  hasSpec,
+  keyIdMember,
+  keyNamed,
+  metadataOf,
+  secondsOf,
+  specOf,
+  uuidOf,
+} from './keys.js';
 
 /** The one name that a key policy can have. */
 const POLICY_NAME = 'default';
@@ -16,13 +27,13 @@ const keyIn = (session: ClientSession, input: unknown): StoredKey =>
   keyNamed(session, membersOf({ KeyId: keyIdMember }, input).KeyId);
 
 export function ListKeys({ keys }: ClientSession, input: unknown): object {
-  const { entries, more } = pageOf('keys', keys, uuidOf, input);
+  const { entries, more } = pageOf('keys', keys.filter(hasSpec), uuidOf, input);
   return { Keys: entries.map((key) => ({ KeyId: uuidOf(key), KeyArn: arnOf(key) })), ...more };
 }
 
 export async function ListAliases(session: ClientSession, input: unknown): Promise<object> {
   const { KeyId } = membersOf({ KeyId: keyIdMember.optional() }, input);
-  const keys = KeyId === undefined ? session.keys : [keyNamed(session, KeyId)];
+  const keys = KeyId === undefined ? session.keys.filter(hasSpec) : [keyNamed(session, KeyId)];
   const named = keys.filter(({ terms }) => terms.name !== null);
   const { entries, more } = pageOf('aliases', named, ({ terms }) => terms.name!, input);
   const dates = (await session.datesOf(entries)).map(secondsOf);

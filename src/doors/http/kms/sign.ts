@@ -1,14 +1,19 @@
 /** The commands `Sign` and `Verify`. */
+
 import { z } from 'zod';
 import { fromHex } from '../../../core/bytes.js';
 import { messageDigest } from '../../../crypto/curve/digest.js';
 import { isSignature } from '../../../crypto/curve/ecdsa.js';
+import { isEcdsa } from '../../../crypto/curve/names.js';
+import { suiteOf } from '../../../crypto/schnorr/suites.js';
+import { usualHex } from '../../../crypto/signatures/described.js';
 import { inForce } from '../../../party/key-ring.js';
 import { base64Field } from '../../../party/operations/fields.js';
 import type { ClientSession } from '../../../service/clients/session.js';
+import type { ListedKey } from '../../../storage/keystore/keystore.js';
 import { KmsError, waitsForApproval } from './errors.js';
 import { membersOf } from './input.js';
-import { ALGORITHM, arnOf, checkAvailable, checkEnabled, keyIdMember, keyNamed } from './keys.js';
+import { arnOf, checkAvailable, checkEnabled, keyIdMember, keyNamed, namesOf } from './keys.js';
 import type { Attempt } from './retries.js';
 
 const blob = base64Field.refine(({ length }) => length > 0, 'is empty, and must have at least 1 byte');
@@ -31,7 +36,7 @@ export async function Sign(session: ClientSession, input: unknown, attempt: Atte
   const key = keyNamed(session, members.KeyId);
   checkEnabled(key);
   checkAvailable(session, key);
-  const digest = digestOf(members);
+  const digest = digestOf(key, members);
   const isRaw = members.MessageType === 'RAW';
   const item = isRaw ? await session.identify(key, members.Message) : session.announced(key, digest);
   if (members.DryRun) {
@@ -40,8 +45,8 @@ export async function Sign(session: ClientSession, input: unknown, attempt: Atte
   }
   const signature = await session.sign(key, item, attempt.once);
   if (signature === undefined) throw waitsForApproval('the signature');
-  const Signature = Buffer.from(fromHex(signature.der)!).toString('base64');
-  return { KeyId: arnOf(key), Signature, SigningAlgorithm: ALGORITHM };
+  const Signature = Buffer.from(fromHex(usualHex(signature))!).toString('base64');
+  return { KeyId: arnOf(key), Signature, SigningAlgorithm: members.SigningAlgorithm };
 }
 
 export function Verify(session: ClientSession, input: unknown): object {
@@ -49,27 +54,36 @@ export function Verify(session: ClientSession, input: unknown): object {
   const key = keyNamed(session, members.KeyId);
   checkEnabled(key);
   const { curve, publicKey } = inForce(key).sharing;
-  if (!isSignature(curve, publicKey, digestOf(members), members.Signature))
+  const digest = digestOf(key, members);
+  const isValid = isEcdsa(curve.name)
+    ? isSignature(curve, publicKey, digest, members.Signature)
+    : suiteOf(curve).verify(members.Signature, members.Message, publicKey);
+  if (!isValid)
     throw new KmsError('KMSInvalidSignatureException', 'the signature is not of this message and key');
   if (members.DryRun) throw wouldSucceed();
-  return { KeyId: arnOf(key), SignatureValid: true, SigningAlgorithm: ALGORITHM };
+  return { KeyId: arnOf(key), SignatureValid: true, SigningAlgorithm: members.SigningAlgorithm };
 }
 
 const wouldSucceed = (): KmsError =>
   new KmsError('DryRunOperationException', 'the request would have succeeded');
 
-/** The 32 bytes that ECDSA signs. */
-function digestOf({
-  Message,
-  MessageType,
-  SigningAlgorithm,
-}: z.output<z.ZodObject<typeof SIGN>>): Uint8Array {
-  if (SigningAlgorithm !== ALGORITHM)
-    throw new KmsError('InvalidKeyUsageException', `the keys here sign by ${ALGORITHM} only`);
+/** The 32 bytes that ECDSA signs, or that stand for the whole message. Throws unless the key signs by the algorithm that is named. */
+function digestOf(
+  key: ListedKey,
+  { Message, MessageType, SigningAlgorithm }: z.output<z.ZodObject<typeof SIGN>>,
+): Uint8Array {
+  const { algorithm, curve } = namesOf(key);
+  if (SigningAlgorithm !== algorithm)
+    throw new KmsError('InvalidKeyUsageException', `the keys here on ${curve} sign by ${algorithm} only`);
   if (MessageType === 'RAW') return messageDigest(Message);
+  if (!isEcdsa(curve))
+    throw new KmsError(
+      'ValidationException',
+      `${algorithm} signs the whole message: give the MessageType RAW`,
+    );
   if (Message.length === 32) return Message;
   throw new KmsError(
     'ValidationException',
-    `the digest has ${Message.length} bytes, and ${ALGORITHM} needs 32`,
+    `the digest has ${Message.length} bytes, and ${algorithm} needs 32`,
   );
 }

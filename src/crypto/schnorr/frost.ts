@@ -1,0 +1,79 @@
+/** The arithmetic of FROST (RFC 9591 §4, §5), with the symbols of docs/protocol.md §8, Schnorr signatures. */
+import { concatBytes, type Secret } from '../../core/bytes.js';
+import type { Curve, Point } from '../curve/curve.js';
+import { short, suiteOf } from './suites.js';
+
+/** What a signer shows of its two nonces. */
+export interface Commitment {
+  /** The place of the signer among the leaves of the policy, from 1. */
+  readonly id: number;
+  readonly D: Point;
+  readonly E: Point;
+}
+
+/** nonce_generate (§4.1), for 32 fresh bytes and the share x. */
+export function nonceOf(curve: Curve, fresh: Uint8Array, x: Secret): bigint {
+  const suite = suiteOf(curve);
+  const share = suite.scalar(x.bytes);
+  const input = concatBytes(fresh, share);
+  try {
+    return curve.mod(suite.toScalar('nonce', input));
+  } finally {
+    for (const bytes of [share, input]) bytes.fill(0);
+  }
+}
+
+/** The ρ_j (§4.4), for commitments in the order of their ids. */
+export function bindingFactors(K: Point, M: Uint8Array, commitments: readonly Commitment[]): bigint[] {
+  const { curve } = K;
+  const { scalar, element, toBytes, toScalar } = suiteOf(curve);
+  const ids = commitments.map(({ id }) => scalar(curve.scalarBytes(BigInt(id))));
+  const L = concatBytes(...commitments.flatMap(({ D, E }, j) => [ids[j]!, element(D), element(E)]));
+  const prefix = concatBytes(element(K), toBytes('msg', M), toBytes('com', L));
+  return ids.map((id) => curve.mod(toScalar('rho', concatBytes(prefix, id))));
+}
+
+/** R = Σ D_j + ρ_j·E_j (§4.5), which may be the identity. */
+export function noncePoint(curve: Curve, commitments: readonly Commitment[], rhos: readonly bigint[]): Point {
+  const bound = curve.multiplyAllPublic(
+    commitments.map(({ E }) => E),
+    rhos,
+  );
+  return curve.normalized([curve.sum([...bound, ...commitments.map(({ D }) => D)])])[0]!;
+}
+
+/** c (§4.6). */
+export const challengeOf = (R: Point, K: Point, M: Uint8Array): bigint =>
+  K.curve.mod(suiteOf(K.curve).challenge(concatBytes(short(R), short(K), M)));
+
+/** The public factors of one signer's share of a signature: z_j = σ(R)·(d_j + ρ_j·e_j) + weight·x_j. */
+export interface Factors {
+  readonly rho: bigint;
+  /** c·g·λ_j. */
+  readonly weight: bigint;
+}
+
+/** z_i (§5.2). The share x_i comes as two fresh random summands, because the time of BigInt depends on its numbers. */
+export const signatureShare = (
+  R: Point,
+  { rho, weight }: Factors,
+  [d, e]: readonly [bigint, bigint],
+  [first, second]: readonly [bigint, bigint],
+): bigint => R.curve.mod(suiteOf(R.curve).sign(R) * (d + rho * e) + weight * first + weight * second);
+
+/** All that the share of a signer is checked against. X is its public share. */
+export interface ShareStatement extends Factors, Pick<Commitment, 'D' | 'E'> {
+  readonly X: Point;
+}
+
+/** Whether z·G = σ(R)·(D + ρ·E) + weight·X (§5.4). */
+export function isSignatureShare(z: bigint, R: Point, { D, E, X, rho, weight }: ShareStatement): boolean {
+  const { curve } = R;
+  const [bound, weighted] = curve.multiplyAllPublic([E, X], [rho, weight]);
+  const nonce = D.add(bound!).multiplyPublic(suiteOf(curve).sign(R));
+  return curve.multiplyBasePublic([z])[0]!.equals(nonce.add(weighted!));
+}
+
+/** short(R) ‖ sc(z), 64 bytes (§5.3). */
+export const signatureBytes = (R: Point, z: bigint): Uint8Array =>
+  concatBytes(short(R), suiteOf(R.curve).scalar(R.curve.scalarBytes(z)));

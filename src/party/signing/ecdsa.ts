@@ -1,0 +1,138 @@
+/** Signs by ECDSA, with presignatures that are ready or are made now (docs/protocol.md §8). */
+import { equalBytes } from '../../core/bytes.js';
+import { invariant, MpcError } from '../../core/errors.js';
+import type { Signature } from '../../crypto/curve/ecdsa.js';
+import { printId, type Sharing } from '../../protocol/key-share.js';
+import type { Presignature } from '../../protocol/presign.js';
+import {
+  reserveItems,
+  signAgain,
+  signRounds,
+  sign as signSession,
+  storedDescriptor,
+} from '../../protocol/sign.js';
+import type { KeyContext, SignInputs } from '../operations/operation.js';
+import { presignBatch } from '../operations/presign.js';
+import { listOf, openSession } from '../session.js';
+import { readItems } from './messages.js';
+import { type Asked, keyAt, type Scheme, type SignOutcome, signingTerms, termsOf } from './scheme.js';
+
+export const ecdsa: Scheme = {
+  hasPresignatures: true,
+
+  sign: (context, asked) =>
+    context.presignatures === undefined
+      ? signAtOnce(context, asked)
+      : signPrepared(context, context.presignatures, asked),
+
+  again(sharing, messages, { shares, presignatures }) {
+    const items = messages
+      .flatMap(({ digests }) => digests)
+      .map(({ digest, path }, b) => {
+        const share = shares[b]!;
+        invariant('w' in share, 'a stored share is of another scheme');
+        return { digest, publicKey: keyAt(sharing, path).publicKey, share, presignature: presignatures[b]! };
+      });
+    return {
+      rounds: signRounds(sharing.curve, items.length),
+      terms: storedDescriptor(items),
+      run: (run, delivery) => signAgain(run, items, delivery),
+    };
+  },
+};
+
+/** Makes presignatures and signs with them. */
+async function signAtOnce(context: KeyContext & SignInputs, asked: Asked): Promise<SignOutcome> {
+  const { keys, session, name, shared } = context;
+  const { key, quorum, items } = asked;
+  const use = { operation: 'sign', parties: quorum, terms: termsOf(asked), shared };
+  using state = await keys.open(context, key, use);
+  const { sharing } = state.share;
+  const messages = context.messages ?? (await readItems(items, sharing, session.cluster));
+  const count = messages.flatMap(({ digests }) => digests).length;
+  const presignatures = await presignBatch(session, `${name} presign`, state, quorum, count);
+  context.presigned?.();
+  return await signWith({ ...context, name: `${name} signature`, messages }, sharing, presignatures, asked);
+}
+
+/**
+ * Signs with presignatures made before, in one session and without reading a secret from the store. Throws `USAGE` when
+ * their sharing is gone.
+ */
+async function signPrepared(
+  context: KeyContext & SignInputs,
+  presignatures: readonly Presignature[],
+  asked: Asked,
+): Promise<SignOutcome> {
+  const { keyId, shid } = presignatures[0]!.binding;
+  const sharings = context.keys.store.key(keyId)?.sharings ?? [];
+  const info = sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));
+  if (info !== undefined) return await signWith(context, info.sharing, presignatures, asked);
+  for (const presignature of presignatures) presignature[Symbol.dispose]();
+  throw new MpcError('USAGE', `the presignature is of a share of the key ${printId(keyId)} that is gone`, {
+    hint: 'sign with another presignature: a refresh makes earlier ones void',
+  });
+}
+
+/**
+ * Signs with `presignatures`, one for each digest, which are used up however the session ends. Receivers get the
+ * signatures, in the order of the messages.
+ */
+export async function signWith(
+  {
+    session,
+    name,
+    beforeShares,
+    keeperOf,
+    messages,
+  }: Pick<KeyContext & SignInputs, 'session' | 'name' | 'beforeShares' | 'keeperOf' | 'messages'>,
+  sharing: Sharing,
+  presignatures: readonly Presignature[],
+  asked: Asked,
+): Promise<SignOutcome> {
+  try {
+    const { quorum, receivers } = asked;
+    const { keyId, epoch, shid } = sharing;
+    for (const { binding } of presignatures) {
+      invariant(equalBytes(binding.shid, shid), 'a presignature was used with another sharing');
+      invariant(listOf(binding.quorum) === listOf(quorum), 'a presignature was used with another quorum');
+    }
+    const readings = messages ?? (await readItems(asked.items, sharing, session.cluster));
+    const digests = readings.flatMap((reading) => reading.digests);
+    const items = digests.map(({ digest, path }, b) => ({
+      presignature: presignatures[b]!,
+      digest,
+      ...keyAt(sharing, path),
+    }));
+    // The presignatures are reserved before the hello names them: no other request can take them any more.
+    using reserved = reserveItems(items);
+    const facts = {
+      keyId,
+      epoch,
+      quorum,
+      receivers,
+      digests: digests.map(({ digest }) => digest),
+      presignatures: presignatures.map(({ binding }) => binding.sid),
+    };
+    const plan = {
+      id: name,
+      operation: 'sign',
+      parties: quorum,
+      keyId,
+      sharings: [sharing],
+      rounds: signRounds(session.curve, items.length),
+      terms: Object.assign(signingTerms(asked), reserved.descriptor),
+    };
+    const signatures: readonly Signature[] | undefined = await openSession(session, plan, (run) =>
+      signSession(run, {
+        reserved,
+        receivers,
+        beforeShares: () => beforeShares?.(facts),
+        keeper: keeperOf?.(facts),
+      }),
+    );
+    return { sharing, receivers, signatures };
+  } finally {
+    for (const presignature of presignatures) presignature[Symbol.dispose]();
+  }
+}

@@ -1,0 +1,71 @@
+/** Reads the messages of a signing. Every signer does that for itself. */
+import type { ClusterConfig } from '../../config/cluster.js';
+import { catalogOf } from '../../content/catalog.js';
+import { type KindName, readContent } from '../../content/content.js';
+import { refusal } from '../../content/kind.js';
+import { signingKeyOf } from '../../content/signing-key.js';
+import { bytesToBigint, toHex } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { deriveKey } from '../../crypto/curve/derivation.js';
+import type { Sharing } from '../../protocol/key-share.js';
+import { MAX_ITEMS } from '../../protocol/sign.js';
+import type { ReadMessage } from '../operations/operation.js';
+import { rootKeyOf } from '../root-key.js';
+
+/** A message to sign, as requests have it. */
+export interface Item {
+  readonly kind: KindName;
+  readonly path: number[];
+  readonly message: Uint8Array;
+}
+
+/** The most inner calls of one request. Each rule judges each call. */
+const MAX_CALLS = 1000;
+
+/**
+ * Reads all messages for the key of `sharing`. Throws `CONTENT` for one that cannot be read completely or whose digest
+ * anybody can sign, `USAGE` for a derived key that does not exist, and when they need too many signatures.
+ */
+export async function readItems(
+  items: readonly Item[],
+  sharing: Sharing,
+  cluster: ClusterConfig,
+): Promise<readonly ReadMessage[]> {
+  const readings: ReadMessage[] = [];
+  let calls = 0;
+  for (const item of items) {
+    // Some messages take a second to read. Let other requests be served in between.
+    if (readings.length > 0) await new Promise((resolve) => setImmediate(resolve));
+    readings.push(await readItem(item, sharing, cluster));
+    calls += readings.at(-1)!.calls?.length ?? 0;
+    if (calls > MAX_CALLS)
+      throw new MpcError('USAGE', `the messages have more than ${MAX_CALLS} calls inside`, {
+        hint: 'divide the messages among several requests',
+      });
+  }
+  const count = readings.flatMap(({ digests }) => digests).length;
+  if (count <= MAX_ITEMS) return readings;
+  throw new MpcError('USAGE', `${count} signatures in one request, and ${MAX_ITEMS} are allowed`, {
+    hint: 'divide the messages among several requests',
+  });
+}
+
+export async function readItem(item: Item, sharing: Sharing, cluster: ClusterConfig): Promise<ReadMessage> {
+  const { kind, path, message } = item;
+  const { publicKey, history, curve } = sharing;
+  const derived = path.length === 0 ? undefined : deriveKey(rootKeyOf(sharing), path).publicKey;
+  const key = signingKeyOf(publicKey, history?.chainCode, history?.network);
+  const { hosts, names } = cluster;
+  const reading = await readContent(kind, message, { ...catalogOf(cluster), key, path, hosts, names });
+  if (reading.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))
+    throw refusal(
+      'the digest is 0 modulo the order of the curve',
+      'anybody can sign this digest without the key',
+    );
+  if (derived === undefined) return { kind, path, message, ...reading };
+  const signedBy = {
+    name: 'signed by',
+    value: `derived key ${path.join('/')}, ${toHex(curve.name === 'Ed25519' ? derived.toUncompressed() : derived.toBytes())}`,
+  };
+  return { kind, path, message, ...reading, fields: [signedBy, ...reading.fields] };
+}

@@ -1,0 +1,10 @@
+/** The signature schemes. */
+import type { Curve } from '../../crypto/curve/curve.js';
+import { type SchemeName, schemeOf } from '../../crypto/curve/names.js';
+import { ecdsa } from './ecdsa.js';
+import type { Scheme } from './scheme.js';
+import { schnorr } from './schnorr.js';
+
+const SCHEMES: Readonly<Record<SchemeName, Scheme>> = { ecdsa, schnorr };
+
+export const schemeFor = ({ name }: Curve): Scheme => SCHEMES[schemeOf(name)];

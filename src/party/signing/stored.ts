@@ -1,0 +1,33 @@
+/** The session that finishes a signing with stored shares (docs/protocol.md §8, Stored shares). */
+import { toHex } from '../../core/bytes.js';
+import { inForce } from '../key-ring.js';
+import { refused } from '../operations/fields.js';
+import type { KeyContext, SignInputs, StoredSigning } from '../operations/operation.js';
+import { listOf, openSession } from '../session.js';
+import { type Asked, type Scheme, type SignOutcome, signingTerms } from './scheme.js';
+
+/**
+ * Finishes an earlier attempt with the shares that this party has stored in it. Throws `DISAGREEMENT` unless that attempt had
+ * the quorum, the receivers and the digests of the request.
+ * The shares need no share of the key, so they outlast a refresh.
+ */
+export async function signStored(
+  { keys, session, name, beforeShares, keeperOf, messages = [] }: KeyContext & SignInputs,
+  scheme: Scheme,
+  stored: StoredSigning,
+  asked: Asked,
+): Promise<SignOutcome> {
+  const { key: keyId, quorum, receivers } = asked;
+  if (listOf(stored.quorum) !== listOf(quorum) || listOf(stored.receivers) !== listOf(receivers))
+    throw refused('the stored share of the signature is for another quorum or other receivers');
+  const digests = messages.flatMap((reading) => reading.digests);
+  if (digests.map(({ digest }) => toHex(digest)).join() !== stored.digests.map(toHex).join())
+    throw refused('the stored share of the signature is for other digests');
+  const { sharing } = inForce(keys.store.key(keyId)!);
+  const again = scheme.again(sharing, messages, stored);
+  const terms = { ...signingTerms(asked), ...again.terms };
+  const plan = { id: name, operation: 'sign again', parties: quorum, keyId, rounds: again.rounds, terms };
+  const delivery = { receivers, beforeShares: () => beforeShares?.(stored), keeper: keeperOf?.(stored) };
+  const signatures = await openSession(session, plan, (run) => again.run(run, delivery));
+  return { sharing: { ...sharing, epoch: stored.epoch }, receivers, signatures };
+}

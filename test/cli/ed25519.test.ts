@@ -1,0 +1,238 @@
+// The life of a key on Ed25519 in three daemons, judged by OpenSSL, OpenSSH and jose.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { createPublicKey, generateKeyPairSync, verify } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { promisify } from 'node:util';
+import { importJWK, jwtVerify } from 'jose';
+import { connect, SchnorrSignature } from '#src/library/connect.js';
+import { DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { command } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+
+reuseProcesses();
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const makeFolder = clusterFolders();
+let daemons: DaemonProcesses;
+
+const pathOf = (name: string): string => join(daemons.cwd, name);
+const textOf = (name: string): string => readFileSync(pathOf(name), 'utf8');
+
+async function shell(line: string): Promise<string> {
+  const env = { ...process.env, SSH_AUTH_SOCK: join(daemons.stateOf('alice'), 'agent.sock') };
+  const { stdout, stderr } = await promisify(execFile)('/bin/sh', ['-c', line], { cwd: daemons.cwd, env });
+  return stdout + stderr;
+}
+
+async function run(...args: readonly string[]): Promise<string> {
+  const { status, stdout, stderr } = await daemons.run('alice', ...args);
+  assert.equal(status, 0, stderr);
+  return stdout;
+}
+
+const refusal = async (...args: readonly string[]): Promise<string> =>
+  errorIn(await daemons.run('alice', ...args, '--json')).message;
+
+const pemOf = async (key: string, path?: string): Promise<string> =>
+  (await daemons.order('alice', 'public-key', { key, path })).pem;
+
+/** Fails unless the key signs a text so that OpenSSL accepts the signature under `pem`. */
+async function assertSigns(key: string, pem: string, ...more: readonly string[]): Promise<string> {
+  const args = ['sign', `--key=${key}`, '--kind=text', '--message=hello', '--json', ...more];
+  const { signature = '', recovery } = resultIn(await daemons.run('alice', ...args));
+  assert.ok(verify(null, Buffer.from('hello'), pem, Buffer.from(signature, 'hex')));
+  assert.equal(recovery, undefined);
+  return signature;
+}
+
+before(async () => {
+  const policy = { threshold: 2, of: PARTIES };
+  const { cwd } = await makeFolder('ed25519', PARTIES, { multiplication: 'ot', policy });
+  const safe = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  writeFileSync(join(cwd, 'safe.pem'), safe.privateKey.export({ type: 'pkcs8', format: 'pem' }));
+  writeFileSync(join(cwd, 'safe.pub.pem'), safe.publicKey.export({ type: 'spki', format: 'pem' }));
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    backup: { to: join(cwd, 'safe.pub.pem') },
+    approval: 'auto',
+    approveAlso: ['import', 'reshare', 'delete'],
+    sshAgent: self === 'alice' ? { socket: 'agent.sock' } : undefined,
+  }));
+  await daemons.startAll();
+  await run('keygen', '--curve=Ed25519', '--name=signer', '--kinds=text,jwt,ssh,ssh-certificate');
+});
+
+after(() => daemons.stopAll());
+
+test('a text is signed, also by a derived key, for all signers, and each time anew', async () => {
+  const pem = await pemOf('signer');
+  assert.equal(createPublicKey(pem).asymmetricKeyType, 'ed25519');
+  const first = await assertSigns('signer', pem);
+  assert.notEqual(await assertSigns('signer', pem, '--receiver=all', '--quorum=alice,charlie'), first);
+  await assertSigns('signer', await pemOf('signer', '0/5'), '--derive=0/5');
+  assert.deepEqual((await daemons.status('alice')).presignatures, []);
+  assert.ok(daemons.records('alice').some((each) => each.event === 'done' && each.signatures?.[0] === first));
+});
+
+test('the file of --out is what OpenSSL verifies', async () => {
+  writeFileSync(pathOf('note'), 'a note\n');
+  writeFileSync(pathOf('signer.pem'), await pemOf('signer'));
+  await run('sign', '--key=signer', '--kind=text', '--message-file=note', '--out=note.sig');
+  const said = await shell(
+    'openssl pkeyutl -verify -pubin -inkey signer.pem -rawin -in note -sigfile note.sig',
+  );
+  assert.match(said, /Signature Verified Successfully/);
+});
+
+test('an order with an idempotency key is signed once, also across a restart', async () => {
+  const pem = await pemOf('signer');
+  const first = await assertSigns('signer', pem, '--idempotency-key=once');
+  await daemons.stop('alice');
+  await daemons.startAll();
+  assert.equal(await assertSigns('signer', pem, '--idempotency-key=once'), first);
+});
+
+test('the forms of ECDSA, its kinds, and messages as long as a hash are refused before any request', async () => {
+  const requests = (): number => daemons.records('bob').filter(({ event }) => event === 'requested').length;
+  const before = requests();
+  const sign = ['sign', '--key=signer', '--kind=text'];
+  for (const format of ['der', 'ethereum'])
+    assert.match(
+      await refusal(...sign, '--message=hello', `--format=${format}`),
+      /a Schnorr signature has no form/,
+    );
+  for (const length of [32, 64])
+    assert.match(await refusal(...sign, `--message=${'a'.repeat(length)}`), /bytes, like a hash/);
+  for (const kind of ['digest', 'certificate', 'dsse', 'ethereum', 'bitcoin'])
+    assert.match(
+      await refusal('keygen', '--curve=Ed25519', `--kinds=${kind}`),
+      /a key on Ed25519 cannot sign/,
+    );
+  assert.equal(requests(), before);
+});
+
+test('jose verifies tokens under the exported key, by both names of the algorithm', async () => {
+  const jwk = JSON.parse(await run('keys', 'export-public', '--key=signer', '--format=jwk'));
+  for (const alg of ['EdDSA', 'Ed25519']) {
+    const parts = [{ alg, jwk }, { iss: 'us' }].map((part) =>
+      Buffer.from(JSON.stringify(part)).toString('base64url'),
+    );
+    const token = await run(
+      'sign',
+      '--key=signer',
+      '--kind=jwt',
+      `--message=${parts.join('.')}`,
+      '--format=signed',
+    );
+    assert.equal((await jwtVerify(token.trim(), await importJWK(jwk, alg))).payload.iss, 'us');
+  }
+});
+
+test('ssh-keygen signs a file and a certificate through the agent', async () => {
+  const line = (await shell('ssh-add -L')).trim();
+  assert.match(line, /^ssh-ed25519 \S+ signer$/);
+  const exported = await run('keys', 'export-public', '--key=signer', '--format=ssh');
+  assert.equal(exported.split(' ')[1], line.split(' ')[1]);
+  writeFileSync(pathOf('signer.pub'), line);
+  writeFileSync(pathOf('signers'), `us ${line}`);
+  await shell('echo one > release && ssh-keygen -Y sign -n file -f signer.pub release');
+  const said = await shell('ssh-keygen -Y verify -f signers -I us -n file -s release.sig < release');
+  assert.match(said, /Good "file" signature for us with ED25519/);
+  await shell(
+    "ssh-keygen -q -t ecdsa -N '' -f user && ssh-keygen -U -s signer.pub -I id -n deploy -V +1h user.pub",
+  );
+  assert.match(await shell('ssh-keygen -L -f user-cert.pub'), /Signing CA: ED25519/);
+});
+
+test('the package gives 64 bytes, and no DER', async () => {
+  const key = await (await connect({ socket: daemons.socketOf('alice') })).key('signer');
+  const messages = ['one', 'two', 'three'];
+  const signatures = await Promise.all(messages.map((message) => key.sign({ kind: 'text', message })));
+  assert.deepEqual([key.curve, key.point.length], ['Ed25519', 32]);
+  for (const [at, signature] of signatures.entries()) {
+    assert.ok(verify(null, Buffer.from(messages[at]!), key.publicKey, signature.bytes));
+    assert.ok(signature instanceof SchnorrSignature);
+    assert.throws(() => signature.der, { code: 'USAGE' });
+  }
+});
+
+test('the key signs after a refresh and after a resharing to nested gates', async () => {
+  const pem = await pemOf('signer');
+  await run('refresh', '--key=signer');
+  await assertSigns('signer', pem);
+  await run('reshare', '--key=signer', '--policy={"and":[{"or":["charlie","bob"]},"alice"]}');
+  for (const quorum of ['alice,bob', 'alice,charlie']) await assertSigns('signer', pem, `--quorum=${quorum}`);
+});
+
+test('keys of OpenSSL, OpenSSH and Solana are imported, and bare digits only as a seed or a scalar', async () => {
+  const pair = (): { pem: string; publicPem: string; seed: Buffer; point: Buffer } => {
+    const { privateKey, publicKey } = generateKeyPairSync('ed25519');
+    const { d = '', x = '' } = privateKey.export({ format: 'jwk' });
+    const pem = privateKey.export({ type: 'pkcs8', format: 'pem' }) as string;
+    const publicPem = publicKey.export({ type: 'spki', format: 'pem' }) as string;
+    return { pem, publicPem, seed: Buffer.from(d, 'base64url'), point: Buffer.from(x, 'base64url') };
+  };
+  const [openssl, solana, bare] = [pair(), pair(), pair()];
+  writeFileSync(pathOf('openssl.pem'), openssl.pem);
+  await run('import', 'openssl.pem', '--name=openssl', '--kinds=text');
+  await assertSigns('openssl', openssl.publicPem);
+
+  writeFileSync(pathOf('id.json'), JSON.stringify([...solana.seed, ...bare.point]));
+  assert.match(await refusal('import', 'id.json'), /its public key is not that of its seed/);
+  writeFileSync(pathOf('id.json'), JSON.stringify([...solana.seed, ...solana.point]));
+  await run('import', 'id.json', '--name=solana');
+  assert.equal(await pemOf('solana'), solana.publicPem);
+
+  writeFileSync(pathOf('bare.hex'), bare.seed.toString('hex'));
+  assert.match(
+    await refusal('import', 'bare.hex', '--curve=Ed25519'),
+    /whether its digits are a seed or a scalar/,
+  );
+  assert.match(await refusal('import', 'bare.hex', '--curve=P-256', '--seed'), /are for 64 hex digits/);
+  await run('import', 'bare.hex', '--curve=Ed25519', '--seed', '--name=seeded');
+  assert.equal(await pemOf('seeded'), bare.publicPem);
+
+  await shell("ssh-keygen -q -t ed25519 -N '' -f old");
+  await run('import', 'old', '--name=old', '--kinds=ssh');
+  const line = await run('keys', 'export-public', '--key=old', '--format=ssh');
+  assert.equal(line.split(' ')[1], textOf('old.pub').split(' ')[1]);
+});
+
+test('an export is the scalar, says that it is no seed, and is read back as the same key', async () => {
+  const { keyId, publicKey } = resultIn(
+    await daemons.run('alice', 'keygen', '--curve=Ed25519', '--name=lost', '--json'),
+  );
+  for (const self of ['alice', 'bob'])
+    resultIn(
+      await daemons.run(
+        self,
+        'backup',
+        'create',
+        '--key=lost',
+        '--to=safe.pub.pem',
+        `--out=${self}.backup`,
+        '--json',
+      ),
+    );
+  const { cwd } = daemons;
+  const verified = await command(
+    ['backup', 'verify', 'alice.backup', 'bob.backup', `--public-key=${publicKey}`],
+    { cwd },
+  );
+  assert.equal(verified.status, 0, verified.stderr);
+  const files = ['alice.backup', 'bob.backup', '--recovery-key=safe.pem', '--out=whole'];
+  const exported = await command(['backup', 'export', ...files], { cwd, input: `${keyId.slice(0, 8)}\n` });
+  assert.match(exported.stdout, /It is no seed/);
+  assert.match(textOf('whole'), /^[0-9a-f]{64}\n$/);
+  assert.match(await refusal('import', 'whole', '--curve=Ed25519', '--scalar'), new RegExp(keyId));
+});
+
+test('the audit logs agree', async () => {
+  await daemons.atRest();
+  const { faults } = await daemons.verifyLogs();
+  assert.deepEqual(faults, []);
+});
