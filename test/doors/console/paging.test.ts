@@ -52,3 +52,9 @@ test('a request is found by its id or its note', () => {
   for (const find of [all[77]!.request.id, 'INVOICE 77.'])
     assert.deepEqual(pageOf(all, { page: 1, find }).shown, [all[77]]);
 });
+
+test('what waits for the person comes before all that waits for others', () => {
+  const all = many(100, () => ({}));
+  const { shown } = pageOf(all, { page: 1, find: '' }, (each) => each === all[99]);
+  assert.deepEqual(shown, [...all.slice(0, PAGE_SIZE - 1), all[99]]);
+});

@@ -96,6 +96,14 @@ test('a session can search the history, and nobody else', async () => {
   assert.match((await ask(`/history/${'0'.repeat(64)}`, { headers })).body, /does not keep the messages/);
 });
 
+test('nobody signs in with a passkey unless the settings say so', async () => {
+  assert.equal((await ask('/sign-in')).body, '{"signIn":false}');
+  for (const path of ['/sign-in-challenge', '/sign-in']) {
+    const { status, body } = await ask(path, { method: 'POST', body: { person: 'ann' } });
+    assert.deepEqual([status, /lets nobody sign in/.test(body)], [403, true]);
+  }
+});
+
 test('a body with a field twice is refused', async () => {
   const { status, body } = await ask('/session', { method: 'POST', body: '{"link":"a","link":"b"}' });
   assert.deepEqual([status, JSON.parse(body).message], [400, 'the body: the field link stands twice']);

@@ -1,0 +1,228 @@
+// A team of 200 at the console, in a real browser: sign-in, requests, history, and accessibility.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { before, test } from 'node:test';
+import type { Page } from 'playwright-core';
+import { Approver } from '../../support/approvals/approvers.js';
+import { Team } from '../../support/approvals/team.js';
+import { PAYEE, STRANGER } from '../../support/corpus/ethereum.js';
+import { seriousFaults } from '../../support/programs/axe.js';
+import { NO_BROWSER, PAGE_TITLES } from '../../support/programs/browser.js';
+
+const BROWSER = { skip: NO_BROWSER };
+const faults: string[] = [];
+let team: Team;
+let ann: Approver;
+let ben: Approver;
+
+before(async () => {
+  if (NO_BROWSER) return;
+  team = await Team.start();
+  ann = await Approver.arrive('ann', faults, team.people.get('ann'));
+  ben = await Approver.arrive('ben', faults, team.people.get('ben'));
+  await ann.page.setViewportSize({ width: 390, height: 800 });
+});
+
+/** axe-core finds nothing serious, and nothing reaches beyond the window. */
+async function assertUsable(page: Page): Promise<void> {
+  assert.deepEqual(await seriousFaults(page), []);
+  const beyond =
+    "[document.documentElement, ...document.querySelectorAll('dialog')].some((each) => each.scrollWidth > each.clientWidth)";
+  assert.equal(await page.evaluate(beyond), false);
+}
+
+/** In a session that a link has opened, says who uses the passkey. */
+async function sayName({ page, name }: Approver): Promise<void> {
+  await page.getByRole('dialog', { name: 'Who are you?' }).getByLabel('Your name').fill(name);
+  await page.keyboard.press('Enter');
+}
+
+test('a person signs in by name and passkey, and a wrong name is told', BROWSER, async () => {
+  const { page } = ann;
+  await page.goto(team.origins.alice);
+  await page.getByLabel('Your name').fill('anne');
+  await page.keyboard.press('Enter');
+  await page.getByRole('alert').getByText('Check the name').waitFor();
+  await assertUsable(page);
+  await ann.signIn(team.origins.alice);
+  await page.getByText('Signed in as ann').waitFor();
+  assert.deepEqual(faults, []);
+});
+
+test('each page has an address, which outlives a reload and Back', BROWSER, async () => {
+  const { page } = ann;
+  await ann.goTo('History');
+  await ann.goTo('Keys');
+  await page.reload();
+  await page.getByRole('heading', { name: 'Keys', level: 1 }).waitFor();
+  await page.goBack();
+  await page.getByRole('heading', { name: 'History', level: 1 }).waitFor();
+  await ann.goTo('Requests');
+});
+
+test('a payment reads well, and a person without a sign-in approves it among 200', BROWSER, async () => {
+  const { page } = ann;
+  const ended = team.pay(1_250_000_500_000n, PAYEE, '=SUM(A1) für Müller, 12000 €');
+  const mine = page.getByRole('region', { name: 'Waiting for me' });
+  const title = `A payment of 1,250,000.5 USDC to ${PAYEE} (Acme Ltd) on Ethereum`;
+  await mine.getByRole('heading', { name: title }).waitFor();
+  await mine.getByText('=SUM(A1) für Müller, 12000 €').waitFor();
+  await mine.getByText('12345', { exact: true }).waitFor();
+  await mine.getByText('key treasury').waitFor();
+  const address = mine.locator('h3 .address');
+  assert.equal(await address.locator('span').count(), 11);
+  await address.click();
+  assert.equal(await page.evaluate('getSelection().toString()'), PAYEE);
+  await assertUsable(page);
+  await ann.decide('Approve', /1,250,000.5/);
+  await page.getByRole('region', { name: 'Waiting for others' }).getByText('ann has approved').waitFor();
+
+  await ben.open((await team.daemons.order('bob', 'console', {})).link);
+  await ben.page.getByRole('button', { name: 'Approve' }).click();
+  await ben.page.getByRole('button', { name: 'Approve with passkey' }).click();
+  await ben.page.getByLabel('Your name').waitFor();
+  await assertUsable(ben.page);
+  await sayName(ben);
+  assert.equal(await ended, 'done');
+  assert.deepEqual(faults, []);
+});
+
+test('a rejection has a reason, and a real letter differs from its escape', BROWSER, async () => {
+  const ended = [
+    team.sign('text', 'Müller'),
+    team.sign('text', 'M\\u{fc}ller'),
+    team.pay(7_000_000n, STRANGER),
+  ];
+  const { page } = ann;
+  await page.getByText('(not in any list)').waitFor();
+  await ann.decide('Reject', /^The text "M\\u\{fc\}ller"$/, 'no \\u{fc}');
+  await ann.decide('Approve', /^The text "Müller"$/);
+  assert.deepEqual(await Promise.all(ended.slice(0, 2)), ['done', 'REJECTED']);
+  await page
+    .getByRole('heading', { name: /^The text/ })
+    .first()
+    .waitFor({ state: 'detached' });
+  await page.getByRole('button', { name: 'Reject' }).click();
+  await assertUsable(page);
+  await page.keyboard.press('Escape');
+
+  const request = ben.page.getByRole('listitem').filter({ hasText: '7 USDC' });
+  await request.getByRole('button', { name: 'Reject' }).click();
+  await ben.page.getByLabel('Reason').fill('Empfänger unbekannt');
+  await ben.page.keyboard.press('Enter');
+  await sayName(ben);
+  assert.equal(await ended[2], 'REJECTED');
+  assert.deepEqual(faults, []);
+});
+
+/** Opens the history at this query, and returns the titles of its rows. */
+async function found(page: Page, query: Record<string, string>): Promise<string[]> {
+  await ann.goTo('Requests');
+  await page.goto(`${team.origins.alice}/#/history?${new URLSearchParams(query)}`);
+  await page.getByRole('table').or(page.getByText('No request matches')).waitFor();
+  const titles = await page.getByRole('table').getByRole('link').allTextContents();
+  return titles.map((title) => title.replace(/ to 0x.*/, '')).sort();
+}
+
+test('the history is searched by time, key, person, payee, state and words', BROWSER, async () => {
+  const [paid, refused] = ['A payment of 1,250,000.5 USDC', 'A payment of 7 USDC'];
+  for (const [query, titles] of [
+    [{ person: 'ben' }, [paid, refused]],
+    [{ payee: STRANGER }, [refused]],
+    [{ payee: 'acme' }, [paid]],
+    [{ state: 'done', key: 'treasury', since: '2020-01-01' }, [paid, 'Make a key', 'The text "Müller"']],
+    [{ until: '2020-01-01' }, []],
+    [{ text: 'MÜLLER 1,250,000' }, [paid]],
+    [{ text: 'empfänger' }, [refused]],
+  ] as const)
+    assert.deepEqual(await found(ann.page, query), titles, JSON.stringify(query));
+  assert.deepEqual(faults, []);
+});
+
+test('the story of a request says who asked, what people saw, and who decided what', BROWSER, async () => {
+  const { page } = ann;
+  const steps = page.getByRole('region', { name: 'What happened' }).getByRole('listitem');
+  await page.getByRole('link', { name: '7 USDC' }).click();
+  await steps.filter({ hasText: 'ben rejected' }).getByText('Empfänger unbekannt').waitFor();
+  await page.goBack();
+  assert.equal(await page.getByRole('searchbox').inputValue(), 'empfänger');
+  await page.getByRole('searchbox').fill('acme');
+  await page.keyboard.press('Enter');
+  await page.getByRole('link', { name: 'Acme Ltd' }).click();
+  await page.getByRole('region', { name: 'What people saw' }).getByText('für Müller').waitFor();
+  assert.deepEqual(await steps.locator('p:first-child').allTextContents(), [
+    'alice asked',
+    'ann approved',
+    'ben approved',
+    'Allowed by the rule payments',
+    'Signed by alice and bob, for alice',
+  ]);
+  await assertUsable(page);
+  await found(page, { text: 'ller', state: 'rejected' });
+  await page.getByRole('table').getByRole('link').click();
+  await steps.getByText('no \\u{5c}u{fc}').waitFor();
+  assert.deepEqual(faults, []);
+});
+
+test('the CSV of a search is that of the command', BROWSER, async () => {
+  const { page } = ann;
+  await found(page, { person: 'ben' });
+  const [download] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: 'Download CSV' }).click(),
+  ]);
+  const csv = readFileSync(await download.path(), 'utf8');
+  assert.equal(csv, (await team.daemons.run('alice', 'history', '--csv', '--person', 'ben')).stdout);
+  assert.ok(csv.includes(`"'=SUM(A1) für Müller`));
+  assert.deepEqual(faults, []);
+});
+
+test('a long history comes in pages', BROWSER, async () => {
+  const { page } = ann;
+  const ended = Promise.all(Array.from({ length: 27 }, (_, at) => team.sign('text', `${at}`, `bulk ${at}`)));
+  await ann.goTo('Requests');
+  await page.getByText('27 requests wait for a decision, 27 for yours.').waitFor();
+  for (const { id } of await team.daemons.requests('alice'))
+    await team.daemons.order('alice', 'cancel', { id });
+  await ended;
+  assert.equal((await found(page, { text: 'bulk' })).length, 25);
+  await page.getByRole('button', { name: 'Older' }).click();
+  await page.getByRole('button', { name: 'Newest' }).waitFor();
+  assert.equal(await page.getByRole('table').getByRole('link').count(), 2);
+});
+
+test('all five pages can be used in a narrow and in a wide window', BROWSER, async () => {
+  for (const person of [ann, ben])
+    for (const title of PAGE_TITLES) {
+      const answered = person.page.waitForResponse(/\/state\?/);
+      await person.goTo(title === 'Requests' ? 'History' : 'Requests');
+      await person.goTo(title);
+      await answered;
+      await person.page.locator('main .card').first().waitFor();
+      await assertUsable(person.page);
+    }
+  assert.deepEqual(faults, []);
+});
+
+test('one of 200 freezes a key without a sign-in', BROWSER, async () => {
+  await ben.goTo('Keys');
+  await ben.page.getByRole('button', { name: 'Freeze treasury' }).click();
+  await assertUsable(ben.page);
+  await ben.page.getByRole('button', { name: 'Freeze with passkey' }).click();
+  await sayName(ben);
+  await ben.page.getByText('Frozen: the key treasury').waitFor();
+});
+
+test('signing out, and a suspension, take everything off the screen', BROWSER, async () => {
+  const { page } = ann;
+  await page.getByRole('button', { name: 'Sign out' }).click();
+  await page.getByRole('heading', { name: 'Sign in' }).waitFor();
+  await ann.signIn(team.origins.alice);
+  await team.daemons.order('bob', 'suspend', { person: 'ann', on: true });
+  await page.getByText('You are signed out.').waitFor();
+  assert.equal(await page.getByRole('navigation').count(), 0);
+  await page.getByLabel('Your name').fill('ann');
+  await page.keyboard.press('Enter');
+  await page.getByRole('alert').getByText('is suspended').waitFor();
+});

@@ -1,0 +1,118 @@
+/** Two daemons with consoles at which a team of 200 can sign in, and a key that pays. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { APPROVALS_FILE } from '#src/approvals/policy.js';
+import { requestOperation } from '#src/doors/control/operations.js';
+import { freePort, HOST } from '../../network/node.js';
+import { callOf, PAYEE, TOKENS, transaction, USDC } from '../corpus/ethereum.js';
+import { DaemonProcesses } from '../daemons/daemon-processes.js';
+import { clusterFolders } from '../processes/cluster-folder.js';
+import { until } from '../until.js';
+import { Authenticator } from './approvals.js';
+
+const PARTIES = ['alice', 'bob'] as const;
+type Party = (typeof PARTIES)[number];
+const makeFolder = clusterFolders();
+
+export class Team {
+  /** ann and ben approve payments, and anybody approves texts. */
+  readonly people = new Map(
+    ['ann', 'ben', ...Array.from({ length: 198 }, (_, at) => `person${at}`)].map((name) => [
+      name,
+      new Authenticator(),
+    ]),
+  );
+  #hash: string | null = null;
+
+  private constructor(
+    readonly daemons: DaemonProcesses,
+    readonly origins: Readonly<Record<Party, string>>,
+  ) {}
+
+  static async start(): Promise<Team> {
+    const { cwd } = await makeFolder('team', PARTIES, { multiplication: 'ot' });
+    const ports: Readonly<Record<string, number>> = { alice: await freePort(), bob: await freePort() };
+    const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+      approval: 'policy',
+      presignatures: 0,
+      audit: { facts: true },
+      console: { address: `${HOST}:${ports[self]}`, signIn: true },
+    }));
+    await daemons.startAll();
+    const team = new Team(daemons, {
+      alice: `http://localhost:${ports.alice}`,
+      bob: `http://localhost:${ports.bob}`,
+    });
+    await team.install();
+    await daemons.request('alice', 'keygen', {
+      name: 'treasury',
+      curve: 'secp256k1',
+      kinds: ['ethereum', 'text'],
+    });
+    return team;
+  }
+
+  /** Gives both parties a policy with the present {@link people}. */
+  async install(): Promise<void> {
+    const text = JSON.stringify({
+      version: 1,
+      previous: this.#hash,
+      rpId: 'localhost',
+      consoles: this.origins,
+      people: Object.fromEntries(
+        Array.from(this.people, ([name, { passkey }]) => [name, { passkeys: [passkey] }]),
+      ),
+      lists: { payees: [{ address: PAYEE, name: 'Acme Ltd' }] },
+      tokens: TOKENS,
+      rules: [
+        { name: 'keys', operation: 'keygen', approvals: 0 },
+        { name: 'payments', operation: 'sign', kind: 'ethereum', approvals: 2, of: ['ann', 'ben'] },
+        { name: 'texts', operation: 'sign', kind: 'text', approvals: 1 },
+      ],
+    });
+    const { hash } = parseApprovalPolicy(text, 'test');
+    this.#hash = hash;
+    for (const self of PARTIES) {
+      writeFileSync(join(this.daemons.stateOf(self), APPROVALS_FILE), text, { mode: 0o600 });
+      this.daemons.at(self).child.kill('SIGHUP');
+      await until(
+        async () => (await this.daemons.order(self, 'approval-policy', {})).hash === hash,
+        `${self} has the policy`,
+      );
+    }
+  }
+
+  /** Has alice ask for a signature. Returns `done`, or the code of the error. */
+  sign(kind: 'ethereum' | 'text', message: Uint8Array | string, note?: string): Promise<string> {
+    const items = [{ kind, message: Buffer.from(message) }];
+    return requestOperation({ socket: this.daemons.socketOf('alice') }, 'sign', { items }, { note }).then(
+      () => 'done',
+      ({ code }) => code,
+    );
+  }
+
+  /** The same for a payment of so many millionths of a USDC. */
+  pay(units: bigint, payee: string, note?: string): Promise<string> {
+    const { message } = transaction({ nonce: 12345, to: USDC, data: callOf('transfer', payee, units) });
+    return this.sign('ethereum', message, note);
+  }
+
+  /** Calls a console as its page does. */
+  call(party: Party, path: string, session = '', order?: object): Promise<Response> {
+    return fetch(this.origins[party] + path, {
+      method: order === undefined ? 'GET' : 'POST',
+      headers: { authorization: `Bearer ${session}` },
+      body: order === undefined ? null : JSON.stringify(order),
+    });
+  }
+
+  /** Signs a person in without a browser, and returns the secret of the session. */
+  async session(party: Party, person: string): Promise<string> {
+    const asked = await this.call(party, '/sign-in-challenge', '', { person });
+    const { ticket, challenge } = (await asked.json()) as { ticket: string; challenge: string };
+    const proof = this.people.get(person)!.sign(challenge, { origin: this.origins[party] });
+    const opened = await this.call(party, '/sign-in', '', { person, ticket, ...proof });
+    return ((await opened.json()) as { session: string }).session;
+  }
+}
