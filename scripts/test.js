@@ -29,6 +29,7 @@ const SLOW = [
   'daemon/upgrade',
   'doors/console/approvals',
   'doors/console/page',
+  'doors/console/people-and-keys',
   'doors/console/team',
   'doors/ethereum/tools',
   'doors/ssh-authority',

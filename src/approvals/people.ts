@@ -175,8 +175,9 @@ export class People {
   }
 
   /** The operator suspends a person, or lifts all suspensions of that person here, and later ones of the peers `ignored`. */
-  suspend(person: string, isOn: boolean, ignored: readonly PartyName[]): void {
-    this.#keep([isOn ? this.#suspensions.suspend(person) : this.#suspensions.lift(person, ignored)]);
+  suspend(person: string, isOn: boolean, ignored: readonly PartyName[], reason?: string): void {
+    const record = isOn ? this.#suspensions.suspend(person) : this.#suspensions.lift(person, ignored);
+    this.#keep([reason === undefined ? record : { ...record, reason }]);
   }
 
   /** Takes the list in a greeting of `peer`; see {@link Suspensions.follow}. */

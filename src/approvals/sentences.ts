@@ -176,7 +176,9 @@ function peopleOf({ rule, policy }: Place, hasMembers: boolean): string {
   const members = hasMembers && !isNamed ? ` (${some(approversOf(rule, policy)) || 'nobody'})` : '';
   const consoles = consolesOf(rule);
   const places = consoles === 1 ? 'at any console' : `at ${consoles} different consoles`;
-  return `the approval of ${approvals} of ${joined(who ?? ['all people'])}${members}, ${places}`;
+  const many =
+    who === undefined ? `any ${counted(approvals, 'person', 'people')}` : `${approvals} of ${joined(who)}`;
+  return `the approval of ${many}${members}, ${places}`;
 }
 
 const actionOf = ({ operation, asset }: Rule): string =>

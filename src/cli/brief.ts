@@ -1,4 +1,5 @@
 /** Short words for keys, policies and requests in everyday output. `--verbose` prints whole ids and formulas instead. */
+import { policyWords } from '../crypto/access/policy-words.js';
 
 /** A key as people call it: its name, or else the first digits of its id. `--key` takes both. */
 export const keyLabel = ({
@@ -12,18 +13,7 @@ export const keyLabel = ({
 /** The first digits of the id of a request. Commands that only read take them. */
 export const shortId = (id: string): string => id.slice(0, 16);
 
-/**
- * "3 of alice, bob, charlie, dave" for a policy as `formatPolicy` writes it, and as events and results have it. An inner gate
- * stands in brackets: "all of alice, (1 of bob, charlie)".
- */
-export function policyWords(formula: string): string {
-  const words = formula
-    .replace(/Leaf\(([^()]*)\)/g, '$1')
-    .replace(/Threshold\((\d+), /g, '($1 of ')
-    .replaceAll('And(', '(all of ')
-    .replaceAll('Or(', '(1 of ');
-  return words.startsWith('(') ? words.slice(1, -1) : words;
-}
+export { policyWords };
 
 /** `text` with each policy in {@link policyWords}. */
 export function withPolicyWords(text: string): string {

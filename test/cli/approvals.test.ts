@@ -70,8 +70,8 @@ payments to known payees
     >  message is of the kind ethereum; the function is transfer; the fee is at
     >  most 0.05 ETH.
 changes of this file
-  Changing the approval policy or lifting a freeze needs the approval of 2 of
-    >  all people (ann, bea and cleo), at 2 different consoles.
+  Changing the approval policy or lifting a freeze needs the approval of any 2
+    >  people (ann, bea and cleo), at 2 different consoles.
 ann can approve: payments to known payees; changes of this file
 bea can approve: payments to known payees; changes of this file
 cleo can approve: payments to known payees; changes of this file

@@ -51,6 +51,13 @@ if (TORTURE)
       await trial.prints(/A payment waits for you/);
       await ann.decide('Approve', /^A payment of 0.25 ETH/);
       await trial.prints(/Signature: +[0-9a-f]{130}\n.*Ctrl-C ends the trial/s);
+      await ann.signIn('http://localhost:9003');
+      await ann.goTo('People and rules');
+      await ann.page.getByText('0.15 ETH of 0.5 left').waitFor();
+      await ann.goTo('Keys');
+      await ann.page.getByRole('link', { name: 'savings' }).waitFor();
+      await ann.goTo('Cluster');
+      await ann.page.getByRole('img', { name: 'Chart of signatures: 5 signed, 1 not signed' }).waitFor();
       assert.deepEqual(faults, []);
     } finally {
       trial.child.kill('SIGTERM');

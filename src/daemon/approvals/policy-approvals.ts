@@ -100,13 +100,13 @@ export class PolicyApprovals {
    * Suspends a person here and at all peers. Or lets the approvals count again here, also after later suspensions by the peers
    * `ignored`. Throws `USAGE` for a stranger.
    */
-  suspend(person: string, isOn: boolean, ignored: readonly PartyName[] = []): void {
+  suspend(person: string, isOn: boolean, ignored: readonly PartyName[] = [], reason?: string): void {
     if (!this.#policy().people.has(person))
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
         hint: 'list its people: ecdsa-mpc approvals show',
       });
     try {
-      this.people.suspend(person, isOn, ignored);
+      this.people.suspend(person, isOn, ignored, reason);
     } finally {
       // The suspension, or its end, holds until this daemon ends, also if the disk has failed.
       this.#peopleChanged();

@@ -1,41 +1,131 @@
-/** The page Cluster: running operations, the links to the other parties, and the newest records of the audit log. */
+/** The page Cluster: the parties and their links, signatures and their times, and the newest records of the audit log. */
+import type { Chart, Span } from '../sections/cluster.js';
 import type { ConsoleState } from '../state.js';
-import { card, empty, head, rows, section } from './components.js';
-import { element } from './elements.js';
-import type { Page } from './page.js';
-import { capital, count, list, shortId, time } from './words.js';
+import { charts, duration, number } from './chart.js';
+import { ask } from './client.js';
+import { badge, card, empty, head, notice, quiet, rows, section, table } from './components.js';
+import { element, type Part } from './elements.js';
+import { figure, figures } from './figures.js';
+import { addressOf, type Page } from './page.js';
+import { record } from './records.js';
+import { titled } from './rules.js';
+import { capital, count, time } from './words.js';
 
 type Status = ConsoleState['status'];
-type Words = ConsoleState['words'];
-type AuditRecord = ConsoleState['records'][number];
 
-export const CLUSTER: Page = {
+const SPANS = { '1h': 'Hour', '24h': 'Day', '30d': 'Month' } satisfies Record<Span, string>;
+const SPAN_WORDS = { '1h': 'an hour', '24h': '24 hours', '30d': '30 days' } satisfies Record<Span, string>;
+
+const spanOf = (query: URLSearchParams): Span =>
+  (Object.keys(SPANS) as Span[]).find((span) => span === query.get('span')) ?? '24h';
+
+export const CLUSTER: Page<Chart> = {
   name: 'cluster',
   title: 'Cluster',
   icon: 'M4 4h16v6H4zm0 10h16v6H4zm4-7h.01M8 17h.01',
-  draw: ({ state: { status, records, words } }) => [
-    head('Cluster'),
-    listed(
-      'Running now',
-      status.operations.map((each) => operation(each, words)),
-      'Nothing.',
-    ),
-    listed('Links to the other parties', status.links.map(link), 'There are no other parties.'),
-    listed(
-      'Audit log',
-      records.toReversed().map((each) => record(each, words)),
-      'Empty.',
-    ),
-  ],
+  load: ({ query }, signal) =>
+    ask(`/signatures?span=${spanOf(query)}&offset=${new Date().getTimezoneOffset()}`, undefined, signal),
+  draw({ state: { status, records, words }, query }, chart) {
+    const { links, operations } = status;
+    const up = links.filter((link) => link.up).length;
+    const span = spanOf(query);
+    return [
+      head('Cluster', [`As ${status.party} sees it, running since `, time(status.since)]),
+      figures(
+        figure('Parties up', `${up + 1} of ${links.length + 1}`, up < links.length),
+        figure(`Signed in ${SPAN_WORDS[span]}`, chart ? number(chart.whole.signed) : '…'),
+        figure('Median time', chart ? duration(chart.whole.median) : '…'),
+      ),
+      section('Parties', card(parties(status))),
+      titled('Signatures', spans(span), chart && signatures(chart, status.party)),
+      operations.length === 0
+        ? undefined
+        : section('Running now', card(rows(operations.map((each) => operation(each, words))))),
+      section(
+        'Audit log',
+        card(
+          element(
+            'ul',
+            { class: 'rows records' },
+            records.toReversed().map((each) => record(each, words)),
+          ),
+        ),
+      ),
+    ];
+  },
 };
 
-/** A list under a heading. `none` stands for an empty one. */
-const listed = (title: string, items: readonly HTMLElement[], none: string): HTMLElement =>
-  section(title, items.length === 0 ? empty(none) : card(rows(items)));
+const spans = (shown: Span): HTMLElement =>
+  element(
+    'nav',
+    { class: 'spans', 'aria-label': 'Time of the chart' },
+    Object.entries(SPANS).map(([span, text]) =>
+      element(
+        'a',
+        { href: addressOf('cluster', { span }), 'aria-current': span === shown ? 'true' : undefined },
+        text,
+      ),
+    ),
+  );
+
+const signatures = (chart: Chart, self: string): Part => [
+  chart.warnings.map((warning) => notice('caution', warning)),
+  chart.cutAt &&
+    notice('caution', 'There are too many requests: the chart lacks those before ', time(chart.cutAt), '.'),
+  chart.whole.signed + chart.whole.unsigned === 0
+    ? empty(`Nobody has asked ${self} for a signature in ${SPAN_WORDS[chart.span]}.`)
+    : card(charts(chart)),
+];
+
+function parties(status: Status): HTMLElement {
+  const { party, version, certificateExpires, links, approvalPolicy } = status;
+  const row = (link: Status['links'][number], state: Part) => ({
+    id: `link-${link.peer}`,
+    cells: [
+      element('strong', {}, link.peer),
+      [
+        state,
+        approvalPolicy.otherAt.includes(link.peer)
+          ? [' ', badge('another approval policy', 'bad')]
+          : undefined,
+        approvalPolicy.consolesElsewhere.includes(link.peer)
+          ? [' ', badge('console not where the policy says', 'caution')]
+          : undefined,
+      ],
+      link.version === undefined || link.version === version ? link.version : badge(link.version, 'caution'),
+      link.certificateExpires && certificate(link.certificateExpires),
+    ],
+  });
+  return table(
+    ['Party', 'Link', 'Version', 'Certificate until'],
+    [
+      row({ peer: party, up: true, version, certificateExpires }, badge('this party')),
+      ...links.map((link) =>
+        row(
+          link,
+          link.up
+            ? badge('connected', 'good')
+            : [badge('not connected', 'bad'), ' ', quiet(link.problem ?? 'no connection yet')],
+        ),
+      ),
+    ],
+  );
+}
+
+/** The end of a certificate stands out from so many days before it. */
+const WARN_DAYS = 30;
+
+function certificate(end: string): Part {
+  const days = Math.floor((Date.parse(end) - Date.now()) / 86_400_000);
+  return [
+    time(end),
+    days < WARN_DAYS ? [' ', badge(days < 0 ? 'ended' : `${count(days, 'day')} left`, 'bad')] : undefined,
+  ];
+}
 
 const operation = (
   { id, operation, stage, done, total }: Status['operations'][number],
-  words: Words,
+  words: ConsoleState['words'],
 ): HTMLElement =>
   element(
     'li',
@@ -47,99 +137,3 @@ const operation = (
       element('progress', { max: String(total), value: String(done) }),
     ),
   );
-
-const link = ({ peer, up, version, certificateExpires, problem }: Status['links'][number]): HTMLElement =>
-  element(
-    'li',
-    { id: `link-${peer}` },
-    element('strong', {}, peer),
-    up
-      ? ` is connected${version === undefined ? '' : `, version ${version}`}`
-      : ` is not connected: ${problem ?? 'no connection yet'}`,
-    certificateExpires === undefined ? undefined : [', certificate until ', time(certificateExpires)],
-  );
-
-const record = (each: AuditRecord, words: Words): HTMLElement =>
-  element(
-    'li',
-    { id: `record-${each.n}` },
-    time(each.time),
-    ' ',
-    'id' in each ? [shortId(each.id), ' '] : undefined,
-    sentence(each, words),
-  );
-
-const DECIDERS = {
-  asker: 'who asked',
-  user: 'the user of this party',
-  rule: 'the settings of this party',
-  command: 'the program of this party',
-  policy: 'the approval policy',
-};
-
-function sentence(record: AuditRecord, words: Words): string {
-  switch (record.event) {
-    case 'opened':
-      return `the daemon started, version ${record.version}`;
-    case 'closed':
-      return 'the daemon stopped';
-    case 'requested':
-      return `${record.from} asked to ${words[record.operation] ?? record.operation}`;
-    case 'decided':
-      return `${record.decision} here by ${record.rule === undefined ? DECIDERS[record.by] : `the rule ${(record.rules ?? [record.rule]).join(' and the rule ')}`}${because(record)}`;
-    case 'approval':
-      return `${record.person} has ${record.decision} the request`;
-    case 'approval-policy':
-      return 'another approval policy is in force';
-    case 'suspension':
-      return record.suspended
-        ? `${record.by} has suspended ${record.person}`
-        : `${record.by} has lifted the suspension of ${record.person}${because(record)}`;
-    case 'freeze':
-      return `${record.person ?? 'the operator'} has frozen the key ${record.key.slice(0, 8)}`;
-    case 'unfreeze':
-      return `the freeze of the key ${record.key.slice(0, 8)} by ${record.person ?? 'the operator'} is lifted`;
-    case 'signing':
-      return 'this party gives out its share of the signature';
-    case 'done':
-      if (record.unneeded) return 'done without this party';
-      return record.signatures === undefined ? 'done' : 'done, and signed';
-    case 'failed':
-      return `ended without result${because(record)}`;
-    case 'undecided':
-      return `perhaps signed${because(record)}`;
-    case 'settings':
-      return `the approval mode is ${record.approval}, and facts are ${record.facts ? '' : 'not '}recorded`;
-    case 'facts':
-      return 'this party has read the request';
-    case 'lasting':
-      return 'the request outlives restarts';
-    case 'proposed':
-      return record.quorum === undefined ? 'asked again' : `asked again, for ${list(record.quorum)}`;
-    case 'rejection':
-      return `${record.person} has rejected the request${because(record)}`;
-    case 'holders':
-      return `the key ${record.name ?? record.key.slice(0, 8)} is held by ${list(record.holders)}`;
-    case 'terms':
-      return `the key ${record.name ?? record.key.slice(0, 8)} has new terms, and is ${record.state}`;
-    case 'client-added':
-      return `the client ${record.client} was added`;
-    case 'client-removed':
-      return `the client ${record.client} was removed`;
-    case 'backup':
-      return 'backs up its share';
-    case 'share-erased':
-      return `erases its share of epoch ${record.epoch}`;
-    case 'erased':
-      return `erases its share of ${record.why === 'left' ? 'a key that others hold' : 'a deleted key'}`;
-    case 'setup-void':
-      return `${record.peer} has failed a check, which makes a set-up void`;
-    case 'presigned':
-      return `${count(record.count, 'presignature')} made with ${list(record.quorum)}`;
-    default:
-      return record.event;
-  }
-}
-
-const because = ({ reason }: { readonly reason?: string | undefined }): string =>
-  reason === undefined ? '' : `: ${reason}`;

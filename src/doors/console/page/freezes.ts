@@ -1,16 +1,20 @@
-/** The freezes of a key, and the button with which a person freezes it. */
+/** The freezes of a key, and the buttons with which a person freezes it, or proposes a lifting. */
+import type { ShownKey } from '../sections/keys.js';
 import type { ConsoleState } from '../state.js';
+import { ask } from './client.js';
+import { button } from './components.js';
 import { confirm } from './dialogue.js';
 import { element, type Part } from './elements.js';
+import type { Visit } from './page.js';
 import { freeze } from './passkeys.js';
+import { proposed } from './proposals.js';
 import { fact, list, time } from './words.js';
 
-type Key = ConsoleState['status']['keys'][number];
-
-const nameOf = ({ keyId, name }: Key): string => name ?? keyId.slice(0, 8);
+export const nameOf = ({ keyId, name }: ShownKey): string => name ?? keyId.slice(0, 8);
 
 /** Who has frozen the key, and whether it can still sign. */
-export function frozenFacts({ keyId, name = keyId, frozen }: Key): Part {
+export function frozenFacts(key: ShownKey, canPropose: boolean): Part {
+  const { keyId, name = keyId, frozen } = key;
   if (frozen === undefined) return undefined;
   const { operators, people, at, others, othersCanSign } = frozen;
   const effect = othersCanSign ? `${list(others)} can still sign` : 'nobody can sign';
@@ -21,35 +25,27 @@ export function frozenFacts({ keyId, name = keyId, frozen }: Key): Part {
       fact('frozen by', [
         `${person}, `,
         time(since),
-        '; to lift: ',
-        element('code', {}, `ecdsa-mpc keys unfreeze ${name} --id ${id}`),
+        canPropose
+          ? element(
+              'div',
+              {},
+              button('Propose the lifting…', 'lift', `${keyId} ${id}`, {
+                'aria-label': `Propose the lifting of the freeze of ${nameOf(key)} by ${person}`,
+              }),
+            )
+          : ['; to lift: ', element('code', {}, `ecdsa-mpc keys unfreeze ${name} --id ${id}`)],
       ]),
     ),
   ];
 }
 
 /** Only people with passkeys can freeze. */
-export const freezeButton = (key: Key, { people }: ConsoleState['approvals']): Part =>
+export const freezeButton = (key: ShownKey, { people }: ConsoleState['approvals'], look: string): Part =>
   people.length === 0
     ? undefined
-    : element(
-        'div',
-        { class: 'buttons' },
-        element(
-          'button',
-          { 'data-do': 'freeze', value: key.keyId, 'aria-label': `Freeze ${nameOf(key)}` },
-          'Freeze…',
-        ),
-      );
+    : button('Freeze…', 'freeze', key.keyId, { class: look, 'aria-label': `Freeze ${nameOf(key)}` });
 
-/** Asks a person whether to freeze the key with this id. `tell` says what was done. */
-export function askToFreeze(
-  keyId: string,
-  { status, approvals }: ConsoleState,
-  tell: (text: string) => void,
-): Promise<void> | undefined {
-  const key = status.keys.find((each) => each.keyId === keyId);
-  if (key === undefined) return undefined;
+export function askToFreeze(key: ShownKey, { state, tell, refresh }: Visit): Promise<void> {
   const before = key.frozen?.people.map(({ person }) => person) ?? [];
   return confirm({
     title: `Freeze the key ${nameOf(key)}?`,
@@ -69,9 +65,26 @@ export function askToFreeze(
           ),
     ],
     verb: 'Freeze with passkey',
+    isDanger: true,
     async act() {
-      await freeze(keyId, approvals.people);
+      await freeze(key.keyId, state.approvals.people);
       tell(`Frozen: the key ${nameOf(key)}.`);
+      refresh();
     },
   });
 }
+
+export const askToLift = (key: ShownKey, id: string, visit: Visit): Promise<void> =>
+  confirm({
+    title: `Propose to lift the freeze of ${nameOf(key)}?`,
+    content: element(
+      'p',
+      {},
+      'The lifting needs the same approvals as a change of the approval policy. First find out why the key was frozen.',
+    ),
+    verb: 'Propose',
+    async act() {
+      await ask('/proposals/lifting', { key: key.keyId, id });
+      proposed(visit);
+    },
+  });

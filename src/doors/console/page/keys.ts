@@ -1,100 +1,236 @@
-/** The page Keys: who holds each key, what it signs, and its backups. */
+/** The page Keys: the addresses of each key, who holds it, what it signs, and its backups. */
+import type { KeysView, ShownKey } from '../sections/keys.js';
 import type { ConsoleState } from '../state.js';
-import { card, empty, head, rows } from './components.js';
+import { ask } from './client.js';
+import {
+  address,
+  badge,
+  buttons,
+  card,
+  empty,
+  field,
+  head,
+  notice,
+  quiet,
+  rows,
+  section,
+  table,
+} from './components.js';
 import { element, type Part } from './elements.js';
-import { askToFreeze, freezeButton, frozenFacts } from './freezes.js';
-import type { Page } from './page.js';
-import { count, fact, list, time } from './words.js';
+import { figure, figures } from './figures.js';
+import { askToFreeze, askToLift, freezeButton, frozenFacts, nameOf } from './freezes.js';
+import { addressOf, type Page, type Visit } from './page.js';
+import { line } from './rules.js';
+import { capital, count, fact, list, time } from './words.js';
 
 type Status = ConsoleState['status'];
-type Key = Status['keys'][number];
 
-export const KEYS: Page = {
+export const KEYS: Page<KeysView> = {
   name: 'keys',
   title: 'Keys',
   icon: 'M8 20a4.5 4.5 0 1 0 0-9 4.5 4.5 0 0 0 0 9m3.2-7.7L20 3.5M16.5 7l3 3',
-  draw({ state: { status, approvals } }) {
-    const items = [
-      ...(status.damagedKeys ?? []).map((fault) => element('li', { class: 'warning' }, fault)),
-      ...(status.staleShares ?? []).map(({ message, hint }) =>
-        element('li', { class: 'warning' }, `${message}: ${hint}`),
-      ),
-      ...status.keys.map((key) => keyItem(key, status.presignatures, approvals)),
-      ...(status.moreKeys === undefined
-        ? []
-        : [element('li', {}, `${count(status.moreKeys, 'other key')}: ecdsa-mpc keys`)]),
-      ...(status.backups.keys === 0 ? [] : [coverage(status.backups)]),
-    ];
-    return [head('Keys'), items.length === 0 ? empty('No keys yet.') : card(rows(items))];
+  load: ({ rest, query }, signal) =>
+    ask(rest === '' ? `/keys?${query}` : `/keys/${encodeURIComponent(rest)}`, undefined, signal),
+  draw(visit, data) {
+    if (visit.rest === '') return [head('Keys'), overview(visit, data)];
+    const key = data?.keys[0];
+    return key === undefined ? head('Key') : whole(key, visit, data!);
   },
-  actions: { freeze: (keyId, { state, tell }) => askToFreeze(keyId, state, tell) },
+  actions: {
+    freeze: (keyId, visit, data) => askToFreeze(keyIn(data, keyId), visit),
+    lift(value, visit, data) {
+      const [keyId = '', id = ''] = value.split(' ');
+      return askToLift(keyIn(data, keyId), id, visit);
+    },
+  },
+  forms: {
+    find(form) {
+      location.hash = addressOf('keys', { find: String(new FormData(form).get('find')).trim() });
+    },
+  },
 };
 
-/** Whether all parties have backups of their shares. */
-const coverage = ({ keys, complete, missing }: Status['backups']): HTMLElement =>
-  element(
-    'li',
-    {},
-    `All shares of ${complete} of ${count(keys, 'key')} have a verified backup`,
-    missing.map(
-      ({ key, name = key.slice(0, 8), parties }, index) =>
-        `${index === 0 ? '; missing: ' : ', '}${name} (${list(parties)})`,
-    ),
-  );
+const keyIn = (data: KeysView | undefined, id: string): ShownKey =>
+  data!.keys.find(({ keyId }) => keyId === id)!;
 
-function keyItem(key: Key, pool: Status['presignatures'], approvals: ConsoleState['approvals']): HTMLElement {
-  const { keyId, name, parties, policy, epoch, share, backedUp, backups } = key;
-  const ready = pool.filter((level) => level.key === keyId);
-  return element(
-    'li',
-    { id: `key-${keyId}` },
-    element('h3', {}, name ?? `Key ${keyId.slice(0, 8)}`),
-    element(
-      'dl',
-      {},
-      frozenFacts(key),
-      fact('signs', signs(key)),
-      key.network === undefined || key.network === 'mainnet'
-        ? undefined
-        : fact('network', `Bitcoin's ${key.network}`),
-      fact('held by', list(parties)),
-      fact('can sign', policy.replaceAll(/Leaf\((.+?)\)/g, '$1')),
-      fact('shares', `of epoch ${epoch}${share === 'complete' ? '' : `, ${share}`}`),
-      fact(
-        'backup',
-        backedUp === undefined
-          ? element('strong', { class: 'warning' }, 'none that is valid')
-          : time(backedUp),
-      ),
-      ready.map(({ quorum, ready, wanted }) =>
-        fact('ready', `${ready} of ${wanted} presignatures with ${list(quorum)}`),
-      ),
-      fact('id', element('code', {}, keyId)),
+function overview(visit: Visit, data: KeysView | undefined): Part {
+  const { status } = visit.state;
+  const { keys, complete } = status.backups;
+  const find = visit.query.get('find') ?? '';
+  const faults = element('div', { id: 'faults' }, faultsOf(status));
+  if (keys === 0)
+    return [faults, empty('No keys yet. To make one: ', element('code', {}, 'ecdsa-mpc keygen'))];
+  return [
+    faults,
+    figures(
+      figure('Keys', String(keys)),
+      figure('Backed up', `${complete} of ${keys}`, complete < keys),
+      figure('Frozen', String(data?.frozen ?? '…'), Boolean(data?.frozen)),
     ),
-    backups.length === 0
-      ? undefined
-      : element(
-          'details',
-          {},
-          element('summary', {}, count(backups.length, 'backup')),
-          element('ul', {}, backups.map(backup)),
-        ),
-    freezeButton(key, approvals),
-  );
+    element(
+      'form',
+      { id: 'finder', class: 'inline finder', 'data-do': 'find', role: 'search' },
+      field(
+        'Find keys by name, address, id or kind',
+        element('input', {
+          name: 'find',
+          type: 'search',
+          maxlength: '100',
+          autocomplete: 'off',
+          value: find,
+        }),
+      ),
+      element('button', {}, 'Find'),
+    ),
+    data &&
+      (data.found === 0
+        ? empty('No key matches.')
+        : card(rows(data.keys.map((key) => item(key, visit, data))))),
+    data && turner(data, find),
+  ];
 }
 
-function signs({ state, deletedAt, kinds, curve }: Key): Part {
+/** So many faults stand open. A replaced party may lack the shares of a hundred keys. */
+const FIRST_FAULTS = 3;
+
+function faultsOf({ damagedKeys = [], staleShares = [] }: Status): Part {
+  const texts = [...damagedKeys, ...staleShares.map(({ message, hint }) => `${message}: ${hint}`)];
+  const notices = texts.map((text) => notice('bad', text));
+  const rest = notices.splice(FIRST_FAULTS);
+  return [
+    notices,
+    rest.length === 0
+      ? undefined
+      : element('details', {}, element('summary', {}, `${rest.length} more`), rest),
+  ];
+}
+
+function turner({ page, pages, found }: KeysView, find: string): Part {
+  const link = (text: string, to: number): Part =>
+    to < 1 || to > pages
+      ? undefined
+      : element('a', { class: 'button', href: addressOf('keys', { find, page: String(to) }) }, text);
+  return pages === 1
+    ? undefined
+    : element(
+        'nav',
+        { class: 'turner', 'aria-label': 'Pages of keys' },
+        quiet(`Page ${page} of ${pages}, ${count(found, 'key')}`),
+        buttons(link('Previous', page - 1), link('Next', page + 1)),
+      );
+}
+
+const badges = ({ frozen, state, deletedAt, share, network = 'mainnet', onceWhole }: ShownKey): Part => [
+  frozen && badge('frozen', 'bad'),
+  state === 'enabled' ? undefined : badge(deletedAt === undefined ? state : 'to be deleted', 'caution'),
+  share === 'complete' ? undefined : badge(share, 'caution'),
+  network === 'mainnet' ? undefined : badge(`Bitcoin's ${network}`),
+  onceWhole ? badge('imported') : undefined,
+];
+
+/** The addresses on the chains whose messages the key signs. */
+const ownAddresses = ({ addresses, kinds }: ShownKey): [string, string][] =>
+  Object.entries(addresses).filter(([chain]) => kinds.some((kind) => kind.startsWith(chain)));
+
+const factsOf = (key: ShownKey, addresses: [string, string][], { noProposals }: KeysView): Part => [
+  frozenFacts(key, noProposals === undefined),
+  addresses.map(([chain, text]) => fact(capital(chain), address(text))),
+  fact('signs', signs(key)),
+  fact('held by', key.holders),
+  fact('shares', age(key)),
+  fact('backups', coverage(key)),
+];
+
+const item = (key: ShownKey, { state }: Visit, data: KeysView): HTMLElement =>
+  element(
+    'li',
+    { id: `key-${key.keyId}`, class: 'key' },
+    line(
+      element(
+        'div',
+        { class: 'badges' },
+        element('h2', {}, element('a', { href: addressOf(`keys/${key.keyId}`) }, nameOf(key))),
+        badges(key),
+      ),
+      freezeButton(key, state.approvals, 'plain danger'),
+    ),
+    element('dl', {}, factsOf(key, ownAddresses(key), data)),
+  );
+
+function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
+  const { keyId, publicKey, backups, unfinished } = key;
+  const ready = state.status.presignatures.filter((level) => level.key === keyId);
+  return [
+    head(
+      `Key ${nameOf(key)}`,
+      element(
+        'span',
+        { class: 'badges' },
+        element('a', { href: addressOf('keys') }, 'All keys'),
+        badges(key),
+      ),
+      element('a', { class: 'button', href: addressOf('history', { key: keyId }) }, 'History of the key'),
+      freezeButton(key, state.approvals, 'danger'),
+    ),
+    card(
+      element(
+        'dl',
+        {},
+        factsOf(key, Object.entries(key.addresses), data),
+        unfinished === undefined
+          ? undefined
+          : fact('refresh', 'was cut off before all parties had confirmed it'),
+        ready.map(({ quorum, ready, wanted }) =>
+          fact('ready', `${ready} of ${wanted} presignatures with ${list(quorum)}`),
+        ),
+        fact('id', element('code', {}, keyId)),
+        publicKey === undefined ? undefined : fact('public key', element('code', {}, publicKey)),
+      ),
+    ),
+    section(
+      `Backups of ${state.status.party}`,
+      backups.length === 0
+        ? empty('None. To make one: ', element('code', {}, 'ecdsa-mpc backup create'))
+        : card(
+            table(
+              ['Label', 'Made', 'State', 'File'],
+              backups.toReversed().map(({ label, madeAt, void: isVoid, file }) => ({
+                cells: [
+                  label,
+                  time(madeAt),
+                  isVoid ? badge('void since a refresh') : badge('valid', 'good'),
+                  element('code', {}, file),
+                ],
+              })),
+            ),
+          ),
+    ),
+  ];
+}
+
+function signs({ state, deletedAt, kinds, curve }: ShownKey): Part {
   if (state === 'enabled') return `${list(kinds)}, on ${curve}`;
-  if (deletedAt === undefined) return element('strong', { class: 'warning' }, 'nothing: it is disabled');
+  if (deletedAt === undefined) return element('strong', { class: 'warning' }, `nothing: it is ${state}`);
   return element('strong', { class: 'warning' }, 'nothing: it is deleted for good on ', time(deletedAt));
 }
 
-const backup = ({ label, file, madeAt, void: isVoid }: Key['backups'][number]): HTMLElement =>
-  element(
-    'li',
-    {},
-    `${label}, `,
-    time(madeAt),
-    `, ${isVoid ? 'void since a refresh' : 'valid'}: `,
-    element('code', {}, file),
-  );
+const DAY_MILLIS = 86_400_000;
+
+function age({ sharesSince, epoch }: ShownKey): Part {
+  const renewed = epoch === 0 ? 'never refreshed' : `epoch ${epoch}`;
+  if (sharesSince === undefined) return `of unknown age, ${renewed}`;
+  const days = Math.floor((Date.now() - Date.parse(sharesSince)) / DAY_MILLIS);
+  return [
+    days < 1 ? 'less than a day old' : `${count(days, 'day')} old`,
+    quiet(', made ', time(sharesSince)),
+  ];
+}
+
+const coverage = ({ withoutBackup, parties }: ShownKey): Part =>
+  withoutBackup.length === 0
+    ? 'verified by all holders'
+    : element(
+        'span',
+        { class: 'warning' },
+        withoutBackup.length === parties.length ? 'none that is valid' : `missing at ${list(withoutBackup)}`,
+      );

@@ -1,5 +1,6 @@
 /** The messages of a request, open or ended, as this daemon has read them. */
 import type { ShownMessage } from '../sections/history-story.js';
+import { changeList, wholeFile } from './changes.js';
 import { notice } from './components.js';
 import { element, type Part } from './elements.js';
 import { fieldSegments, isMoney, moneySegments, type Segment, textSegments } from './segments.js';
@@ -8,7 +9,7 @@ import { capital, fact } from './words.js';
 
 /** A summary as a heading. */
 export const headingOf = (summary: string, kind: string | undefined, isSpelt: boolean): Segment[] =>
-  (isMoney(kind) ? moneySegments : textSegments)(capital(summary), isSpelt);
+  (isMoney(kind) || kind === 'approvals' ? moneySegments : textSegments)(capital(summary), isSpelt);
 
 export const graveNotices = (warnings: readonly string[]): Part =>
   warnings.map((words) => element('p', { class: 'notice bad grave' }, words));
@@ -26,7 +27,9 @@ export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean):
         ),
       );
 
-function message({ kind, path, fields }: ShownMessage, isSpelt: boolean): Part {
+function message({ kind, path, fields, message: file }: ShownMessage, isSpelt: boolean): Part {
+  if (kind === 'approvals' && file !== undefined)
+    return [changeList(fields), wholeFile('The new file', atob(file))];
   return element(
     'dl',
     {},

@@ -1,148 +1,167 @@
-/** The approval policy in force, whether all parties have the same, and the people in it with their passkeys. */
+/** The page People and rules: the approval policy in force, and the buttons that propose a change of it. */
+import type { PeopleView } from '../sections/people.js';
+import type { PolicyView } from '../sections/policy-view.js';
+import type { SuspensionChallenge } from '../sections/suspending.js';
 import type { ConsoleState } from '../state.js';
-import { card, head } from './components.js';
+import { bullets, wholeFile } from './changes.js';
+import { ask } from './client.js';
+import { address, badge, button, card, empty, head, notice, quiet, rows, section } from './components.js';
 import { confirm } from './dialogue.js';
 import { element, type Part } from './elements.js';
-import type { Page } from './page.js';
-import { type Enrolment, enrol, useFirst } from './passkeys.js';
-import { count, fact, list } from './words.js';
+import { askToConfirm, askToEnrol, enrolments } from './enrolments.js';
+import type { Page, Visit } from './page.js';
+import { signAsPerson } from './passkeys.js';
+import { addContract, addPayee, addPerson, addToken, review } from './proposals.js';
+import { contracts, line, lists, others, type Proposing, proposing, rules, titled, tokens } from './rules.js';
+import { capital, count, list } from './words.js';
 
-export const PEOPLE: Page = {
+const TITLE = 'People and rules';
+
+/** The list that is shown whole. */
+let opened: string | null = null;
+
+export const PEOPLE: Page<PeopleView> = {
   name: 'people',
-  title: 'People and rules',
+  title: TITLE,
   icon: 'M9 11a4 4 0 1 0 0-8 4 4 0 0 0 0 8m-7 10v-1a6 6 0 0 1 6-6h2a6 6 0 0 1 6 6v1m0-17.5a4 4 0 0 1 0 7M19 14.5a6 6 0 0 1 3 5.5v1',
-  draw: ({ state }) => [head('People and rules'), people(state)],
+  load: (_, signal) => ask('/people', undefined, signal),
+  draw(visit, data) {
+    const { state } = visit;
+    if (data === undefined) return head(TITLE);
+    const { policy, isInForce, noProposals } = data;
+    if (policy === undefined)
+      return [
+        head(TITLE),
+        empty(
+          'There is no approval policy. To write one: ',
+          element('code', {}, 'ecdsa-mpc approvals setup'),
+        ),
+      ];
+    const buttons = proposing(noProposals === undefined);
+    const why =
+      noProposals === undefined || !isInForce || policy.people.length === 0
+        ? undefined
+        : element('p', { class: 'quiet small' }, `${capital(noProposals)}.`);
+    return [
+      head(TITLE, agreement(state)),
+      element('div', { id: 'notices' }, notices(state, isInForce, policy), why),
+      titled('People', buttons.add('Add a person', 'add-person'), people(policy, visit, buttons)),
+      enrolments(state, noProposals === undefined),
+      rules(policy, state.status.party),
+      lists(policy, buttons, opened),
+      tokens(policy, buttons),
+      contracts(policy, buttons),
+      others(policy),
+      section('The file', card(wholeFile('approvals.json', policy.text))),
+    ];
+  },
   actions: {
-    confirm(fingerprint, { state: { approvals, status } }) {
-      const enrolment = approvals.enrolments.find((each) => each.fingerprint === fingerprint);
-      if (enrolment === undefined) return undefined;
-      const { person, offeredAt } = enrolment;
-      return confirm({
-        title: `Is this your passkey, ${person}?`,
-        content: element(
-          'p',
-          {},
-          `Confirm the passkey if you are ${person} and have made it at the console of ${offeredAt}. Then ${status.party} tells all ` +
-            'parties that it is yours.',
-        ),
-        verb: 'Confirm with passkey',
-        act: () => useFirst(enrolment),
-      });
+    confirm: (fingerprint, { state }) => askToConfirm(fingerprint, state),
+    suspend: askToSuspend,
+    remove: (edit, visit) => review(JSON.parse(edit), visit),
+    'add-person': (fingerprint, visit, data) => addPerson(fingerprint, visit, data!.policy!),
+    'add-payee': (_, visit, data) => addPayee(visit, data!.policy!),
+    'add-token': (_, visit) => addToken(visit),
+    'add-contract': (_, visit) => addContract(visit),
+    'open-list'(name, { refresh }) {
+      opened = name;
+      refresh();
     },
   },
-  forms: {
-    enrol(_, { state: { approvals } }) {
-      const field = document.getElementById('person') as HTMLInputElement;
-      const person = field.value;
-      return confirm({
-        title: `Make a passkey for ${person}`,
-        content: element(
-          'p',
-          {},
-          'Use a device that only you have. It asks twice: to make the passkey, and to use it for the first time.',
-        ),
-        verb: 'Make the passkey',
-        async act() {
-          await enrol(person, approvals);
-          field.value = '';
-        },
-      });
-    },
-  },
+  forms: { enrol: (form, { state }) => askToEnrol(form, state) },
 };
 
-function people({ status, approvals }: ConsoleState): HTMLElement {
-  const { hash, rules, peers } = approvals;
-  const known = new Set(approvals.people.flatMap(({ passkeys }) => passkeys.map((each) => each.id)));
-  const enrolments = approvals.enrolments.filter(({ passkey }) => !known.has(passkey.id));
-  if (hash === undefined)
-    return card(
-      element('p', { class: 'quiet' }, 'There is no approval policy. To write one: ecdsa-mpc approvals init'),
-    );
-  const others = peers.filter((peer) => peer.hash !== hash);
-  const different = others.filter((peer) => peer.hash !== undefined).map(({ peer }) => peer);
-  const unknown = others.filter((peer) => peer.hash === undefined).map(({ peer }) => peer);
-  return card(
+function agreement({ approvals: { hash = '', peers } }: ConsoleState): Part {
+  const unknown = peers.filter((peer) => peer.hash === undefined).map(({ peer }) => peer);
+  return [
+    'Approval policy ',
+    element('code', { title: hash }, hash.slice(0, 16)),
+    peers.every((peer) => peer.hash === hash) ? ', the same at all parties' : '',
+    unknown.length === 0 ? '' : `, not known of ${list(unknown)}`,
+  ];
+}
+
+function notices({ approvals, status }: ConsoleState, isInForce: boolean, policy: PolicyView): Part {
+  const different = approvals.peers.flatMap(({ peer, hash = approvals.hash }) =>
+    hash === approvals.hash ? [] : [peer],
+  );
+  const { warnings } = policy;
+  return [
     different.length === 0
       ? undefined
-      : element(
-          'p',
-          { class: 'warning' },
-          `Another approval policy is in force at ${list(different)}: find out why.`,
+      : notice('bad', `Another approval policy is in force at ${list(different)}: find out why.`),
+    isInForce
+      ? undefined
+      : notice(
+          'caution',
+          `These rules do not decide at ${status.party}: its settings say "${status.approval}".`,
         ),
-    element(
-      'dl',
-      {},
-      fact('policy', [
-        element('code', { title: hash }, hash.slice(0, 16)),
-        others.length === 0 ? ', the same at all parties' : '',
-        unknown.length === 0 ? '' : `, not known of ${list(unknown)}`,
-      ]),
-      fact('rules', list(rules)),
-      approvals.people.map(({ name, passkeys, suspended }) =>
-        fact(
-          name,
-          `${count(passkeys.length, 'passkey')}${suspended ? ', suspended: no approval counts' : ''}`,
-        ),
-      ),
-    ),
-    enrolments.length === 0
+    warnings.length === 0
       ? undefined
       : element(
-          'ul',
-          {},
-          enrolments.map((each) => enrolment(each, status.party)),
+          'details',
+          { id: 'warnings' },
+          element('summary', {}, badge(`${count(warnings.length, 'warning')} about this policy`, 'caution')),
+          bullets(warnings),
         ),
-    element(
-      'form',
-      { class: 'inline', 'data-do': 'enrol' },
-      element('label', { for: 'person' }, 'New passkey for'),
-      element('input', {
-        id: 'person',
-        name: 'person',
-        required: '',
-        pattern: '[a-z][a-z0-9\\-]{0,39}',
-        title: 'small letters, digits and hyphens',
-        autocomplete: 'off',
-        autocapitalize: 'none',
-        spellcheck: 'false',
-        placeholder: 'ann',
-      }),
-      element('button', {}, 'Make a passkey'),
-    ),
-  );
+  ];
 }
 
-function enrolment({ person, fingerprint, offeredAt, confirmedAt }: Enrolment, self: string): HTMLElement {
-  const isSeenHere = offeredAt === self || confirmedAt.includes(self);
-  return element(
-    'li',
-    { id: `enrolment-${fingerprint}` },
-    element(
-      'p',
-      {},
-      element('strong', {}, person),
-      confirmedAt.length === 0
-        ? ` has a new passkey, made at the console of ${offeredAt}.`
-        : ` has a new passkey, used at the consoles of ${list([offeredAt, ...confirmedAt])}.`,
-    ),
-    element('p', { class: 'quiet' }, 'Fingerprint ', element('code', {}, fingerprint)),
-    next({ confirmedAt, isSeenHere, fingerprint, person }),
-  );
+function people(policy: PolicyView, { state, person: self }: Visit, { remove }: Proposing): Part {
+  if (policy.people.length === 0) return card(quiet('Nobody can approve yet. Make a passkey below.'));
+  const suspenders = new Map(state.approvals.people.map(({ name, suspendedBy }) => [name, suspendedBy]));
+  const row = ({ name, groups, asks, fingerprints, rules }: PolicyView['people'][number]): HTMLElement => {
+    const by = suspenders.get(name) ?? [];
+    const facts = [
+      count(fingerprints.length, 'passkey'),
+      `approves by ${count(rules, 'rule')}`,
+      ...(asks.length === 0 ? [] : [`operates ${list(asks)}`]),
+    ];
+    return element(
+      'li',
+      { id: `person-${name}` },
+      line(
+        element(
+          'p',
+          { class: 'badges' },
+          element('strong', {}, name),
+          name === self ? badge('you', 'good') : undefined,
+          groups.map((group) => badge(group)),
+          by.length === 0 ? undefined : badge(`suspended by ${list(by)}: no approval counts`, 'bad'),
+        ),
+        by.length > 0
+          ? undefined
+          : button('Suspend…', 'suspend', name, { class: 'plain danger', 'aria-label': `Suspend ${name}` }),
+        remove(name, { edit: 'remove-person', name }),
+      ),
+      element(
+        'details',
+        { class: 'small' },
+        element('summary', {}, facts.join(', ')),
+        fingerprints.map((each) => element('p', {}, 'Fingerprint ', address(each))),
+      ),
+    );
+  };
+  return card(rows(policy.people.map(row)));
 }
 
-const next = ({
-  confirmedAt,
-  isSeenHere,
-  fingerprint,
-  person,
-}: Pick<Enrolment, 'confirmedAt' | 'fingerprint' | 'person'> & { readonly isSeenHere: boolean }): Part =>
-  confirmedAt.length > 0
-    ? element('p', {}, 'Put the passkey into the approval policy now.')
-    : isSeenHere
-      ? element('p', {}, 'Now confirm the passkey at the console of another party.')
-      : element(
-          'div',
-          { class: 'buttons' },
-          element('button', { 'data-do': 'confirm', value: fingerprint }, `Confirm as ${person}`),
-        );
+function askToSuspend(name: string, { state: { approvals, status }, tell }: Visit): Promise<void> {
+  return confirm({
+    title: `Suspend ${name}?`,
+    content: [
+      element('p', {}, `No approval of ${name} counts any more, at any party, not even an earlier one.`),
+      element(
+        'p',
+        {},
+        `Only the operator of ${status.party} can lift the suspension everywhere. If ${name} has left for good, propose the removal, too.`,
+      ),
+    ],
+    verb: 'Suspend with passkey',
+    isDanger: true,
+    async act() {
+      const challenge = await ask<SuspensionChallenge>(`/people/${name}/suspension-challenge`, {});
+      await ask(`/people/${name}/suspension`, await signAsPerson(challenge, approvals.people));
+      tell(`Suspended: ${name}.`);
+    },
+  });
+}

@@ -1,4 +1,142 @@
-/** The routes and the style of the page Cluster. */
-import type { Section } from './section.js';
+/** The routes and the style of the page Cluster: signatures and their times, from the history. */
+import { z } from 'zod';
+import { memoized } from '../../../core/memoized.js';
+import type { DaemonContext } from '../../../daemon/context.js';
+import { parse } from '../../../service/parse.js';
+import type { Entry } from '../../../storage/history/entry.js';
+import { search } from '../../../storage/history/search.js';
+import type { Asked, Section } from './section.js';
 
-export const CLUSTER: Section = { style: '', routes: {} };
+const MINUTE = 60_000;
+const SPANS = {
+  '1h': { bars: 30, millis: 2 * MINUTE },
+  '24h': { bars: 24, millis: 60 * MINUTE },
+  '30d': { bars: 30, millis: 24 * 60 * MINUTE },
+};
+export type Span = keyof typeof SPANS;
+
+/** The most requests that one chart reads. */
+const MAX_REQUESTS = 20_000;
+/** A chart is used again for so many times as long as its making took, so that open windows cannot keep the daemon busy. */
+const REST = 20;
+
+const querySchema = z.strictObject({
+  span: z.enum(Object.keys(SPANS) as Span[]).default('24h'),
+  /** The minutes by which the browser's clock is behind UTC. Days begin at its midnight. */
+  offset: z.coerce.number().int().min(-900).max(900).multipleOf(15).default(0),
+});
+
+export interface Figures {
+  readonly signed: number;
+  /** Messages of requests that have ended in another way. */
+  readonly unsigned: number;
+  /** Milliseconds from a request, or from its last approval by a person, to its end. */
+  readonly median?: number | undefined;
+  readonly slowest?: number | undefined;
+}
+
+export interface Chart {
+  readonly span: Span;
+  /** The oldest first. `from` is in milliseconds since 1970. */
+  readonly bars: readonly (Figures & { readonly from: number })[];
+  readonly whole: Figures;
+  /** The chart lacks what has ended before this time: there are too many requests. */
+  readonly cutAt?: string | undefined;
+  readonly warnings: readonly string[];
+}
+
+class Tally {
+  #signed = 0;
+  #unsigned = 0;
+  readonly #times: number[] = [];
+
+  add({ state, messages, people = [], since, time }: Entry): void {
+    if (state !== 'done') this.#unsigned += messages?.length ?? 1;
+    else {
+      this.#signed += messages?.length ?? 1;
+      const begin = Math.max(...[since, ...people.map((each) => each.time)].map(Date.parse));
+      this.#times.push(Math.max(0, Date.parse(time) - begin));
+    }
+  }
+
+  get figures(): Figures {
+    const times = this.#times.toSorted((a, b) => a - b);
+    const median = times[(times.length - 1) >> 1];
+    return { signed: this.#signed, unsigned: this.#unsigned, median, slowest: times.at(-1) };
+  }
+}
+
+/** The chart of the requests that `since` gives, the newest first. */
+export async function chartOf(
+  since: (time: string) => AsyncIterable<Entry> | Iterable<Entry>,
+  { span, offset }: z.output<typeof querySchema>,
+  now: number,
+  most = MAX_REQUESTS,
+): Promise<Omit<Chart, 'warnings'>> {
+  const { bars, millis } = SPANS[span];
+  const start = (Math.floor((now - offset * MINUTE) / millis) + 1 - bars) * millis + offset * MINUTE;
+  const [whole, tallies] = [new Tally(), Array.from({ length: bars }, () => new Tally())];
+  let [count, cutAt] = [0, undefined as string | undefined];
+  for await (const entry of since(new Date(start).toISOString())) {
+    count += 1;
+    if (count > most) {
+      cutAt = entry.time;
+      break;
+    }
+    const tally = tallies[Math.floor((Date.parse(entry.time) - start) / millis)];
+    if (entry.operation === 'sign' && tally !== undefined) for (const each of [whole, tally]) each.add(entry);
+  }
+  const drawn = tallies.map(({ figures }, at) => ({ from: start + at * millis, ...figures }));
+  return { span, bars: drawn, whole: whole.figures, cutAt };
+}
+
+const keptOf = memoized((_: DaemonContext, _span: Span, _offset: number) => ({
+  until: Number.NEGATIVE_INFINITY,
+  chart: undefined as Promise<Chart> | undefined,
+}));
+
+function signatures({ service: { context }, order }: Asked): Promise<Chart> {
+  const { clock, store, signal } = context;
+  const query = parse(querySchema, order);
+  const kept = keptOf(context, query.span, query.offset);
+  const begin = clock.millis();
+  if (kept.chart !== undefined && begin < kept.until) return kept.chart;
+  const warnings: string[] = [];
+  const options = {
+    folder: store.folder,
+    signal,
+    warn: (warning: string): void => void warnings.push(warning),
+  };
+  kept.until = Number.POSITIVE_INFINITY;
+  kept.chart = context
+    .synced()
+    .then(() => chartOf((since) => search({ since }, options), query, clock.now().getTime()))
+    .then((chart) => ({ ...chart, warnings }))
+    .finally(() => {
+      kept.until = begin + REST * (clock.millis() - begin);
+    });
+  return kept.chart;
+}
+
+export const CLUSTER: Section = {
+  routes: { 'GET /signatures': signatures },
+  style: `
+.spans { display: flex; gap: 0.25rem; }
+.spans a { padding: 0.25rem 0.625rem; border-radius: 0.5rem; color: var(--quiet); text-decoration: none; white-space: nowrap; }
+.spans a[aria-current] { background: var(--accent-wash); color: var(--accent); font-weight: 500; }
+.chart { display: block; width: calc(100% - 3.25rem); margin: 1rem 0 1.75rem 3.25rem; overflow: visible; }
+.chart + .line { margin-top: 2.75rem; }
+.chart + details { margin-top: 2rem; }
+.line:has(+ .chart) h3 { font-size: 1em; }
+.chart text { fill: var(--quiet); font-size: 0.75rem; }
+.chart line { stroke: var(--line); }
+.chart .signed, .swatch.signed { fill: var(--accent); background: var(--accent); }
+.chart .unsigned, .swatch.unsigned { fill: var(--edge); background: var(--edge); }
+.chart line.range { stroke: var(--edge); stroke-width: 2; stroke-linecap: round; }
+.swatch { display: inline-block; width: 0.625rem; height: 0.625rem; margin-right: 0.375rem; border-radius: 0.125rem; }
+.legend > span + span { margin-left: 1rem; }
+.records { font-size: 0.8125rem; }
+.records time { color: var(--quiet); }
+.records > li { display: flex; flex-wrap: wrap; gap: 0 0.75rem; padding: 0.375rem 0; }
+`,
+};

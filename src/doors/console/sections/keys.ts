@@ -1,4 +1,141 @@
-/** The routes and the style of the page Keys. */
-import type { Section } from './section.js';
+/** The routes and the style of the page Keys. There may be thousands of keys: only those of one page are read whole. */
+import { setImmediate } from 'node:timers/promises';
+import { z } from 'zod';
+import { addressesOf } from '../../../content/addresses.js';
+import { throwIfAborted } from '../../../core/errors.js';
+import { memoized } from '../../../core/memoized.js';
+import { policyWords } from '../../../crypto/access/policy-words.js';
+import { chooseKey } from '../../../party/choose-key.js';
+import { freezesOf } from '../../../party/freezes/freezes.js';
+import { networkOfSharing } from '../../../party/key-network.js';
+import { inForce, isPending } from '../../../party/key-ring.js';
+import { printId } from '../../../protocol/key-share.js';
+import { describeKey } from '../../../service/describe.js';
+import { describeFrozen } from '../../../service/describe-frozen.js';
+import { parse } from '../../../service/parse.js';
+import type { KeyDescription } from '../../../service/schemas.js';
+import type { Service } from '../../../service/service.js';
+import type { Keystore, ListedKey } from '../../../storage/keystore/keystore.js';
+import { whyNoProposals } from './people.js';
+import type { Asked, Section } from './section.js';
 
-export const KEYS: Section = { style: '', routes: {} };
+export const KEYS_ON_PAGE = 20;
+
+const querySchema = z.strictObject({
+  page: z.coerce.number().int().min(1).default(1),
+  find: z.string().max(100).default(''),
+});
+
+export interface ShownKey extends KeyDescription {
+  readonly sharesSince?: string | undefined;
+  /** Such as `3 of alice, bob, charlie, dave`. */
+  readonly holders: string;
+  /** By the name of the chain. A pending key has none: nobody must pay to it. */
+  readonly addresses: Readonly<Record<string, string>>;
+  /** The holders that are not known to have a backup of their share in force. */
+  readonly withoutBackup: readonly string[];
+}
+
+export interface KeysView {
+  readonly keys: readonly ShownKey[];
+  readonly page: number;
+  readonly pages: number;
+  /** How many keys match the search, and how many there are. */
+  readonly found: number;
+  readonly all: number;
+  readonly frozen: number;
+  readonly noProposals: string | undefined;
+}
+
+/** The addresses of each key by its id. They never change. */
+const knownAddresses = memoized((_: Keystore) => new Map<string, ShownKey['addresses']>());
+
+async function addressesIn(store: Keystore, key: ListedKey): Promise<ShownKey['addresses']> {
+  if (isPending(inForce(key))) return {};
+  const [known, id] = [knownAddresses(store), printId(key.keyId)];
+  if (!known.has(id)) {
+    await setImmediate();
+    const stored = store.key(key.keyId);
+    if (stored === undefined) return {};
+    const { sharing } = inForce(stored);
+    known.set(id, { ...(await addressesOf(sharing.publicKey, networkOfSharing(sharing))) });
+  }
+  return known.get(id)!;
+}
+
+async function show({ context: { store }, daemon }: Service, key: ListedKey): Promise<ShownKey[]> {
+  const addresses = await addressesIn(store, key);
+  const stored = store.key(key.keyId);
+  if (stored === undefined) return [];
+  const described = { ...describeKey(stored), frozen: describeFrozen(store, stored) };
+  const withoutBackup = daemon.coverage.missing([stored])[0]?.parties ?? [];
+  return [{ ...described, holders: policyWords(described.policy), addresses, withoutBackup }];
+}
+
+function isFrozen(store: Keystore, key: ListedKey): boolean {
+  const [freezes, id] = [freezesOf(store), printId(key.keyId)];
+  return freezes.isFrozen(id) || inForce(key).sharing.parties.some((party) => freezes.isFrozenAt(party, id));
+}
+
+/** A shorter text would be a part of many ids and addresses. */
+const MIN_PART = 6;
+
+async function matches(store: Keystore, key: ListedKey, find: string): Promise<boolean> {
+  const { name, kinds, state } = key.terms;
+  const words = [name, ...kinds, state, isFrozen(store, key) ? 'frozen' : null];
+  if (words.some((word) => word?.includes(find))) return true;
+  if (find.length < MIN_PART) return false;
+  const texts = [printId(key.keyId), ...Object.values(await addressesIn(store, key))];
+  return texts.some((text) => text.toLowerCase().includes(find));
+}
+
+const BY_NAME = new Intl.Collator('en', { numeric: true });
+
+/** Frozen keys come first, and keys without a name last. */
+async function listKeys(asked: Asked): Promise<KeysView> {
+  const { service, user } = asked;
+  const { store } = service.context;
+  const query = parse(querySchema, asked.order);
+  const find = query.find.replaceAll(/\s/g, '').toLowerCase();
+  const all = store.list();
+  const frozen = new Set(all.filter((key) => isFrozen(store, key)));
+  const found: ListedKey[] = [];
+  for (const key of all) {
+    throwIfAborted(user.signal);
+    if (find === '' || (await matches(store, key, find))) found.push(key);
+  }
+  const rank = (key: ListedKey): number =>
+    frozen.has(key) ? 0 : key.terms.state === 'archived' ? 3 : key.terms.name === null ? 2 : 1;
+  found.sort((a, b) => rank(a) - rank(b) || BY_NAME.compare(a.terms.name ?? '', b.terms.name ?? ''));
+  const pages = Math.max(1, Math.ceil(found.length / KEYS_ON_PAGE));
+  const page = Math.min(query.page, pages);
+  const shown = found.slice((page - 1) * KEYS_ON_PAGE, page * KEYS_ON_PAGE);
+  const keys = (await Promise.all(shown.map((key) => show(service, key)))).flat();
+  const noProposals = whyNoProposals(asked);
+  return { keys, page, pages, found: found.length, all: all.length, frozen: frozen.size, noProposals };
+}
+
+export const KEYS: Section = {
+  routes: {
+    'GET /keys': listKeys,
+    'GET /keys/:key': async (asked): Promise<KeysView> => {
+      const keys = await show(asked.service, chooseKey(asked.service.context.store, asked.params.key));
+      return { keys, page: 1, pages: 1, found: 1, all: 1, frozen: 0, noProposals: whyNoProposals(asked) };
+    },
+  },
+  style: `
+.figure { margin: 0; font-size: 1.5rem; font-weight: 600; line-height: 1.3; }
+.figures { grid-template-columns: repeat(auto-fit, minmax(min(100%, 7rem), 1fr)); }
+.figures > .card { padding: 1rem 1.25rem; }
+.figures p { margin: 0; }
+.key h2 { display: inline; margin: 0; }
+.key h2 a { color: inherit; }
+.key dl { margin: 0.375rem 0 0; row-gap: 0.125rem; }
+.key dd button { min-height: 2rem; margin: 0.25rem 0; }
+.finder { margin-bottom: 1rem; }
+.turner { display: flex; align-items: center; justify-content: space-between; gap: 1rem; }
+.turner .buttons { margin: 0; }
+.turner a { color: inherit; }
+@media (max-width: 40rem) { .figures { gap: 0.5rem; } .figures > .card { padding: 0.75rem; } }
+`,
+};

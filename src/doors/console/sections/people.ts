@@ -1,4 +1,79 @@
 /** The routes and the style of the page People and rules. */
-import type { Section } from './section.js';
+import { MpcError } from '../../../core/errors.js';
+import { type PolicyView, viewOf } from './policy-view.js';
+import { preview, proposeChange, proposeLifting, proposerOf } from './proposals.js';
+import type { Asked, Section } from './section.js';
+import { suspend, suspensionChallenge } from './suspending.js';
 
-export const PEOPLE: Section = { style: '', routes: {} };
+export interface PeopleView {
+  readonly policy: PolicyView | undefined;
+  /** Whether the settings of this party let the policy decide. */
+  readonly isInForce: boolean;
+  /** Why this window cannot propose anything. */
+  readonly noProposals: string | undefined;
+}
+
+export function whyNoProposals(asked: Asked): string | undefined {
+  try {
+    proposerOf(asked);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof MpcError)) throw error;
+    return `${error.message}: ${error.hint}`;
+  }
+}
+
+function describe(asked: Asked): PeopleView {
+  const { context } = asked.service;
+  const { file, isInForce } = context.policyApprovals;
+  return {
+    policy: file.policy && viewOf(file.policy, context),
+    isInForce,
+    noProposals: whyNoProposals(asked),
+  };
+}
+
+export const PEOPLE: Section = {
+  routes: {
+    'GET /people': describe,
+    'POST /people/:name/suspension-challenge': suspensionChallenge,
+    'POST /people/:name/suspension': suspend,
+    'POST /proposals/preview': preview,
+    'POST /proposals': proposeChange,
+    'POST /proposals/lifting': proposeLifting,
+  },
+  style: `
+.titled { position: relative; }
+.titled > .buttons { position: absolute; top: -0.4rem; right: 0; margin: 0; }
+.titled > .buttons > button { min-height: 2rem; padding: 0 0.75rem; font-size: 0.875rem; }
+.line { display: flex; flex-wrap: wrap; align-items: baseline; justify-content: space-between; gap: 0.25rem 1rem; }
+.line > :first-child { flex: 1 1 9rem; min-width: 0; }
+.line h3, .line p { margin: 0; }
+.line .buttons { gap: 0.25rem; margin: 0; }
+.line button.plain { min-height: 2rem; }
+.line button.plain.danger { color: var(--warning); }
+.badges > .badge { margin-left: 0.375rem; }
+.bullets { padding-left: 1.25rem; list-style: disc; }
+.bullets > li::marker { color: var(--edge); }
+.rule h3 { font-size: 1em; }
+.rule .bullets { color: var(--quiet); }
+.limits { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(100%, 20rem), 1fr)); gap: 0.5rem 2rem; margin-top: 0.75rem; }
+.limits p { margin: 0.25rem 0; }
+.limits progress { height: 0.5rem; border: 0; border-radius: 0.25rem; overflow: hidden; background: var(--line); appearance: none; --bar: var(--accent); }
+.limits progress.low { --bar: var(--warning); }
+.limits progress::-webkit-progress-bar { background: var(--line); }
+.limits progress::-webkit-progress-value { background: var(--bar); }
+.limits progress::-moz-progress-bar { background: var(--bar); }
+.changes > li { margin: 0.75rem 0; }
+.changes .notice { margin: 0; }
+.changes > li:not(.warned) { padding-left: 0.75rem; border-left: 3px solid var(--line); }
+.changes > li.adds { border-color: var(--accent); }
+.changes > li.removes { border-color: var(--warning); }
+.changes p { margin: 0 0 0.125rem; }
+.choices { margin: 0.75rem 0; padding: 0; border: 0; }
+.choices legend { padding: 0; color: var(--quiet); font-size: 0.8125rem; font-weight: 500; }
+.choices label { display: inline-flex; align-items: center; gap: 0.375rem; min-height: 2rem; margin-right: 1rem; }
+.field textarea { font-family: var(--fixed); }
+.field input[type='file'] { padding: 0.4rem 0.75rem; }
+`,
+};

@@ -1,0 +1,14 @@
+/** A signing policy in words, for the command line and the console. */
+
+/**
+ * "3 of alice, bob, charlie, dave" for a policy as `formatPolicy` writes it, and as events and results have it. An inner gate
+ * stands in brackets: "all of alice, (1 of bob, charlie)".
+ */
+export function policyWords(formula: string): string {
+  const words = formula
+    .replace(/Leaf\(([^()]*)\)/g, '$1')
+    .replace(/Threshold\((\d+), /g, '($1 of ')
+    .replaceAll('And(', '(all of ')
+    .replaceAll('Or(', '(1 of ');
+  return words.startsWith('(') ? words.slice(1, -1) : words;
+}

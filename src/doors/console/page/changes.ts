@@ -1,0 +1,46 @@
+/** A change of the approval policy, as the daemon has put it into words: the warnings first, then each change. */
+import { address, notice } from './components.js';
+import { element, type Part } from './elements.js';
+import { capital } from './words.js';
+
+/** A line of the daemon, with its addresses and fingerprints in groups. */
+export const grouped = (line: string): Part =>
+  line
+    .split(/\b(0x[0-9a-fA-F]{40}|[0-9a-f]{64}|(?:bc|tb)1[0-9a-z]{30,87})\b/)
+    .map((part, at) => (at % 2 === 0 ? part : address(part)));
+
+export const bullets = (lines: readonly Part[]): Part =>
+  lines.length === 0
+    ? undefined
+    : element(
+        'ul',
+        { class: 'bullets' },
+        lines.map((line) => element('li', {}, line)),
+      );
+
+export const changeList = (
+  fields: readonly { readonly name: string; readonly value: string }[],
+): HTMLElement =>
+  element(
+    'ul',
+    { class: 'changes' },
+    fields.map(({ name, value }) => {
+      if (name === 'warning')
+        return element('li', { class: 'warned' }, notice('bad', element('strong', {}, 'Warning: '), value));
+      const [headline = '', ...details] = value.split('\n');
+      return element(
+        'li',
+        { class: /^(Adds|Removes)/.exec(headline)?.[0].toLowerCase() },
+        element('p', {}, element('strong', {}, grouped(headline))),
+        bullets(
+          details.map((line) =>
+            grouped(line.replace(/^- /, '').replace(/^(no longer|new|in full):/, capital)),
+          ),
+        ),
+      );
+    }),
+  );
+
+/** The text of an approval policy, which is ASCII, folded away. */
+export const wholeFile = (title: string, text: string): HTMLElement =>
+  element('details', {}, element('summary', {}, title), element('pre', { class: 'raw' }, text));

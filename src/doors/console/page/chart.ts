@@ -1,0 +1,154 @@
+/** The charts of signatures and their times, and the same figures as a table. Places are percentages, so texts keep their size. */
+import type { Chart, Span } from '../sections/cluster.js';
+import { table } from './components.js';
+import { element, type Part } from './elements.js';
+
+type Bar = Chart['bars'][number];
+
+function shape(
+  name: string,
+  attributes: Readonly<Record<string, string | number>>,
+  ...parts: (Node | string)[]
+): SVGElement {
+  const made = document.createElementNS('http://www.w3.org/2000/svg', name);
+  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, String(value));
+  made.append(...parts);
+  return made;
+}
+
+export const number = (value: number): string => value.toLocaleString('en');
+
+export function duration(millis: number | undefined): string {
+  if (millis === undefined) return '–';
+  if (millis === 0) return '0';
+  if (millis < 1000) return `${millis} ms`;
+  const [size, unit] =
+    millis < 120_000 ? [1000, 's'] : millis < 7_200_000 ? [60_000, 'min'] : [3_600_000, 'h'];
+  return `${Number((millis / size).toFixed(1))} ${unit}`;
+}
+
+const labelOf = (span: Span, { from }: Bar): string =>
+  new Date(from).toLocaleString(
+    undefined,
+    span === '30d' ? { day: 'numeric', month: 'short' } : { timeStyle: 'short' },
+  );
+
+/** A round and even number that is at least `most`. */
+function topOf(most: number): number {
+  const power = 10 ** Math.floor(Math.log10(Math.max(most, 2)));
+  return [2, 4, 6, 10].map((factor) => factor * power).find((top) => top >= most)!;
+}
+
+interface Plot {
+  readonly label: string;
+  readonly height: number;
+  readonly most: number;
+  readonly words: (value: number) => string;
+  /** The marks of one bar. `x` gives a place within its width, and `y` the place of a value. */
+  readonly marks: (bar: Bar, x: (part: number) => number, y: (value: number) => number) => SVGElement[];
+}
+
+function plot({ span, bars }: Chart, { label, height, most, words, marks }: Plot): SVGElement {
+  const top = topOf(most);
+  const y = (value: number): number => height * (1 - value / top);
+  const grid = [0, top / 2, top].flatMap((value) => [
+    shape('line', { x1: 0, x2: '100%', y1: y(value), y2: y(value) }),
+    shape('text', { x: -8, y: y(value) + 4, 'text-anchor': 'end' }, words(value)),
+  ]);
+  const drawn = bars.flatMap((bar, at) => {
+    const x = (part: number): number => (100 * (at + part)) / bars.length;
+    const isLast = at === bars.length - 1;
+    const hasLabel = (bars.length - 1 - at) % Math.ceil(bars.length / 4) === 0;
+    const place = { x: `${x(isLast ? 1 : 0.5)}%`, y: height + 18, 'text-anchor': isLast ? 'end' : 'middle' };
+    const tip = `${labelOf(span, bar)}: ${number(bar.signed)} signed, ${number(bar.unsigned)} not; median ${duration(bar.median)}`;
+    return [
+      shape('g', {}, shape('title', {}, tip), ...marks(bar, x, y)),
+      ...(hasLabel ? [shape('text', place, labelOf(span, bar))] : []),
+    ];
+  });
+  return shape('svg', { class: 'chart', height, role: 'img', 'aria-label': label }, ...grid, ...drawn);
+}
+
+const heading = (title: string, ...legend: readonly (readonly [look: string, text: string])[]): Part =>
+  element(
+    'div',
+    { class: 'line' },
+    element('h3', {}, title),
+    element(
+      'p',
+      { class: 'legend quiet small' },
+      legend.map(([look, text]) => element('span', {}, element('span', { class: `swatch ${look}` }), text)),
+    ),
+  );
+
+export function charts(chart: Chart): Part {
+  const { span, bars, whole } = chart;
+  return [
+    heading(
+      'Messages',
+      ['signed', `${number(whole.signed)} signed`],
+      ['unsigned', `${number(whole.unsigned)} rejected or failed`],
+    ),
+    plot(chart, {
+      label: `Chart of signatures: ${number(whole.signed)} signed, ${number(whole.unsigned)} not signed`,
+      height: 130,
+      most: Math.max(...bars.map(({ signed, unsigned }) => signed + unsigned)),
+      words: number,
+      marks({ signed, unsigned }, x, y) {
+        const box = (look: string, from: number, to: number): SVGElement =>
+          shape('rect', {
+            class: look,
+            x: `${x(0.15)}%`,
+            width: `${x(0.85) - x(0.15)}%`,
+            y: y(to),
+            height: y(from) - y(to),
+          });
+        return [box('signed', 0, signed), box('unsigned', signed, signed + unsigned)];
+      },
+    }),
+    heading(
+      'Time from the last approval to the signature',
+      ['signed', 'median'],
+      ['unsigned', 'up to the slowest'],
+    ),
+    plot(chart, {
+      label: `Chart of times: median ${duration(whole.median)}, slowest ${duration(whole.slowest)}`,
+      height: 80,
+      most: whole.slowest ?? 0,
+      words: duration,
+      marks: ({ median, slowest = 0 }, x, y) =>
+        median === undefined
+          ? []
+          : [
+              shape('line', {
+                class: 'range',
+                x1: `${x(0.5)}%`,
+                x2: `${x(0.5)}%`,
+                y1: y(median),
+                y2: y(slowest),
+              }),
+              shape('circle', { class: 'signed', cx: `${x(0.5)}%`, cy: y(median), r: 4 }),
+            ],
+    }),
+    element(
+      'details',
+      {},
+      element('summary', {}, 'The same as a table'),
+      table(
+        ['From', 'Signed', 'Not signed', 'Median', 'Slowest'],
+        bars
+          .filter(({ signed, unsigned }) => signed + unsigned > 0)
+          .toReversed()
+          .map((bar) => ({
+            cells: [
+              labelOf(span, bar),
+              number(bar.signed),
+              number(bar.unsigned),
+              duration(bar.median),
+              duration(bar.slowest),
+            ],
+          })),
+      ),
+    ),
+  ];
+}

@@ -1,0 +1,100 @@
+/** New passkeys: the form that makes one, and those that no approval policy names yet. */
+import type { ConsoleState } from '../state.js';
+import { address, button, card, rows, section } from './components.js';
+import { confirm } from './dialogue.js';
+import { element, type Part } from './elements.js';
+import { type Enrolment, enrol, useFirst } from './passkeys.js';
+import { line } from './rules.js';
+import { list } from './words.js';
+
+export function enrolments({ status, approvals }: ConsoleState, canPropose: boolean): Part {
+  const known = new Set(approvals.people.flatMap(({ passkeys }) => passkeys.map((each) => each.id)));
+  const waiting = approvals.enrolments.filter(({ passkey }) => !known.has(passkey.id));
+  const person = element('input', {
+    id: 'person',
+    name: 'person',
+    required: '',
+    pattern: '[a-z][a-z0-9\\-]{0,39}',
+    title: 'small letters, digits and hyphens',
+    autocomplete: 'off',
+    autocapitalize: 'none',
+    spellcheck: 'false',
+    placeholder: 'ann',
+  });
+  const form = element(
+    'form',
+    { class: 'inline', 'data-do': 'enrol' },
+    element('label', { class: 'field' }, element('span', {}, 'New passkey for'), person),
+    element('button', {}, 'Make a passkey'),
+  );
+  return section(
+    'New passkeys',
+    card(
+      rows(
+        waiting.map((each) => enrolment(each, status.party, canPropose)),
+        element('li', { id: 'enrol' }, form),
+      ),
+    ),
+  );
+}
+
+function enrolment(each: Enrolment, self: string, canPropose: boolean): HTMLElement {
+  const { person, fingerprint, offeredAt, confirmedAt } = each;
+  const isReady = confirmedAt.length > 0;
+  const where = isReady
+    ? `used at the consoles of ${list([offeredAt, ...confirmedAt])}. Put the passkey into the approval policy now.`
+    : `made at the console of ${offeredAt}.`;
+  const isNext = !isReady && offeredAt !== self;
+  return element(
+    'li',
+    { id: `enrolment-${fingerprint}` },
+    line(
+      [
+        element('p', {}, element('strong', {}, person), ` has a new passkey, ${where}`),
+        element('p', { class: 'quiet small' }, 'Fingerprint ', address(fingerprint)),
+        isReady || isNext
+          ? undefined
+          : element('p', {}, 'Now confirm the passkey at the console of another party.'),
+      ],
+      isNext ? button(`Confirm as ${person}`, 'confirm', fingerprint, { class: 'first' }) : undefined,
+      isReady && canPropose ? button(`Add ${person}…`, 'add-person', fingerprint) : undefined,
+    ),
+  );
+}
+
+export function askToConfirm(
+  fingerprint: string,
+  { approvals, status }: ConsoleState,
+): Promise<void> | undefined {
+  const enrolment = approvals.enrolments.find((each) => each.fingerprint === fingerprint);
+  if (enrolment === undefined) return undefined;
+  const { person, offeredAt } = enrolment;
+  return confirm({
+    title: `Is this your passkey, ${person}?`,
+    content: element(
+      'p',
+      {},
+      `Confirm the passkey if you are ${person} and have made it at the console of ${offeredAt}. Then ${status.party} tells all ` +
+        'parties that it is yours.',
+    ),
+    verb: 'Confirm with passkey',
+    act: () => useFirst(enrolment),
+  });
+}
+
+export function askToEnrol(form: HTMLFormElement, { approvals }: ConsoleState): Promise<void> {
+  const person = String(new FormData(form).get('person'));
+  return confirm({
+    title: `Make a passkey for ${person}`,
+    content: element(
+      'p',
+      {},
+      'Use a device that only you have. It asks twice: to make the passkey, and to use it for the first time.',
+    ),
+    verb: 'Make the passkey',
+    async act() {
+      await enrol(person, approvals);
+      form.reset();
+    },
+  });
+}

@@ -1,0 +1,12 @@
+/** The few large numbers at the top of a page. */
+import { card } from './components.js';
+import { element, type Part } from './elements.js';
+
+export const figures = (...parts: readonly Part[]): HTMLElement =>
+  element('div', { id: 'figures', class: 'cards figures' }, parts);
+
+export const figure = (label: string, value: string, isBad = false): HTMLElement =>
+  card(
+    element('p', { class: 'quiet small' }, label),
+    element('p', { class: `figure${isBad ? ' warning' : ''}` }, value),
+  );

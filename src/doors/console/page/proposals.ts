@@ -1,0 +1,243 @@
+/** The forms that propose a change of the approval policy. Each shows the change in words before it proposes anything. */
+import type { PolicyView } from '../sections/policy-view.js';
+import type { PolicyEdit, Preview } from '../sections/proposals.js';
+import { changeList } from './changes.js';
+import { ask } from './client.js';
+import { field, notice } from './components.js';
+import { confirm } from './dialogue.js';
+import { element, type Part } from './elements.js';
+import { addressOf, type Visit } from './page.js';
+import { capital } from './words.js';
+
+/** The most that the daemon takes, less the other fields. */
+const MAX_ABI = 500_000;
+const MAX_FILE_BYTES = 64 * 1024 * 1024;
+
+/** Leads to the request that a proposal has become. */
+export function proposed({ tell }: Visit): void {
+  location.hash = addressOf('requests');
+  tell('Proposed. Nothing changes until enough people have approved the request.');
+}
+
+function show(edit: PolicyEdit, { hash, fields, remarks }: Preview, visit: Visit): Promise<void> {
+  return confirm({
+    title: 'Propose this change?',
+    content: [
+      remarks.map((remark) => notice('caution', capital(remark))),
+      changeList(fields),
+      element(
+        'p',
+        { class: 'quiet' },
+        'People approve the change with their passkeys, as the rules say. Then earlier approvals of open requests are void, ' +
+          'and other open proposals must be made again.',
+      ),
+    ],
+    verb: 'Propose',
+    async act() {
+      await ask('/proposals', { ...edit, hash });
+      proposed(visit);
+    },
+  });
+}
+
+/** Shows an edit that needs no form, and proposes it if the person wants that. */
+export const review = async (edit: PolicyEdit, visit: Visit): Promise<void> =>
+  show(edit, await ask('/proposals/preview', edit), visit);
+
+async function fillIn(
+  title: string,
+  fields: Part,
+  editOf: (values: Values) => PolicyEdit | Promise<PolicyEdit>,
+  visit: Visit,
+): Promise<void> {
+  const form = element('form', {}, fields);
+  let next: (() => Promise<void>) | undefined;
+  await confirm({
+    title,
+    content: form,
+    verb: 'Show the change',
+    async act() {
+      if (!form.reportValidity()) throw new Error('a field is empty, or has the wrong form');
+      const edit = await editOf(new Values(form));
+      const preview = await ask<Preview>('/proposals/preview', edit);
+      next = () => show(edit, preview, visit);
+    },
+  });
+  await next?.();
+}
+
+/** What stands in a form. */
+class Values extends FormData {
+  text(name: string): string {
+    return String(this.get(name) ?? '').trim();
+  }
+
+  /** People copy addresses in groups. */
+  address(): string {
+    return this.text('address').replaceAll(/\s/g, '');
+  }
+
+  all(name: string): string[] {
+    return this.getAll(name).map(String);
+  }
+}
+
+const PLAIN = { autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false' };
+
+const input = (
+  label: string,
+  name: string,
+  attributes: Readonly<Record<string, string | undefined>> = {},
+): Part => field(label, element('input', { name, required: '', maxlength: '200', ...PLAIN, ...attributes }));
+
+const select = (
+  label: string,
+  name: string,
+  options: readonly (readonly [value: string, text: string])[],
+): Part =>
+  field(
+    label,
+    element(
+      'select',
+      { name },
+      options.map(([value, text]) => element('option', { value }, text)),
+    ),
+  );
+
+const choices = (legend: string, name: string, values: readonly string[]): Part =>
+  values.length === 0
+    ? undefined
+    : element(
+        'fieldset',
+        { class: 'choices' },
+        element('legend', {}, legend),
+        values.map((value) =>
+          element('label', {}, element('input', { type: 'checkbox', name, value }), value),
+        ),
+      );
+
+const chain = (): Part =>
+  input('Chain id (1 is Ethereum)', 'chain', { type: 'number', min: '1', value: '1' });
+
+/** `wanted` is the fingerprint of the passkey that the form begins with. */
+export function addPerson(wanted: string, visit: Visit, { groups }: PolicyView): Promise<void> {
+  const { enrolments, consoles } = visit.state.approvals;
+  const ready = enrolments
+    .filter(({ confirmedAt }) => confirmedAt.length > 0)
+    .toSorted((a, b) => Number(b.fingerprint === wanted) - Number(a.fingerprint === wanted));
+  if (ready.length === 0)
+    throw new Error(
+      'no new passkey is ready: the person first makes one at a console, and confirms it at the console of another party',
+    );
+  const options = ready.map(
+    ({ person, fingerprint }) => [fingerprint, `${person}, ${fingerprint.slice(0, 16)}`] as const,
+  );
+  return fillIn(
+    'Add a person',
+    [
+      select('Person and new passkey', 'fingerprint', options),
+      choices('Groups', 'groups', groups),
+      choices('Operates, and cannot approve the requests of', 'asks', Object.keys(consoles)),
+    ],
+    (values) => ({
+      edit: 'add-person',
+      fingerprint: values.text('fingerprint'),
+      groups: values.all('groups'),
+      asks: values.all('asks'),
+    }),
+    visit,
+  );
+}
+
+export const addPayee = (visit: Visit, { payeeLists }: PolicyView): Promise<void> =>
+  fillIn(
+    'Add a payee',
+    [
+      input('Address', 'address'),
+      input('Name, which approvers read beside the address', 'name', {
+        required: undefined,
+        maxlength: '60',
+      }),
+      payeeLists.length === 0
+        ? undefined
+        : select(
+            'List',
+            'list',
+            payeeLists.map((list) => [list, list]),
+          ),
+    ],
+    (values) => ({
+      edit: 'add-payee',
+      address: values.address(),
+      name: values.text('name') || undefined,
+      list: values.text('list') || undefined,
+    }),
+    visit,
+  );
+
+export const addToken = (visit: Visit): Promise<void> =>
+  fillIn(
+    'Add a token',
+    [
+      input('Symbol', 'symbol'),
+      chain(),
+      input('Address', 'address'),
+      input('Decimals', 'decimals', { type: 'number', min: '0' }),
+    ],
+    (values) => ({
+      edit: 'add-token',
+      chain: Number(values.text('chain')),
+      address: values.address(),
+      symbol: values.text('symbol'),
+      decimals: Number(values.text('decimals')),
+    }),
+    visit,
+  );
+
+export const addContract = (visit: Visit): Promise<void> =>
+  fillIn(
+    'Add a contract',
+    [
+      input('Name', 'name'),
+      chain(),
+      input('Address', 'address'),
+      field('ABI as JSON', element('textarea', { name: 'abi', rows: '5', ...PLAIN })),
+      field('Or a file of Etherscan, Foundry or Hardhat', element('input', { name: 'file', type: 'file' })),
+    ],
+    async (values) => ({
+      edit: 'add-contract',
+      chain: Number(values.text('chain')),
+      address: values.address(),
+      name: values.text('name'),
+      abi: await abiOf(values),
+    }),
+    visit,
+  );
+
+async function abiOf(values: Values): Promise<string> {
+  const [file, pasted] = [values.get('file') as File, values.text('abi')];
+  if (file.name !== '' && pasted !== '') throw new Error('give the ABI as text or as a file, not both');
+  if (file.size > MAX_FILE_BYTES) throw new Error('the file has more than 64 MiB: give the ABI alone');
+  const abi = withoutCode(file.name === '' ? pasted : await textIn(file));
+  if (abi.length > MAX_ABI)
+    throw new Error(`the ABI has more than ${MAX_ABI} characters: leave out what nobody calls`);
+  return abi;
+}
+
+/** PowerShell saves files as UTF-16. */
+async function textIn(file: File): Promise<string> {
+  const bytes = new Uint8Array(await file.arrayBuffer());
+  return new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8').decode(
+    bytes,
+  );
+}
+
+/** An artifact has the code and its syntax tree beside the ABI. The daemon says what is wrong with other texts. */
+function withoutCode(text: string): string {
+  try {
+    const json = JSON.parse(text);
+    return JSON.stringify(json?.abi ?? json);
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,91 @@
+/** The records of the audit log, each as a sentence. */
+import type { ConsoleState } from '../state.js';
+import { element } from './elements.js';
+import { count, list, shortId, time } from './words.js';
+
+type Words = ConsoleState['words'];
+type AuditRecord = ConsoleState['records'][number];
+
+export const record = (each: AuditRecord, words: Words): HTMLElement =>
+  element(
+    'li',
+    { id: `record-${each.n}` },
+    time(each.time),
+    ' ',
+    element('span', {}, 'id' in each ? [shortId(each.id), ' '] : undefined, sentence(each, words)),
+  );
+
+const DECIDERS = {
+  asker: 'who asked',
+  user: 'the user of this party',
+  rule: 'the settings of this party',
+  command: 'the program of this party',
+  policy: 'the approval policy',
+};
+
+function sentence(record: AuditRecord, words: Words): string {
+  switch (record.event) {
+    case 'opened':
+      return `the daemon started, version ${record.version}`;
+    case 'closed':
+      return 'the daemon stopped';
+    case 'requested':
+      return `${record.from} asked to ${words[record.operation] ?? record.operation}`;
+    case 'decided':
+      return `${record.decision} here by ${record.rule === undefined ? DECIDERS[record.by] : `the rule ${(record.rules ?? [record.rule]).join(' and the rule ')}`}${because(record)}`;
+    case 'approval':
+      return `${record.person} has ${record.decision} the request`;
+    case 'approval-policy':
+      return 'another approval policy is in force';
+    case 'suspension':
+      return record.suspended
+        ? `${record.by} has suspended ${record.person}${because(record)}`
+        : `${record.by} has lifted the suspension of ${record.person}${because(record)}`;
+    case 'freeze':
+      return `${record.person ?? 'the operator'} has frozen the key ${record.key.slice(0, 8)}`;
+    case 'unfreeze':
+      return `the freeze of the key ${record.key.slice(0, 8)} by ${record.person ?? 'the operator'} is lifted`;
+    case 'signing':
+      return 'this party gives out its share of the signature';
+    case 'done':
+      if (record.unneeded) return 'done without this party';
+      return record.signatures === undefined ? 'done' : 'done, and signed';
+    case 'failed':
+      return `ended without result${because(record)}`;
+    case 'undecided':
+      return `perhaps signed${because(record)}`;
+    case 'settings':
+      return `the approval mode is ${record.approval}, and facts are ${record.facts ? '' : 'not '}recorded`;
+    case 'facts':
+      return 'this party has read the request';
+    case 'lasting':
+      return 'the request outlives restarts';
+    case 'proposed':
+      return record.quorum === undefined ? 'asked again' : `asked again, for ${list(record.quorum)}`;
+    case 'rejection':
+      return `${record.person} has rejected the request${because(record)}`;
+    case 'holders':
+      return `the key ${record.name ?? record.key.slice(0, 8)} is held by ${list(record.holders)}`;
+    case 'terms':
+      return `the key ${record.name ?? record.key.slice(0, 8)} has new terms, and is ${record.state}`;
+    case 'client-added':
+      return `the client ${record.client} was added`;
+    case 'client-removed':
+      return `the client ${record.client} was removed`;
+    case 'backup':
+      return 'backs up its share';
+    case 'share-erased':
+      return `erases its share of epoch ${record.epoch}`;
+    case 'erased':
+      return `erases its share of ${record.why === 'left' ? 'a key that others hold' : 'a deleted key'}`;
+    case 'setup-void':
+      return `${record.peer} has failed a check, which makes a set-up void`;
+    case 'presigned':
+      return `${count(record.count, 'presignature')} made with ${list(record.quorum)}`;
+    default:
+      return record.event;
+  }
+}
+
+const because = ({ reason }: { readonly reason?: string | undefined }): string =>
+  reason === undefined ? '' : `: ${reason}`;

@@ -1,0 +1,198 @@
+/** What the approval policy says beside its people: rules with their limits, lists, tokens and contracts. */
+import type { Limit, PolicyView, RuleView } from '../sections/policy-view.js';
+import { bullets, grouped } from './changes.js';
+import { address, badge, button, buttons, card, quiet, rows, section } from './components.js';
+import { element, type Part } from './elements.js';
+import { capital, count } from './words.js';
+
+/** So many items of a list are shown, unless the address names the list. */
+const FIRST_ITEMS = 10;
+
+/** A section with a button beside its heading. */
+export function titled(title: string, action: Part, ...parts: readonly Part[]): HTMLElement {
+  const made = section(title, action === undefined ? undefined : buttons(action), parts);
+  made.className = 'titled';
+  return made;
+}
+
+/** Something on the left, and its buttons on the right. */
+export const line = (left: Part, ...right: readonly Part[]): HTMLElement =>
+  element('div', { class: 'line' }, element('div', {}, left), buttons(right));
+
+export const rules = ({ rules }: PolicyView, self: string): Part =>
+  section(
+    'Rules',
+    card(
+      rules.length === 0 ? quiet('There are no rules, so every request is rejected.') : rows(rules.map(rule)),
+    ),
+    element(
+      'p',
+      { class: 'quiet small' },
+      'Each rule suffices alone. What no rule allows is rejected.',
+      rules.some(({ limits }) => limits.length > 0)
+        ? ` The bars count what ${self} has co-signed in the last 24 hours: each party counts for itself.`
+        : undefined,
+    ),
+  );
+
+const rule = ({ name, approvals, sentence, onlyIf, also, limits }: RuleView): HTMLElement =>
+  element(
+    'li',
+    { class: 'rule' },
+    element(
+      'div',
+      { class: 'line' },
+      element('h3', {}, capital(name)),
+      approvals === 0 ? badge('no person', 'caution') : badge(count(approvals, 'person', 'people'), 'good'),
+    ),
+    element('p', {}, grouped(sentence)),
+    bullets(
+      [...onlyIf.map((words) => `Only if ${words}.`), ...also.map((words) => `Also allows ${words}.`)].map(
+        grouped,
+      ),
+    ),
+    limits.length === 0
+      ? undefined
+      : element(
+          'div',
+          { class: 'limits' },
+          limits.map((each) => bar(each, name)),
+        ),
+  );
+
+function bar({ sum, unit, most, spent, left, share }: Limit, name: string): HTMLElement {
+  const what = sum === 'fee' ? ' for fees' : '';
+  return element(
+    'div',
+    {},
+    element('p', {}, element('strong', {}, `${left} ${unit}`), ` of ${most} left${what}`),
+    element('progress', {
+      max: '1',
+      value: String(share),
+      class: share < 0.15 ? 'low' : undefined,
+      'aria-label': `Left${what} by the rule ${name}`,
+    }),
+    element('p', { class: 'quiet small' }, `${spent} ${unit} used in 24 hours`),
+  );
+}
+
+/** The buttons that propose a change, where this window can do so. */
+export interface Proposing {
+  add(text: string, action: string): Part;
+  remove(what: string, edit: object): Part;
+}
+
+export const proposing = (canPropose: boolean): Proposing => ({
+  add: (text, action) => (canPropose ? button(text, action) : undefined),
+  remove: (what, edit) =>
+    canPropose
+      ? button('Remove…', 'remove', JSON.stringify(edit), { class: 'plain', 'aria-label': `Remove ${what}` })
+      : undefined,
+});
+
+const none = (text: string): Part => card(quiet(text));
+
+export const lists = ({ lists }: PolicyView, { add, remove }: Proposing, opened: string | null): Part =>
+  titled(
+    'Lists',
+    add('Add a payee', 'add-payee'),
+    lists.length === 0 ? none('There are no lists of payees.') : undefined,
+    lists.map(({ name: list, items }) => {
+      const shown = list === opened ? items : items.slice(0, FIRST_ITEMS);
+      const item = ({ text, name, isAddress }: (typeof items)[number]): HTMLElement =>
+        element(
+          'li',
+          {},
+          line(
+            [name && element('p', {}, name), isAddress ? address(text) : element('code', {}, text)],
+            isAddress ? remove(name ?? text, { edit: 'remove-payee', payee: text, list }) : undefined,
+          ),
+        );
+      return card(
+        element('h3', {}, list, ' ', badge(count(items.length, 'item'))),
+        items.length === 0 ? undefined : rows(shown.map(item)),
+        shown.length === items.length
+          ? undefined
+          : element(
+              'p',
+              {},
+              button(`Show all ${items.length} of ${list}`, 'open-list', list, { class: 'plain' }),
+            ),
+      );
+    }),
+  );
+
+export const tokens = ({ tokens }: PolicyView, { add, remove }: Proposing): Part =>
+  titled(
+    'Tokens',
+    add('Add a token', 'add-token'),
+    tokens.length === 0
+      ? none('No tokens are listed.')
+      : card(
+          rows(
+            tokens.map(({ symbol, chain, chainName, decimals, address: at }) =>
+              element(
+                'li',
+                {},
+                line(
+                  [named(symbol, `on ${chainName}, ${count(decimals, 'decimal')}`), address(at)],
+                  remove(`${symbol} on ${chainName}`, { edit: 'remove-token', chain, name: at }),
+                ),
+              ),
+            ),
+          ),
+        ),
+  );
+
+const named = (name: string, remark: string): HTMLElement =>
+  element('p', {}, element('strong', {}, name), ' ', quiet(remark));
+
+export const contracts = ({ contracts }: PolicyView, { add, remove }: Proposing): Part =>
+  titled(
+    'Contracts',
+    add('Add a contract', 'add-contract'),
+    contracts.length === 0
+      ? none('No contracts are listed.')
+      : card(
+          rows(
+            contracts.map(({ name, chain, chainName, delegate, functions, address: at }) =>
+              element(
+                'li',
+                {},
+                line(
+                  [
+                    named(name, `on ${chainName}${delegate ? '; accounts may run its code' : ''}`),
+                    address(at),
+                  ],
+                  remove(`${name} on ${chainName}`, { edit: 'remove-contract', chain, name: at }),
+                ),
+                functions.length === 0
+                  ? undefined
+                  : element(
+                      'details',
+                      {},
+                      element('summary', {}, count(functions.length, 'function')),
+                      bullets(functions.map((each) => element('code', {}, each))),
+                    ),
+              ),
+            ),
+          ),
+        ),
+  );
+
+export const others = ({ chains, wallets }: PolicyView): Part =>
+  chains.length + wallets.length === 0
+    ? undefined
+    : section(
+        'Chains and wallets',
+        card(
+          rows(
+            chains.map(({ chain, name, coin }) =>
+              element('li', {}, named(name, `chain ${chain}, with the coin ${coin}`)),
+            ),
+            wallets.map(({ name = 'Wallet', descriptor }) =>
+              element('li', {}, named(name, 'a Bitcoin wallet'), element('code', {}, descriptor)),
+            ),
+          ),
+        ),
+      );

@@ -1,0 +1,102 @@
+/** The approval policy in force, as the page People and rules shows it. */
+import { namedLists } from '../../../approvals/changes.js';
+import type { SumName } from '../../../approvals/condition.js';
+import { payeeLists } from '../../../approvals/edits.js';
+import { enrolmentId } from '../../../approvals/people.js';
+import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
+import { type RuleWords, unitOf, wordsOfRule } from '../../../approvals/sentences.js';
+import { rulesOf } from '../../../approvals/summary.js';
+import { warningsOf } from '../../../approvals/warnings.js';
+import { separated } from '../../../approvals/wording.js';
+import { plainAddress } from '../../../content/addresses.js';
+import { DIGITS, decimal, unitsOf } from '../../../content/amount.js';
+import { chainText } from '../../../content/ethereum/assets.js';
+import { memoized } from '../../../core/memoized.js';
+import { visible } from '../../../core/untrusted.js';
+import type { DaemonContext } from '../../../daemon/context.js';
+
+/** A limit per day, as this party counts it. Amounts have separators. */
+export interface Limit {
+  readonly sum: SumName;
+  readonly unit: string;
+  readonly most: string;
+  readonly spent: string;
+  readonly left: string;
+  /** What is left, from 0 to 1. */
+  readonly share: number;
+}
+
+export interface RuleView extends RuleWords, Pick<Rule, 'name' | 'approvals'> {
+  readonly limits: readonly Limit[];
+}
+
+/** What depends on the file alone. */
+const partsOf = memoized((policy: ApprovalPolicy) => ({
+  text: policy.text,
+  people: Array.from(policy.people, ([name, { passkeys, asks }]) => ({
+    name,
+    asks,
+    fingerprints: passkeys.map((passkey) => enrolmentId(name, passkey)),
+    groups: [...policy.groups].flatMap(([group, members]) => (members.includes(name) ? [group] : [])),
+    rules: rulesOf(name, policy).length,
+  })),
+  groups: [...policy.groups.keys()],
+  payeeLists: payeeLists(policy),
+  lists: Array.from(namedLists(policy), ([name, items]) => ({
+    name,
+    items: items.map((item) => {
+      const text = typeof item === 'string' ? item : item.address;
+      const address = plainAddress(text);
+      const called = typeof item === 'string' ? undefined : item.name;
+      return { text: visible(text), name: called, isAddress: address !== undefined };
+    }),
+  })),
+  tokens: policy.tokens.map((token) => ({ ...token, chainName: chainText(token.chain, policy) })),
+  contracts: policy.contracts.map(({ functions, ...contract }) => ({
+    ...contract,
+    chainName: chainText(contract.chain, policy),
+    functions: functions.map(({ abi }) => visible(abi)),
+  })),
+  chains: policy.chains,
+  wallets: policy.wallets.map(({ name, descriptor }) => ({ name, descriptor: visible(descriptor) })),
+}));
+
+export interface PolicyView extends ReturnType<typeof partsOf> {
+  readonly rules: readonly RuleView[];
+  readonly warnings: readonly string[];
+}
+
+const warningsIn = memoized((context: DaemonContext) =>
+  memoized((policy: ApprovalPolicy) => [...warningsOf(policy, context.cluster.policy)]),
+);
+
+export const viewOf = (policy: ApprovalPolicy, context: DaemonContext): PolicyView => ({
+  ...partsOf(policy),
+  warnings: [...context.policyApprovals.file.warnings, ...warningsIn(context)(policy)],
+  rules: policy.rules.map((rule) => ({
+    name: rule.name,
+    approvals: rule.approvals,
+    ...wordsOfRule(rule, policy),
+    limits: (['amount', 'fee'] as const).flatMap((sum) => limitOf(rule, sum, policy, context)),
+  })),
+});
+
+function limitOf(rule: Rule, sum: SumName, policy: ApprovalPolicy, context: DaemonContext): Limit[] {
+  const most = sum === 'fee' ? rule.feesPerDay : rule.perDay;
+  if (most === undefined) return [];
+  const spent = context.policyApprovals.spent(rule.name, sum);
+  // A limit may have been lowered below what is spent.
+  const left = unitsOf(most) > unitsOf(spent) ? unitsOf(most) - unitsOf(spent) : 0n;
+  const share = left === 0n ? 0 : Number((left * 1000n) / unitsOf(most)) / 1000;
+  const unit = unitOf(rule, policy, sum);
+  return [
+    {
+      sum,
+      unit,
+      most: separated(most),
+      spent: separated(spent),
+      left: separated(decimal(left, DIGITS)),
+      share,
+    },
+  ];
+}

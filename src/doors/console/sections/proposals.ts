@@ -1,0 +1,181 @@
+/**
+ * What a person proposes at the console: a usual change of the approval policy, or the lifting of a freeze. A proposal decides
+ * nothing. It is a lasting request of this party, which people approve by the rules, and whose note names the person.
+ */
+import { z } from 'zod';
+import * as edits from '../../../approvals/edits.js';
+import type { ApprovalPolicy } from '../../../approvals/policy.js';
+import { declarationsIn } from '../../../config/abi-file.js';
+import { parseJson } from '../../../config/json-file.js';
+import type { Field } from '../../../content/kind.js';
+import { MpcError } from '../../../core/errors.js';
+import { memoized } from '../../../core/memoized.js';
+import type { DaemonContext } from '../../../daemon/context.js';
+import { parse } from '../../../service/parse.js';
+import type { Service } from '../../../service/service.js';
+import { hashOfContent } from '../../../storage/audit/request-id.js';
+import type { Asked } from './section.js';
+
+/** The most proposals of one person at one console: open ones, and all of an hour. */
+export const MAX_OPEN = 3;
+export const MAX_HOURLY = 20;
+const HOUR_MILLIS = 3_600_000;
+
+const text = z.string().max(200);
+const texts = z.array(text).max(1000);
+const chain = z.int().min(1);
+
+const editSchema = z.discriminatedUnion('edit', [
+  z.strictObject({ edit: z.literal('add-person'), fingerprint: text, groups: texts, asks: texts }),
+  z.strictObject({ edit: z.literal('remove-person'), name: text }),
+  z.strictObject({
+    edit: z.literal('add-payee'),
+    address: text,
+    name: text.optional(),
+    list: text.optional(),
+  }),
+  z.strictObject({ edit: z.literal('remove-payee'), payee: text, list: text }),
+  z.strictObject({ edit: z.literal('add-token'), chain, address: text, symbol: text, decimals: z.int() }),
+  z.strictObject({ edit: z.literal('remove-token'), chain, name: text }),
+  z.strictObject({ edit: z.literal('add-contract'), chain, address: text, name: text, abi: z.string() }),
+  z.strictObject({ edit: z.literal('remove-contract'), chain, name: text }),
+]);
+export type PolicyEdit = z.output<typeof editSchema>;
+
+export interface Preview {
+  /** Of the next file. The proposal must name it, so that the person proposes what they have seen. */
+  readonly hash: string;
+  readonly fields: readonly Field[];
+  /** What the reader of an ABI has left out. */
+  readonly remarks: readonly string[];
+}
+
+const forbidden = (message: string, hint: string): MpcError => new MpcError('FORBIDDEN', message, { hint });
+
+const noteOf = (person: string, self: string): string => `Proposed by ${person} at the console of ${self}`;
+
+/** The person who may propose here, and the policy in force. Throws `FORBIDDEN`. */
+export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'>): {
+  readonly person: string;
+  readonly policy: ApprovalPolicy;
+} {
+  const { self, policyApprovals } = service.context;
+  const { policy } = policyApprovals.file;
+  const askOperator = 'ask an operator to propose the change at the command line';
+  // In another mode this party would approve its own request, and its peers might, too.
+  if (policy === undefined || !policyApprovals.isInForce)
+    throw forbidden(`the approval policy does not decide at ${self}`, askOperator);
+  if (person === undefined)
+    throw forbidden('only a person who has signed in can propose changes', 'sign in with your passkey');
+  const known = policy.people.get(person);
+  if (known === undefined || policyApprovals.people.suspended.has(person))
+    throw forbidden(`${person} is suspended or removed`, askOperator);
+  if (known.asks.includes(self)) return { person, policy };
+  // The request of another party would count this person's own approval.
+  if (known.asks.length > 0)
+    throw forbidden(
+      `${person} operates ${known.asks.join(', ')}, and must not approve their own proposals`,
+      `propose at the console of ${known.asks[0]}`,
+    );
+  const reserved = policy.rules.find(
+    ({ operation, from, client }) =>
+      operation === 'approvals' && client === undefined && from?.includes(self),
+  );
+  if (reserved !== undefined)
+    throw forbidden(`the rule "${reserved.name}" leaves proposals to the operators of ${self}`, askOperator);
+  return { person, policy };
+}
+
+function edited(
+  { text }: ApprovalPolicy,
+  edit: PolicyEdit,
+  context: DaemonContext,
+  remarks: string[],
+): string {
+  switch (edit.edit) {
+    case 'add-person': {
+      const found = context.policyApprovals.people
+        .enrolments()
+        .find((each) => each.fingerprint === edit.fingerprint);
+      if (found === undefined)
+        throw new MpcError('USAGE', `${context.self} knows no new passkey with that fingerprint`, {
+          hint: 'let the person make a passkey at one console, and confirm it at another',
+        });
+      return edits.addPerson(text, { ...edit, name: found.person, passkeys: [found.passkey] });
+    }
+    case 'remove-person':
+      return edits.removePerson(text, edit);
+    case 'add-payee':
+      return edits.addPayee(text, edit);
+    case 'remove-payee':
+      return edits.removePayee(text, edit);
+    case 'add-token':
+      return edits.addToken(text, edit);
+    case 'remove-token':
+      return edits.removeToken(text, edit);
+    case 'add-contract': {
+      const read =
+        edit.abi.trim() === '' ? undefined : declarationsIn(parseJson(edit.abi, 'the ABI'), 'the ABI');
+      remarks.push(...(read?.remarks ?? []));
+      return edits.addContract(text, { ...edit, functions: read?.functions });
+    }
+    case 'remove-contract':
+      return edits.removeContract(text, edit);
+  }
+}
+
+/** The change in words, as approvers will read it. */
+export function preview(asked: Asked): Preview {
+  const { context } = asked.service;
+  const remarks: string[] = [];
+  const next = edited(proposerOf(asked).policy, parse(editSchema, asked.order), context, remarks);
+  context.policyApprovals.checkNext(next);
+  return { hash: hashOfContent(next), fields: context.policyApprovals.readChange(next).fields, remarks };
+}
+
+export function proposeChange(asked: Asked): Promise<{ readonly id: string }> {
+  const { person, policy } = proposerOf(asked);
+  const { hash, ...edit } = asked.order;
+  const text = edited(policy, parse(editSchema, edit), asked.service.context, []);
+  if (hashOfContent(text) !== hash)
+    throw new MpcError('USAGE', 'the approval policy has changed since you have seen this change', {
+      hint: 'fill in the form again',
+    });
+  return propose(asked, person, 'approvals', { text });
+}
+
+export function proposeLifting(asked: Asked): Promise<{ readonly id: string }> {
+  const { person } = proposerOf(asked);
+  return propose(asked, person, 'unfreeze', parse(z.strictObject({ key: text, id: text }), asked.order));
+}
+
+/** For each person: when they have proposed in the last hour, and how many proposals are not listed as requests yet. */
+const tallyOf = memoized((_: Service, _person: string) => ({ times: [] as number[], underWay: 0 }));
+
+async function propose(
+  { service, user }: Asked,
+  person: string,
+  operation: 'approvals' | 'unfreeze',
+  order: object,
+): Promise<{ readonly id: string }> {
+  const { self, clock } = service.context;
+  const note = noteOf(person, self);
+  const tally = tallyOf(service, person);
+  const open = service.daemon.initiator
+    .list()
+    .filter(({ request: { facts } }) => facts.client === undefined && facts.note === note);
+  if (open.length + tally.underWay >= MAX_OPEN)
+    throw forbidden(`${MAX_OPEN} proposals of ${person} are open`, 'have one approved, or reject one');
+  tally.times = tally.times.filter((time) => clock.millis() - time < HOUR_MILLIS);
+  if (tally.times.length >= MAX_HOURLY)
+    throw forbidden(`${person} has made ${MAX_HOURLY} proposals within an hour`, 'try again later');
+  tally.times.push(clock.millis());
+  tally.underWay += 1;
+  try {
+    const asker = { ...user, authorise: <T>(whole: T): T => whole };
+    const { id } = await service.ask(operation, { ...order, note, detach: true }, asker);
+    return { id };
+  } finally {
+    tally.underWay -= 1;
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * A person suspends somebody with a passkey. This daemon checks the signature, and then suspends on the word of its party, as
+ * its operator could. Peers need no proof: they take a suspension from any party (approvals/suspensions.ts).
+ */
+import { z } from 'zod';
+import { checkAssertion } from '../../../approvals/assertion.js';
+import { approversOf } from '../../../approvals/checks.js';
+import { personField } from '../../../approvals/people.js';
+import type { ApprovalPolicy } from '../../../approvals/policy.js';
+import { toHex } from '../../../core/bytes.js';
+import { MpcError } from '../../../core/errors.js';
+import { memoized } from '../../../core/memoized.js';
+import { hash } from '../../../core/transcript.js';
+import type { DaemonContext } from '../../../daemon/context.js';
+import { parse } from '../../../service/parse.js';
+import { personalAssertion } from '../../../storage/audit/fields.js';
+import type { Asked } from './section.js';
+
+const CHALLENGE_MILLIS = 5 * 60_000;
+/** The most challenges that wait. A new one takes the place of the oldest. */
+const MAX_CHALLENGES = 256;
+
+/** When each challenge ends, by its nonce. */
+const challengesOf = memoized((_: DaemonContext) => new Map<string, number>());
+
+const signedSchema = z
+  .strictObject(personalAssertion)
+  .omit({ policy: true })
+  .extend({ nonce: z.string().max(32) });
+
+export interface SuspensionChallenge {
+  /** Base64url. */
+  readonly challenge: string;
+  readonly rpId: string;
+  readonly nonce: string;
+}
+
+const challengeOf = (suspect: string, nonce: string): Uint8Array => hash('suspension', [suspect, nonce]);
+
+function policyOf({ self, policyApprovals }: DaemonContext): ApprovalPolicy {
+  const { policy } = policyApprovals.file;
+  if (policy === undefined) throw new MpcError('USAGE', `${self} has no approval policy`);
+  return policy;
+}
+
+export function suspensionChallenge({ service: { context }, params }: Asked): SuspensionChallenge {
+  const suspect = parse(personField, params.name);
+  const { rpId } = policyOf(context);
+  const [challenges, nonce] = [challengesOf(context), toHex(context.random(16))];
+  challenges.set(nonce, context.clock.millis() + CHALLENGE_MILLIS);
+  if (challenges.size > MAX_CHALLENGES) challenges.delete(challenges.keys().next().value!);
+  return { challenge: Buffer.from(challengeOf(suspect, nonce)).toString('base64url'), rpId, nonce };
+}
+
+export async function suspend({ service: { context }, params, order }: Asked): Promise<object> {
+  const { self, clock, policyApprovals } = context;
+  const [suspect, signed] = [parse(personField, params.name), parse(signedSchema, order)];
+  const { person, nonce } = signed;
+  const policy = policyOf(context);
+  const refused = (why: string, hint: string): MpcError =>
+    new MpcError('FORBIDDEN', `${suspect} is not suspended by this: ${why}`, { hint });
+  const askOperator = `ask an operator: ecdsa-mpc approvals suspend ${suspect}`;
+  const end = challengesOf(context).get(nonce) ?? Number.NEGATIVE_INFINITY;
+  challengesOf(context).delete(nonce);
+  if (end <= clock.millis()) throw refused('the challenge is used or too old', 'try again');
+  if (checkAssertion(policy, signed, challengeOf(suspect, nonce)) !== self)
+    throw refused('the passkey was used at another console', 'try again');
+  const { suspended } = policyApprovals.people;
+  if (suspended.has(person)) throw refused(`${person} is suspended`, askOperator);
+  // Else one stolen passkey could lock out all who might suspend it, freeze keys, or reject its changes.
+  if (suspect !== person && suspended.size > 0 && !canChange(policy, new Set([...suspended, suspect])))
+    throw refused('somebody else is suspended, and too few would be left to change the policy', askOperator);
+  if (!policyApprovals.people.suspendedHere.includes(suspect))
+    policyApprovals.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
+  await context.synced();
+  return { person: suspect, suspended: true };
+}
+
+/** Whether at least two people are left who together meet a rule for `approvals`. */
+const canChange = (policy: ApprovalPolicy, suspended: ReadonlySet<string>): boolean =>
+  policy.rules.some(
+    (rule) =>
+      rule.operation === 'approvals' &&
+      approversOf(rule, policy).filter((name) => !suspended.has(name)).length >= Math.max(2, rule.approvals),
+  );

@@ -1,0 +1,237 @@
+// The pages People and rules, Keys and Cluster in a real browser, up to changes that forms have proposed being in force.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { before, test } from 'node:test';
+import type { Page } from 'playwright-core';
+import { freePort, HOST } from '../../network/node.js';
+import { Authenticator } from '../../support/approvals/approvals.js';
+import { Approver } from '../../support/approvals/approvers.js';
+import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { seriousFaults } from '../../support/programs/axe.js';
+import { NO_BROWSER } from '../../support/programs/browser.js';
+import { until } from '../../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const [ACME, BOLT, TOKEN, VAULT] = ['35', '42', '11', '77'].map((byte) => `0x${byte.repeat(20)}`) as [
+  string,
+  string,
+  string,
+  string,
+];
+const DEVICES = { ann: new Authenticator(), ben: new Authenticator() };
+const makeFolder = clusterFolders();
+const origins = new Map<string, string>();
+const faults: string[] = [];
+let daemons: DaemonProcesses;
+let ann: Approver;
+let ben: Approver;
+
+/** A payment of so many tenths of 1 ETH. */
+const pay = (tenths: number, to = ACME) => {
+  const value = (BigInt(tenths) * 10n ** 17n).toString(16).padStart(16, '0');
+  const message = Buffer.from(`02f00107843b9aca008506fc23ac0082520894${to.slice(2)}88${value}80c0`, 'hex');
+  return daemons.request('alice', 'sign', {
+    quorum: ['alice', 'bob'],
+    items: [{ kind: 'ethereum', message }],
+  });
+};
+
+before(async () => {
+  if (NO_BROWSER) return;
+  const { cwd } = await makeFolder('people', PARTIES, {
+    multiplication: 'ot',
+    policy: { threshold: 2, of: PARTIES },
+  });
+  for (const self of PARTIES) origins.set(self, `http://localhost:${await freePort()}`);
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    approval: 'policy',
+    presignatures: 0,
+    console: { address: `${HOST}:${new URL(origins.get(self)!).port}`, signIn: true },
+  }));
+  await daemons.startAll();
+  const limits = { amount: '0.5', perDay: '2', feesPerDay: '0.01' };
+  const people = { ann: { passkeys: [DEVICES.ann.passkey] }, ben: { passkeys: [DEVICES.ben.passkey] } };
+  const text = JSON.stringify({
+    ...{ version: 1, previous: null, rpId: 'localhost', consoles: Object.fromEntries(origins), people },
+    groups: { treasury: ['ann', 'ben'] },
+    lists: { payees: [{ address: ACME, name: 'Acme Ltd' }] },
+    rules: [
+      { name: 'keys', operation: 'keygen', approvals: 0 },
+      {
+        name: 'small payments',
+        operation: 'sign',
+        chain: 1,
+        asset: 'ETH',
+        to: '@payees',
+        ...limits,
+        approvals: 0,
+      },
+      { name: 'this file', operation: 'approvals', approvals: 2 },
+    ],
+  });
+  for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text });
+  await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
+  ann = await Approver.arrive('ann', faults, DEVICES.ann);
+  ben = await Approver.arrive('ben', faults, DEVICES.ben);
+  await ann.signIn(origins.get('alice')!);
+  await ben.signIn(origins.get('bob')!);
+});
+
+/** What the window shows has no serious fault, and fits a phone. */
+async function assertUsable(page: Page): Promise<void> {
+  await page.setViewportSize({ width: 390, height: 800 });
+  assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
+  assert.deepEqual(await seriousFaults(page), []);
+  await page.setViewportSize({ width: 1280, height: 800 });
+}
+
+const click = (name: string) => ann.page.getByRole('button', { name, exact: true }).click();
+
+/** ann fills in a form, and sends it with the keyboard. */
+async function fillIn(button: string, values: Readonly<Record<string, string>>): Promise<void> {
+  await ann.goTo('People and rules');
+  await click(button);
+  for (const [label, value] of Object.entries(values))
+    await ann.page
+      .getByRole('dialog')
+      .getByLabel(new RegExp(`^${label}`))
+      .fill(value);
+}
+
+/** ann proposes what the dialogue shows, both approve it, and all parties put it in force. Returns what ann has read. */
+async function carryThrough(title: RegExp, isInForce: (text: string) => boolean): Promise<string> {
+  const read = await ann.page.getByRole('dialog', { name: 'Propose this change?' }).innerText();
+  await click('Propose');
+  await ben.page.getByText('Proposed by ann at the console of alice').waitFor();
+  for (const person of [ann, ben]) await person.decide('Approve', title);
+  for (const self of PARTIES)
+    await until(
+      async () => isInForce((await daemons.order(self, 'approval-policy', {})).text!),
+      `in force at ${self}`,
+    );
+  return read;
+}
+
+test('rules are sentences, and a bar shows what is left of each limit', { skip: NO_BROWSER }, async () => {
+  await ann.goTo('People and rules');
+  await ann.page
+    .getByText(/^Spending ETH on Ethereum .* up to 2 ETH in 24 hours, needs no approval by a person/)
+    .waitFor();
+  await pay(5);
+  await assert.rejects(pay(1, BOLT), { code: 'REJECTED' });
+  await ann.page.getByText('1.5 ETH of 2 left').waitFor();
+  await ann.page.getByText('0.00937 ETH of 0.01 left for fees').waitFor();
+  const bar = ann.page.getByRole('progressbar', { name: 'Left by the rule small payments' });
+  assert.equal(await bar.getAttribute('value'), '0.75');
+  await assertUsable(ann.page);
+});
+
+test('a payee that a form has proposed can be paid', { skip: NO_BROWSER }, async () => {
+  await fillIn('Add a payee', { Address: '0x4242', Name: 'Bolt <b>Ltd' });
+  await ann.page.keyboard.press('Enter');
+  await ann.page.getByRole('alert').filter({ hasText: 'is no address' }).waitFor();
+  assert.match(faults.splice(0).join(), /^[^,]* 400 .*\/proposals\/preview$/);
+  await assertUsable(ann.page);
+  await ann.page
+    .getByRole('dialog')
+    .getByLabel(/^Address/)
+    .fill(BOLT);
+  await ann.page.keyboard.press('Enter');
+  await ann.page.getByRole('dialog', { name: 'Propose this change?' }).waitFor();
+  await assertUsable(ann.page);
+  const read = await carryThrough(/Bolt <b>Ltd\) to the list payees/, (text) => text.includes(BOLT));
+  assert.match(read, /\(Bolt <b>Ltd\) to the list payees\n+this counts for the rule "small payments"/);
+  await pay(1, BOLT);
+});
+
+test('forms add a token, and a contract from the file of a compiler', { skip: NO_BROWSER }, async () => {
+  await fillIn('Add a token', { Symbol: 'USDC', Address: TOKEN, Decimals: '6' });
+  await click('Show the change');
+  await carryThrough(/dds the token USDC on Ethereum/, (text) => text.includes(TOKEN));
+  await fillIn('Add a contract', { Name: 'Vault', Address: VAULT });
+  const abi = Array.from({ length: 200 }, (_, at) => ({
+    type: 'function',
+    name: `sweep${at}`,
+    stateMutability: at === 0 ? 'nonpayable' : 'view',
+    inputs: [{ name: 'to', type: 'address' }],
+  }));
+  const buffer = Buffer.from(`\ufeff${JSON.stringify({ abi, bytecode: '00'.repeat(1_000_000) })}`, 'utf16le');
+  await ann.page
+    .getByLabel('Or a file')
+    .setInputFiles({ name: 'Vault.json', mimeType: 'application/json', buffer });
+  await click('Show the change');
+  const read = await carryThrough(/dds the contract "Vault"/, (text) => text.includes(VAULT));
+  assert.match(read, /calls of "function sweep0\(address to\)" can be read/);
+});
+
+test('a person is added with a fingerprint, suspended, and removed', { skip: NO_BROWSER }, async () => {
+  const cleo = await Approver.arrive('cleo', faults);
+  await cleo.open((await daemons.order('alice', 'console', {})).link);
+  await cleo.makePasskey();
+  await cleo.page.getByText('Only a person who has signed in can propose changes').waitFor();
+  await cleo.open((await daemons.order('bob', 'console', {})).link);
+  await cleo.confirmPasskey();
+  await cleo.page.context().close();
+  const { fingerprint } = (await daemons.order('bob', 'approval-policy', {})).enrolments[0]!;
+  await fillIn('Add cleo…', {});
+  await ann.page.getByRole('checkbox', { name: 'treasury' }).check();
+  await click('Show the change');
+  const read = await carryThrough(/dds the person cleo; adds cleo to the group treasury/, (text) =>
+    text.includes('cleo'),
+  );
+  assert.ok(read.includes(fingerprint));
+  await ann.goTo('People and rules');
+  await click('Suspend cleo');
+  await click('Suspend with passkey');
+  await ann.page.getByText('suspended by alice').waitFor();
+  await until(
+    async () =>
+      (await daemons.order('charlie', 'approval-policy', {})).people.some(({ suspended }) => suspended),
+    'cleo is suspended at charlie',
+  );
+  await click('Remove cleo');
+  await carryThrough(/emoves the person cleo/, (text) => !text.includes('cleo'));
+});
+
+test('a key is found by its address, is frozen, and is freed by a proposal', {
+  skip: NO_BROWSER,
+}, async () => {
+  const { page } = ann;
+  const { ethereum } = await daemons.order('alice', 'public-key', {});
+  await ann.goTo('Keys');
+  await page.getByLabel('Find keys').fill('nothing');
+  await page.keyboard.press('Enter');
+  await page.getByText('No key matches.').waitFor();
+  await page.getByLabel('Find keys').fill(ethereum!.toLowerCase());
+  await page.keyboard.press('Enter');
+  for (const text of [ethereum!, '2 of alice, bob, charlie', 'shares']) await page.getByText(text).waitFor();
+  await click('Freeze treasury');
+  await click('Freeze with passkey');
+  await page.getByText('nobody can sign').waitFor();
+  await assertUsable(page);
+  await page.getByRole('link', { name: 'treasury' }).click();
+  await page.getByRole('heading', { name: 'Backups of alice' }).waitFor();
+  await assertUsable(page);
+  await click('Propose the lifting of the freeze of treasury by ann');
+  await click('Propose');
+  for (const person of [ann, ben]) await person.decide('Approve', /freeze/);
+  await until(
+    async () => (await daemons.order('bob', 'keys', {})).keys[0]!.frozen === undefined,
+    'the key is free',
+  );
+});
+
+test('the cluster shows signatures, and a link that is down', { skip: NO_BROWSER }, async () => {
+  const { page } = ann;
+  await ann.goTo('Cluster');
+  await page.getByRole('img', { name: 'Chart of signatures: 2 signed, 1 not signed' }).waitFor();
+  await page.getByRole('link', { name: 'Month' }).click();
+  await page.getByText('Signed in 30 days').waitFor();
+  await page.getByText('The same as a table').click();
+  await page.getByRole('columnheader', { name: 'Slowest' }).waitFor();
+  daemons.at('charlie').child.kill('SIGTERM');
+  await page.getByRole('row', { name: /^charlie not connected/ }).waitFor();
+  await assertUsable(page);
+  assert.deepEqual(faults, []);
+});

@@ -1,0 +1,51 @@
+/** What a person can propose, and whom a person can suspend, at the console. */
+import type { Mutant } from '../mutant.js';
+
+const of =
+  (file: string) =>
+  (name: string, from: string, to: string, named: string): Mutant => ({
+    name,
+    file: `doors/console/sections/${file}`,
+    edits: [[from, to]],
+    test: 'doors/console/sections',
+    named,
+  });
+const [proposal, suspension] = [of('proposals'), of('suspending')];
+
+const WHO = 'only a person who has signed in';
+const FRESH = 'a suspension needs a fresh signature';
+
+export const mutants: readonly Mutant[] = [
+  proposal('a proposal is taken where no people decide', '|| !policyApprovals.isInForce', '', WHO),
+  proposal('a suspended person proposes', '|| policyApprovals.people.suspended.has(person)', '', WHO),
+  proposal(
+    'an operator approves their own proposal',
+    'known.asks.length > 0',
+    'false',
+    'gets around neither',
+  ),
+  proposal(
+    'a proposal passes for that of an operator',
+    'reserved !== undefined',
+    'false',
+    'gets around neither',
+  ),
+  proposal(
+    'a proposal is not what was shown',
+    'hashOfContent(text) !== hash',
+    'false',
+    'only what they have seen',
+  ),
+  proposal('proposals at the same time are not counted', '+ tally.underWay >=', '>=', 'nobody floods'),
+  proposal('proposals have no limit per hour', 'tally.times.length >= MAX_HOURLY', 'false', 'nobody floods'),
+  suspension('a suspension does not bind its person', '[suspect, nonce])', '[nonce])', FRESH),
+  suspension('a suspension is used twice', 'challengesOf(context).delete(nonce);', '', FRESH),
+  suspension('a suspension is signed at another console', '!== self)', '=== undefined)', FRESH),
+  suspension(
+    'a suspended person suspends',
+    'if (suspended.has(person))',
+    'if (false)',
+    'cannot suspend everybody',
+  ),
+  suspension('one person suspends all others', 'suspended.size > 0', 'false', 'cannot suspend everybody'),
+];
