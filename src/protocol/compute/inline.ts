@@ -3,7 +3,16 @@ import type { Random } from '../../core/bytes.js';
 import { asMpcError, throwIfAborted } from '../../core/errors.js';
 import type { Compute } from '../session/run.js';
 import { runJob } from './job.js';
-import { moveAcross, takeSecrets, wipeSecrets, withCopiedSecrets } from './secrets.js';
+import { takeSecrets, wipeSecrets, withSharedSecrets } from './secrets.js';
+
+/** What another thread would take from `shared`. Throws when it cannot be cloned. */
+function cloned<T>(shared: T): T {
+  try {
+    return takeSecrets(structuredClone(shared));
+  } finally {
+    wipeSecrets(shared);
+  }
+}
 
 /** A {@link Compute} without worker threads; jobs get `random` as their source of randomness. */
 export const inlineCompute =
@@ -12,8 +21,8 @@ export const inlineCompute =
     throwIfAborted(signal);
     try {
       const aborted = () => signal?.aborted ?? false;
-      const own = moveAcross(withCopiedSecrets(input));
-      const output = takeSecrets(structuredClone(await runJob(job, own, { random, aborted })));
+      const own = cloned(withSharedSecrets(input));
+      const output = cloned(await runJob(job, own, { random, aborted }));
       if (aborted()) wipeSecrets(output);
       throwIfAborted(signal);
       return output;

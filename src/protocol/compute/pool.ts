@@ -5,7 +5,7 @@ import type { Piscina } from 'piscina';
 import { anyOf, whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
 import type { Compute } from '../session/run.js';
-import { takeSecrets, transferOf, wipeSecrets, withCopiedSecrets } from './secrets.js';
+import { takeSecrets, wipeSecrets, withSharedSecrets } from './secrets.js';
 import type { ErrorData, Outcome, Task } from './worker.js';
 
 export class WorkerPool {
@@ -28,7 +28,7 @@ export class WorkerPool {
     using either = anyOf(this.#closing.signal, signal);
     throwIfAborted(either.signal);
     const flag = new Int32Array(new SharedArrayBuffer(4));
-    const task: Task = { module, name, input: withCopiedSecrets(input), flag };
+    const task: Task = { module, name, input: withSharedSecrets(input), flag };
     // Rejects as soon as the caller cancels the job. The thread continues until the job notices.
     const abandoned = new Promise<never>((_, reject) => {
       whenAborted(either.signal, (reason) => {
@@ -59,11 +59,11 @@ export class WorkerPool {
     try {
       const piscina = await this.#piscina;
       throwIfAborted(this.#closing.signal);
-      return (await piscina.run(task, { transferList: transferOf(task.input) })) as Outcome;
+      return (await piscina.run(task)) as Outcome;
     } catch (error) {
       throw asMpcError(error);
     } finally {
-      // Secrets that have moved to the thread are empty here. Wipe those that were never sent.
+      // The thread has wiped the secrets, unless it never got them.
       wipeSecrets(task.input);
     }
   }

@@ -2,27 +2,24 @@
  * Copies and wipes the secrets in the input and output of a job: byte arrays under a key `secret`, at any depth. They are never
  * cloned between threads, which would leave copies that nobody can wipe.
  *
- * Those of the input move to the job's thread. Those of the output come back in shared memory: once a thread has moved any buffer
- * away, V8 checks for that at every access to an array, and the arithmetic takes a fifth longer.
+ * Secrets go both ways in shared memory, which the receiver wipes. No buffer is moved to another thread: once a thread has moved one
+ * away, V8 checks for that at every access to an array, and the arithmetic takes up to a third longer.
  */
 
 /** All byte arrays under a key `secret` in plain data. */
-export function secretsIn(value: unknown, secret = false): Uint8Array<ArrayBuffer>[] {
-  if (value instanceof Uint8Array) return secret ? [value as Uint8Array<ArrayBuffer>] : [];
+export function secretsIn(value: unknown, secret = false): Uint8Array[] {
+  if (value instanceof Uint8Array) return secret ? [value] : [];
   return entriesOf(value).flatMap(([key, item]) => secretsIn(item, secret || key === 'secret'));
 }
 
-/** Copies every secret in `value` into a buffer of its own, so that it can be moved. Nothing else is copied. */
-export const withCopiedSecrets = <T>(value: T): T => mapSecrets(value, (bytes) => copyTo(ArrayBuffer, bytes));
-
-/** Copies every secret in `value` into shared memory, for {@link takeSecrets} in another thread. */
+/** Copies every secret in `value` into shared memory, for {@link takeSecrets} in another thread. Nothing else is copied. */
 export const withSharedSecrets = <T>(value: T): T =>
   mapSecrets(value, (bytes) => copyTo(SharedArrayBuffer, bytes));
 
 /** Copies every secret in `value` into memory of this thread, and wipes it where it was. */
 export function takeSecrets<T>(value: T): T {
   try {
-    return withCopiedSecrets(value);
+    return mapSecrets(value, (bytes) => copyTo(ArrayBuffer, bytes));
   } finally {
     wipeSecrets(value);
   }
@@ -44,24 +41,10 @@ function mapSecrets<T>(value: T, change: (secret: Uint8Array) => Uint8Array, sec
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, copy(key, item)])) as T;
 }
 
-/** Overwrites every secret in `value`. Skips those that have moved to another thread: their buffers are detached. */
+/** Overwrites every secret in `value`. */
 export function wipeSecrets(value: unknown): void {
-  for (const bytes of secretsIn(value)) if (bytes.length > 0) bytes.fill(0);
+  for (const bytes of secretsIn(value)) bytes.fill(0);
 }
-
-/** Takes `value` over as if it came from another thread: its secrets move, and the rest is cloned. Throws when it cannot be. */
-export function moveAcross<T>(value: T): T {
-  try {
-    return structuredClone(value, { transfer: transferOf(value) });
-  } finally {
-    wipeSecrets(value);
-  }
-}
-
-/** The buffers to transfer with `value`: those of its secrets. */
-export const transferOf = (value: unknown): ArrayBuffer[] => [
-  ...new Set(secretsIn(value).map(({ buffer }) => buffer)),
-];
 
 const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' &&

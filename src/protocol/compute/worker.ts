@@ -2,7 +2,7 @@
 import { randomBytes } from '../../core/bytes.js';
 import { asMpcError, describeError, type ErrorDescription, invariant, MpcError } from '../../core/errors.js';
 import { findJob, runJob } from './job.js';
-import { wipeSecrets } from './secrets.js';
+import { takeSecrets, wipeSecrets } from './secrets.js';
 
 /** A job to run. The pool sets `flag` to 1 when the caller has cancelled it. */
 export interface Task {
@@ -38,5 +38,5 @@ async function runTask({ module, name, input, flag }: Task): Promise<unknown> {
   await import(module);
   const job = findJob(name);
   invariant(job, `${module} defines no job ${name}`);
-  return runJob(job, input, { random: randomBytes, aborted });
+  return runJob(job, takeSecrets(input), { random: randomBytes, aborted });
 }

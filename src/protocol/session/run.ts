@@ -108,7 +108,7 @@ export interface JobContext {
 /**
  * A function that can run on a worker thread; made by `defineJob` in protocol/compute/job.ts. Input and output are
  * plain data that structured cloning supports. Secrets are byte arrays under a key `secret`, at any depth: one array,
- * or an array or object of them. They are copied for the job, moved between threads, and wiped when the job ends.
+ * or an array or object of them. They are copied for the job, never cloned between threads, and wiped when the job ends.
  */
 export interface Job<I, O> {
   readonly name: string;

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { after, test } from 'node:test';
 import { threadId } from 'node:worker_threads';
@@ -112,4 +113,25 @@ test('a job that its module does not define is a bug', async () => {
   await assert.rejects(poolOf(1).compute(stray, { x: 1n }), { code: 'BUG', message: /defines no job/ });
   const lost = { ...jobs.double, module: new URL('./missing.js', import.meta.url).href };
   await assert.rejects(poolOf(1).compute(lost, { x: 1n }), { code: 'BUG', message: /missing\.js/ });
+});
+
+test('a job with secrets moves no buffer, which would slow down every array of the thread', () => {
+  const script = `
+    const { WorkerPool } = await import('${import.meta.resolve('#src/protocol/compute/pool.js')}');
+    const { double } = await import('${import.meta.resolve('./jobs.js')}');
+    const pool = new WorkerPool(1);
+    await pool.compute(double, { x: 1n, secret: new Uint8Array(100) });
+    await pool.close();
+    if (process.argv[1] === 'control') {
+      const buffer = new ArrayBuffer(100);
+      structuredClone(buffer, { transfer: [buffer] });
+    }`;
+  const traceOf = (mode: string): string =>
+    execFileSync(
+      process.execPath,
+      ['--trace-protector-invalidation', '-e', `(async () => {${script}})()`, mode],
+      { encoding: 'utf8' },
+    );
+  assert.match(traceOf('control'), /ArrayBufferDetaching/);
+  assert.doesNotMatch(traceOf('plain'), /ArrayBufferDetaching/);
 });

@@ -2,13 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
 import { defineJob } from '#src/protocol/compute/job.js';
-import {
-  secretsIn,
-  takeSecrets,
-  transferOf,
-  wipeSecrets,
-  withCopiedSecrets,
-} from '#src/protocol/compute/secrets.js';
+import { secretsIn, takeSecrets, wipeSecrets, withSharedSecrets } from '#src/protocol/compute/secrets.js';
 import work from '#src/protocol/compute/worker.js';
 
 const bytes = (value: number) => new Uint8Array(4).fill(value);
@@ -31,29 +25,34 @@ test('secrets are the byte arrays under a key of that name, however deep', () =>
 
 test('a copy has secrets of its own, each alone in its buffer, and shares all else', () => {
   const value = sample();
-  const copy = withCopiedSecrets(value);
+  const copy = withSharedSecrets(value);
   assert.deepEqual(copy, value);
   assert.equal(copy.open, value.open);
   wipeSecrets(copy);
   assert.deepEqual(value, sample());
   assert.ok(secretsIn(copy).every((secret) => secret.every((byte) => byte === 0)));
   assert.deepEqual(
-    transferOf(copy).map((buffer) => buffer.byteLength),
+    secretsIn(copy).map(({ buffer }) => buffer.byteLength),
     [4, 4, 4, 4],
   );
   const pooled = { secret: Buffer.from('pooled') };
-  assert.equal(withCopiedSecrets(pooled).secret.buffer.byteLength, 6);
+  assert.equal(withSharedSecrets(pooled).secret.buffer.byteLength, 6);
 });
 
-test('one buffer is moved once', () => {
-  const { buffer } = bytes(1);
-  const halves = { secret: [new Uint8Array(buffer, 0, 2), new Uint8Array(buffer, 2, 2)] };
-  assert.deepEqual(transferOf(halves), [buffer]);
+test('a job gets secrets in memory of its own, when the shared memory is wiped already', async () => {
+  const input = withSharedSecrets({ secret: bytes(1) });
+  const { module, name } = defineJob(import.meta.url, 'secrets test input', ({ secret }: typeof input) => ({
+    isOwn: secret.buffer instanceof ArrayBuffer,
+    own: [...secret],
+    shared: [...input.secret],
+  }));
+  const outcome = await work({ module, name, input, flag: Int32Array.of(0) });
+  assert.deepEqual(outcome, { output: { isOwn: true, own: [1, 1, 1, 1], shared: [0, 0, 0, 0] } });
 });
 
 test('an owner of secrets is no plain data: cloning it gives nothing away', () => {
   using secret = Secret.own(bytes(1));
-  assert.deepEqual(structuredClone(withCopiedSecrets({ secret })), { secret: {} });
+  assert.deepEqual(structuredClone(withSharedSecrets({ secret })), { secret: {} });
 });
 
 test('a worker wipes the secrets also of a job that it never begins', async () => {
