@@ -338,10 +338,10 @@ export const settingsSchema = (folder: string) =>
         (count) => Number.isInteger(count) && count >= 0 && count <= MAX_PRESIGNATURES,
         rule('is not possible', `use a whole number from 0 to ${MAX_PRESIGNATURES}`),
       )
-      .default(4)
+      .optional()
       .describe(
         'how many presignatures are kept ready for each key and quorum with which this party has asked for a ' +
-          `signature; 0 to ${MAX_PRESIGNATURES}`,
+          `signature; 0 to ${MAX_PRESIGNATURES}. By default the number follows the demand, from 4 to 128`,
       ),
     backup: backupSchema(folder)
       .optional()

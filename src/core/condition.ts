@@ -48,7 +48,7 @@ export class Condition {
 
 /** Lets at most so many users in at a time. The rest wait, the longest waiting first. */
 export class Semaphore {
-  readonly #places: number;
+  #places: number;
   #free: number;
   readonly #waiting = new Set<() => void>();
 
@@ -60,6 +60,13 @@ export class Semaphore {
   /** Whether nobody has a place, or waits for one. */
   get isUnused(): boolean {
     return this.#free === this.#places;
+  }
+
+  /** From now on there are so many places. Whoever has one keeps it. */
+  resize(places: number): void {
+    this.#free += places - this.#places;
+    this.#places = places;
+    this.#letIn();
   }
 
   /** A place until it is disposed. Rejects with the signal's reason. */
@@ -90,14 +97,18 @@ export class Semaphore {
     });
   }
 
-  /** Wakes nobody but the next: thousands may wait. */
   #leave(): void {
-    const [next] = this.#waiting;
-    if (next === undefined) {
-      this.#free += 1;
-      return;
+    this.#free += 1;
+    this.#letIn();
+  }
+
+  /** Wakes nobody who finds no place: thousands may wait. */
+  #letIn(): void {
+    for (const next of this.#waiting) {
+      if (this.#free <= 0) return;
+      this.#free -= 1;
+      this.#waiting.delete(next);
+      next();
     }
-    this.#waiting.delete(next);
-    next();
   }
 }

@@ -20,6 +20,7 @@ import { EarlierRejections } from './history/earlier-rejections.js';
 import { KeptRequests } from './history/kept-requests.js';
 import { rememberDecision } from './history/remember.js';
 import { Backups } from './keys/backups.js';
+import { type Distances, Flights } from './presignatures/flights.js';
 import { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
 import { KeyLocks } from './requests/key-lock.js';
@@ -28,7 +29,8 @@ import { StoredShares } from './requests/stored-shares.js';
 
 /** The links of a party to its peers, and its sessions with them. */
 export interface Peers
-  extends Pick<DaemonContext, 'cluster' | 'compute' | 'isUp' | 'fingerprintOf' | 'during'> {
+  extends Pick<DaemonContext, 'cluster' | 'compute' | 'isUp' | 'fingerprintOf' | 'during'>,
+    Pick<Distances, 'roundTripTo'> {
   /** Sends a control message at once. */
   readonly send: (to: PartyName, subject: Subject, body: Uint8Array) => Promise<void>;
 }
@@ -105,6 +107,7 @@ export function assemble(parts: DaemonParts): Assembled {
     keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),
     locks: new KeyLocks({ self, clock, maxMillis: 2 * parts.operationMillis }),
     pool: new PresignaturePool(clock),
+    flights: new Flights(self, peers),
     running: new RunningOperations(clock, parts.took),
     backups: new Backups(settings.backup, self, recorder),
     kept: new KeptRequests(

@@ -15,6 +15,7 @@ import type { ControlBody, Subject } from './control-messages.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
 import type { KeptRequests } from './history/kept-requests.js';
 import type { Backups } from './keys/backups.js';
+import type { Flights } from './presignatures/flights.js';
 import type { PresignaturePool } from './presignatures/pool.js';
 import type { Recording } from './recorder.js';
 import type { KeyLocks } from './requests/key-lock.js';
@@ -34,6 +35,7 @@ export interface DaemonContext extends Recording {
   /** This party's shares of the signatures of lasting requests. */
   readonly shares: StoredShares;
   readonly pool: PresignaturePool;
+  readonly flights: Flights;
   readonly running: RunningOperations;
   readonly compute: Compute;
   /** Whether the link to `peer` is up. */

@@ -77,6 +77,9 @@ export const MAX_EPOCHS = 1_000;
 /** Most keys that one `frozen` names. */
 export const MAX_FROZEN = 4;
 
+/** Most presignatures that one `discard` names. */
+export const MAX_DISCARDED = 1_024;
+
 /** 32 bytes: nobody can find two requests of one id. */
 const id = bytesField(32);
 const code = z.string().max(40);
@@ -163,10 +166,12 @@ export const CONTROL_SCHEMAS = {
     presignatures: z.array(bytesField(32)).max(MAX_ITEMS),
     /** The session finishes an earlier attempt at one request, with the shares that all signers have stored in it. */
     again: z.literal(true).exactOptional(),
+    /** The message comes with its request. The receiver decides first, and takes part only if it approves at once. */
+    early: z.literal(true).exactOptional(),
   }),
   /** The sender has given its one share for this lasting request, in the attempt with this first presignature. It can send it again. */
   given: z.strictObject({ id, presignature: bytesField(32) }),
-  /** The sender could not begin, or not finish, an attempt; of several requests, the first is named. */
+  /** The sender could not begin, or not finish, an attempt, or calls off an early one; of several requests, the first is named. */
   failed: z.strictObject({ id, attempt: z.int().min(0), code, reason }),
   /** Start nothing new on the key of this request, and report when your own operations on it are over. Or go on. */
   reserve: z.strictObject({ id, turn, on: z.boolean() }),
@@ -226,6 +231,8 @@ export const CONTROL_SCHEMAS = {
     quorum: partiesField,
     count: z.int().min(1).max(MAX_PRESIGNATURES),
   }),
+  /** The sender has destroyed these presignatures of its own: its pool has shrunk. */
+  discard: z.strictObject({ presignatures: z.array(bytesField(32)).min(1).max(MAX_DISCARDED) }),
 } as const;
 
 export type Subject = keyof typeof CONTROL_SCHEMAS;

@@ -53,7 +53,11 @@ export class Daemon implements Disposable {
     const { context, approval, logger, version, console } = options;
     this.#options = options;
     this.epochs = new Epochs(context);
-    this.initiator = new Initiator(context, (peer) => this.epochs.differsInAny(peer));
+    this.initiator = new Initiator(
+      context,
+      (peer) => this.epochs.differsInAny(peer),
+      (kind, count) => this.#refiller.used(kind, count),
+    );
     this.lasting = new LastingRequests(context, this);
     this.coverage = new BackupCoverage(context);
     this.freezes = new FreezeExchange(context);
@@ -241,7 +245,8 @@ export class Daemon implements Disposable {
         return this.epochs.told(from, body);
       case 'begin':
         // This party may be just about to finish its parts of the presignatures that the message names.
-        if (!this.#options.context.pool.holds(from, body.presignatures)) await this.#refiller.made(from);
+        if (!this.#options.context.pool.holds(from, body.presignatures))
+          await this.#refiller.made(from, body.presignatures);
         return await this.#takePart(from, body);
       case 'end':
         return this.confirmations.ended(this.participant.end(from, toHex(body.id), body));
@@ -253,6 +258,7 @@ export class Daemon implements Disposable {
         return this.initiator.answers.reserved(from, toHex(body.id), body);
       case 'failed':
         this.initiator.answers.failed(from, toHex(body.id), body);
+        this.participant.attempts.calledOff(from, toHex(body.id), body);
         return this.#refiller.failed(from, toHex(body.id), body);
       case 'reserve':
         return await this.participant.reserve(from, toHex(body.id), body);
@@ -267,6 +273,8 @@ export class Daemon implements Disposable {
       case 'presign':
         await this.#refiller.help(from, body);
         return this.#refiller.look();
+      case 'discard':
+        return await this.#refiller.discard(from, body.presignatures);
     }
   }
 

@@ -192,6 +192,7 @@ const peersOf = (party: Party): Peers => ({
   },
   compute: party.compute,
   isUp: (peer) => party.peerFacts(peer).up,
+  roundTripTo: (peer) => party.roundTripTo(peer),
   fingerprintOf: (name) => party.fingerprintOf(name),
   send: (to, subject, body) => party.sendControlMessage(to, subject, body),
   during: (kind, signal, act) => party.during(kind, act, { signal }),

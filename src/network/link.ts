@@ -60,6 +60,7 @@ export class Link {
   #goneTimer: NodeJS.Timeout | undefined;
   #ping = { number: 0, sentAt: 0 };
   #roundTripMillis: number | undefined;
+  #shortestMillis: number | undefined;
   /** What the next flush sends besides messages. */
   #due = { ack: false, ping: false, pong: undefined as number | undefined };
   #ackTimer: NodeJS.Timeout | undefined;
@@ -85,6 +86,11 @@ export class Link {
   /** The round-trip time of the last ping that was answered. */
   get roundTripMillis(): number | undefined {
     return this.#roundTripMillis;
+  }
+
+  /** The shortest round-trip time on this connection. */
+  get shortestMillis(): number | undefined {
+    return this.#shortestMillis;
   }
 
   get present(): Present | undefined {
@@ -161,6 +167,7 @@ export class Link {
     this.#connection = connection;
     this.#present = { since: new Date(), certificate };
     this.#roundTripMillis = undefined;
+    this.#shortestMillis = undefined;
     this.#lost = undefined;
     this.#problem = undefined;
     this.#disagreement = undefined;
@@ -253,7 +260,10 @@ export class Link {
         this.#flushSoon();
         break;
       case 'pong':
-        if (frame.number === this.#ping.number) this.#roundTripMillis = performance.now() - this.#ping.sentAt;
+        if (frame.number === this.#ping.number) {
+          this.#roundTripMillis = performance.now() - this.#ping.sentAt;
+          this.#shortestMillis = Math.min(this.#roundTripMillis, this.#shortestMillis ?? Infinity);
+        }
         break;
       case 'refusal':
         this.#refused(connection, decodeRefusal(frame.body));

@@ -122,6 +122,11 @@ export class TlsTransport implements Network {
     return Object.fromEntries(this.missing.map((peer) => [peer, this.#link(peer).problem ?? NO_CONNECTION]));
   }
 
+  /** The shortest round trip to `peer` on its last connection, in milliseconds. */
+  roundTripTo(peer: PartyName): number | undefined {
+    return this.#link(peer).shortestMillis;
+  }
+
   peerFacts(peer: PartyName): PeerFacts {
     const { up, problem, roundTripMillis, present } = this.#link(peer);
     return {

@@ -79,6 +79,8 @@ export interface Party {
   hear(handler: PeerHandler): void;
   /** The link to `peer`, as it is now. */
   peerFacts(peer: PartyName): PeerFacts;
+  /** The shortest round trip to `peer` on its last connection, in milliseconds. */
+  roundTripTo(peer: PartyName): number | undefined;
   /** When the certificate in use expires. */
   readonly certificateExpires: Date;
   /**
@@ -157,6 +159,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
         handler = given;
       },
       peerFacts: (peer) => transport.peerFacts(peer),
+      roundTripTo: (peer) => transport.roundTripTo(peer),
       get certificateExpires() {
         return certificate.expires;
       },

@@ -299,8 +299,8 @@ export function describeStatus({ context, daemon, party, version, since, approva
     staleShares: describeStale(daemon),
     backups: describeBackups(daemon.coverage.missing(listed), listed.length),
     presignatures: pool
-      .levels()
-      .map(({ key, quorum, ready }) => ({ key, quorum: [...quorum], ready, wanted: settings.presignatures })),
+      .levels(settings.presignatures)
+      .map(({ key, quorum, ready, wanted }) => ({ key, quorum: [...quorum], ready, wanted })),
     audit: { n, hash },
   };
 }

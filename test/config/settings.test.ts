@@ -53,7 +53,6 @@ const DEFAULTS = {
   keepMessagesMillis: Number.POSITIVE_INFINITY,
   approveAlso: [],
   audit: { facts: false },
-  presignatures: 4,
   control: join(folder, 'control.sock'),
   stopTimeoutMillis: 20_000,
 };

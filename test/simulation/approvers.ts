@@ -52,6 +52,8 @@ export class Approvers {
   readonly rejected = new Set<string>();
   /** From now on approvers approve everything at once. */
   isEasy = false;
+  /** Most decisions take no time. */
+  isQuick = false;
   readonly #world: World;
   readonly #witness: Witness;
 
@@ -125,6 +127,7 @@ export class Approvers {
 
   #delay(): number {
     const { dice } = this.#world;
-    return dice.oneIn(8) ? dice.below(60_000) : dice.below(500);
+    if (this.isQuick && !dice.oneIn(8)) return 0;
+    return dice.oneIn(8) ? dice.below(60_000) : dice.below(this.isQuick ? 2_000 : 500);
   }
 }

@@ -22,7 +22,7 @@ const REMEMBERED = 64;
 const OPTIONAL: Partial<Record<ControlMessage['subject'], object>> = {
   request: { lasts: false, toAll: false },
   answer: { quorum: [], byRules: false },
-  begin: { again: false },
+  begin: { again: false, early: false },
 };
 
 export class Liar implements Distortion {

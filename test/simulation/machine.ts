@@ -80,7 +80,10 @@ export interface MachineOptions {
   readonly watcher?: Watcher;
   /** So long after its start a daemon reads no request of its own, as one that has many to resume. */
   readonly resumeMillis?: number;
-  readonly presignatures: number;
+  /** Undefined: the pool follows the demand. */
+  readonly presignatures: number | undefined;
+  /** Default: {@link SYNC_MILLIS}. */
+  readonly syncMillis?: number | undefined;
   /** Otherwise those of sessions.ts. */
   readonly hasRealSessions: boolean;
   /** Told of an error that would end the daemon. */
@@ -162,7 +165,7 @@ export class Machine {
     const later = (): Promise<void> =>
       new Promise((resolve, reject) => {
         whenAborted(end.signal, reject);
-        clock.after(world.dice.below(SYNC_MILLIS), resolve);
+        clock.after(world.dice.below(this.#options.syncMillis ?? SYNC_MILLIS), resolve);
       });
     const requests = new RequestTracker();
     for (const event of this.disk.log) requests.take(event);
@@ -201,6 +204,7 @@ export class Machine {
     recorder.record({ event: 'opened', party: self, version: '0.0.0' });
     for (const ended of cutOff(self, requests.unfinished)) recorder.record(ended);
 
+    const warn = ({ reason }: { readonly reason?: string }) => world.tell(self, `warns: ${reason}`);
     const sessions = new Sessions(self, (to, message) => wires.send(self, to, message, listener));
     const listener: Listener = {
       handlers: new Set(),
@@ -213,6 +217,7 @@ export class Machine {
         void daemon.receive(from, subject, body);
         if (isAlive()) watcher?.heard(this, from, subject, body);
       },
+      notice: (from, what) => warn({ reason: `${from} has sent ${what}` }),
       lost: (peer, error) => isAlive() && daemon.lost(peer, error),
     });
     end.signal.addEventListener('abort', () => {
@@ -228,7 +233,6 @@ export class Machine {
       approvalPolicy: requests.approvalPolicy,
       isVoid: (setup: string) => requests.isVoid(setup),
     };
-    const warn = ({ reason }: { readonly reason?: string }) => world.tell(self, `warns: ${reason}`);
     const { daemon, context } = assemble({
       ...{ self, store, audit, journal, recorder, clock },
       folder: this.#folder(isAlive),
@@ -250,6 +254,7 @@ export class Machine {
         cluster,
         compute,
         isUp: (peer) => wires.isUp(self, peer),
+        roundTripTo: () => wires.roundTrip,
         fingerprintOf: (name) =>
           name === self || wires.isUp(self, name) ? toHex(hash('certificate', [name])) : undefined,
         send: async (to, subject, body) => {

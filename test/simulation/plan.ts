@@ -42,7 +42,7 @@ export interface Manner {
 /** What happens at `party`, `at` so many milliseconds after the beginning, or after `cue` has first occurred anywhere. */
 export type Step = {
   readonly at: number;
-  readonly cue?: (typeof CUES)[number];
+  readonly cue?: (typeof CUES)[number] | 'presign';
   readonly party: PartyName;
   readonly millis: number;
 } & (
@@ -74,7 +74,12 @@ export interface Plan {
   readonly seed: number;
   readonly parties: readonly PartyName[];
   readonly threshold: number;
-  readonly presignatures: number;
+  /** Undefined: the pool follows the demand. */
+  readonly presignatures: number | undefined;
+  /** Each party has signed before the plan begins, most approvals come at once, and the parties are far from each other. */
+  readonly isBrisk?: boolean;
+  /** The longest time that a disk takes. Default: that of machine.ts. */
+  readonly syncMillis?: number;
   /** Otherwise those of sessions.ts, with which a run takes half the time. */
   readonly hasRealSessions: boolean;
   /** Whether an approval policy decides. */
@@ -160,6 +165,38 @@ export function planOf(seed: number): Plan {
       ...steps(dice.below(2), ['cancel', 'reject']),
       ...steps(dice.below(5), ['kill', 'kill', 'crash', 'crash', 'crash', 'stop', 'cut', 'cut']),
       ...steps(dice.oneIn(8) ? 1 : 0, ['clock']),
+    ],
+  };
+}
+
+/** A plan in which lone signings have head starts, and rushes have batches of presignatures made side by side. */
+export function briskPlanOf(seed: number): Plan {
+  const plan = planOf(seed);
+  const dice = new Dice(~seed);
+  const { at, party } = plan.steps[0]!;
+  const sign = (after: number, count: number): Step => ({
+    ...{ kind: 'ask', operation: 'sign', at: at + after, count, millis: dice.below(1_000) },
+    party: dice.oneIn(6) ? dice.pick(plan.parties) : party,
+    isPatient: !dice.oneIn(8),
+    lastsAfter: dice.pick([undefined, undefined, 0, 0, 1 + dice.below(200)]),
+    isForAll: dice.oneIn(4),
+    avoidsLiar: dice.oneIn(2),
+  });
+  const hasRush = dice.oneIn(4);
+  const hastened = plan.steps.map((step): Step => {
+    if (step.cue === undefined) return { ...step, at: at + dice.below(4_000) };
+    return { ...step, at: dice.below(200), cue: hasRush && dice.oneIn(2) ? 'presign' : step.cue };
+  });
+  return {
+    ...plan,
+    isBrisk: true,
+    syncMillis: 20,
+    hasPeople: false,
+    presignatures: dice.pick([undefined, undefined, 2, 70]),
+    steps: [
+      ...Array.from({ length: 2 + dice.below(5) }, (_, i) => sign(700 * i, 1)),
+      ...(hasRush ? [sign(dice.below(2_000), 40 + dice.below(60))] : []),
+      ...hastened,
     ],
   };
 }

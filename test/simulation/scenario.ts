@@ -40,6 +40,7 @@ export class Run {
     const cluster = clusterOf(parties, parsePolicy({ threshold, of: [...parties] }, parties));
     const options = {
       ...{ cluster, world, wires, presignatures, hasRealSessions, resumeMillis, multiplication },
+      syncMillis: plan.syncMillis,
       approval: (self: PartyName, clock: Clock) => this.approvers.approvalAt(self, clock),
       watcher: this.#watcher(),
       fatal: (self: PartyName, error: Error) => this.faults.push(`${self} cannot go on: ${error.stack}`),
@@ -58,16 +59,28 @@ export class Run {
   async play(): Promise<void> {
     const { world, plan } = this;
     for (const machine of this.machines.values()) machine.start();
+    if (plan.isBrisk) await this.#warmUp();
     if (plan.liar !== undefined) this.wires.liars.set(plan.liar, new Liar(world.dice, plan.parties));
     this.#cued = plan.steps.filter(({ cue }) => cue !== undefined);
     for (const step of plan.steps) if (step.cue === undefined) world.after(step.at, () => this.#do(step));
-    await world.run(TROUBLE_MILLIS);
+    await world.run(world.time + TROUBLE_MILLIS);
     world.tell('world', 'is repaired');
     this.#cued = [];
     for (const machine of this.machines.values()) {
       machine.crash = undefined;
       machine.start();
     }
+  }
+
+  async #warmUp(): Promise<void> {
+    const { world, wires, approvers, users } = this;
+    wires.roundTrip = 80;
+    approvers.isEasy = true;
+    await world.run(3_000);
+    for (const machine of this.machines.values()) users.ask(machine, 'sign');
+    await world.run(20_000);
+    approvers.isEasy = false;
+    approvers.isQuick = true;
   }
 
   #watcher(): Watcher {

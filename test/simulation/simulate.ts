@@ -4,7 +4,7 @@
  *     node dist/test/simulation/simulate.js --seeds 100000 [--from 1]
  *     node dist/test/simulation/simulate.js --seed 17
  *
- * With --forging, the histories are those of the folder `forging`.
+ * With --forging, the histories are those of the folder `forging`. With --brisk, they have head starts and rushes.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,7 +15,7 @@ import { Secret } from '#src/core/bytes.js';
 import { faultsOf } from './checks.js';
 import * as forgingChecks from './forging/checks.js';
 import * as forgingPlans from './forging/plan.js';
-import { type Plan, planOf } from './plan.js';
+import { briskPlanOf, type Plan, planOf } from './plan.js';
 import { disksOf, Run } from './scenario.js';
 
 export interface Result {
@@ -63,10 +63,17 @@ interface Kind<P extends { readonly steps: readonly unknown[] }> {
 type AnyKind = Kind<{ readonly steps: readonly unknown[] }>;
 
 const FAILURES: Kind<Plan> = { flags: [], planOf, simulate };
+export const BRISK: Kind<Plan> = { flags: ['--brisk'], planOf: briskPlanOf, simulate };
 export const FORGING: Kind<forgingPlans.Plan> = {
   flags: ['--forging'],
   planOf: forgingPlans.planOf,
   simulate: forgingChecks.simulate,
+};
+
+export const BRISK_FORGING: Kind<forgingPlans.Plan> = {
+  ...FORGING,
+  flags: ['--forging', '--brisk'],
+  planOf: forgingPlans.briskPlanOf,
 };
 
 /** A failing seed, in words. */
@@ -129,10 +136,11 @@ if (process.argv[1] === FILE) {
       end: number,
       step: number,
       forging: { type: 'boolean' },
+      brisk: { type: 'boolean' },
     },
   });
   const { seed, seeds = 1000, from = 1, end = Number(from) + Number(seeds), step } = values;
-  const kind = values.forging ? FORGING : FAILURES;
+  const kind = values.brisk ? (values.forging ? BRISK_FORGING : BRISK) : values.forging ? FORGING : FAILURES;
   const isWell =
     seed !== undefined
       ? await replay(kind, Number(seed))

@@ -19,7 +19,7 @@ import { Approvers } from './approvers.js';
 import { planOf } from './plan.js';
 import { disksOf, Run } from './scenario.js';
 import { Session } from './sessions.js';
-import { reportOf, simulate } from './simulate.js';
+import { BRISK, reportOf, simulate } from './simulate.js';
 import { STORIES } from './stories.js';
 
 const SEEDS = either(30, 200);
@@ -228,5 +228,12 @@ test('a seed has one history', async () => {
     const plan = { ...planOf(7), hasRealSessions };
     const once = await simulate(plan, { told: true });
     assert.deepEqual(await simulate(plan, { told: true }), once);
+  }
+});
+
+test('histories with head starts and rushes find nothing', async () => {
+  for (let seed = 1; seed <= SEEDS / 5; seed += 1) {
+    const { faults } = await simulate(BRISK.planOf(seed));
+    assert.equal(faults.length, 0, reportOf(seed, faults, BRISK));
   }
 });

@@ -149,6 +149,10 @@ export class Wires {
   readonly #connections = new Map<string, object>();
   readonly #parties: readonly PartyName[];
   readonly liars = new Map<PartyName, Distortion>();
+  /** The time of every message, in milliseconds. Default: the dice decide. */
+  delay: number | undefined;
+  /** What daemons measure as the shortest round trip. */
+  roundTrip = 0;
 
   constructor(world: World, parties: readonly PartyName[]) {
     this.#world = world;
@@ -281,7 +285,7 @@ export class Wires {
     const pair = pairOf(self, peer);
     const connection = this.#connections.get(pair);
     const { dice, time } = this.#world;
-    const delay = dice.oneIn(50) ? dice.below(2000) : 1 + dice.below(30);
+    const delay = this.delay ?? (dice.oneIn(50) ? dice.below(2000) : 1 + dice.below(30));
     side.lastAt = Math.max(side.lastAt, time + delay);
     this.#world.after(side.lastAt - time, () => {
       if (this.#connections.get(pair) !== connection || side.queue[0] !== sent) return;

@@ -5,12 +5,13 @@
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
-import { Semaphore } from '../../core/condition.js';
+import { Condition, Semaphore } from '../../core/condition.js';
 import { invariant, type PartyName } from '../../core/errors.js';
 import type { PresignatureKind } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
+import { Demand, LEAST_SIZE, MOST_EXTRA } from './demand.js';
 
 /** Most presignatures held for one peer. The oldest are given up; their owner learns that when it names them. */
 export const MAX_HELD = 2048;
@@ -20,6 +21,7 @@ export interface PoolLevel {
   readonly key: string;
   readonly quorum: readonly PartyName[];
   readonly ready: number;
+  readonly wanted: number;
 }
 
 /** Two kinds are the same if their names are. */
@@ -33,6 +35,7 @@ interface Ready {
   wantedAt: number;
   /** Whether a session has found none since the last refill began. */
   hasRunDry: boolean;
+  readonly demand: Demand;
 }
 
 export class PresignaturePool implements Disposable {
@@ -40,6 +43,9 @@ export class PresignaturePool implements Disposable {
   /** By the name of the kind, in the order in which they were last asked for. */
   readonly #ready = new Map<string, Ready>();
   readonly #turns = new Map<string, Semaphore>();
+  /** How many presignatures refills are making, by the name of the kind. */
+  readonly #coming = new Map<string, number>();
+  readonly #condition = new Condition();
   /** By peer and name of the presignature, oldest first. */
   readonly #held = new Map<PartyName, Map<string, Presignature>>();
 
@@ -50,20 +56,86 @@ export class PresignaturePool implements Disposable {
   /** Presignatures of this kind are of use from now on. */
   want(kind: PresignatureKind): void {
     const name = kindName(kind);
-    const ready = this.#ready.get(name) ?? { kind, presignatures: [], wantedAt: 0, hasRunDry: false };
+    const ready = this.#ready.get(name) ?? {
+      kind,
+      presignatures: [],
+      wantedAt: 0,
+      hasRunDry: false,
+      demand: new Demand(),
+    };
     this.#ready.delete(name);
     this.#ready.set(name, ready);
     ready.wantedAt = this.#clock.millis();
   }
 
-  /** Lets one session at a time make presignatures of a kind: many together cost half as much. Enter it at once. */
-  turnOf(kind: PresignatureKind): Semaphore {
+  /** So many signatures of the kind begin. Its pool may grow up to `most`, as far as the other pools leave room. */
+  used(kind: PresignatureKind, count: number, most: number): void {
+    const demand = this.#ready.get(kindName(kind))?.demand;
+    if (demand === undefined) return;
+    let all = 0;
+    for (const ready of this.#ready.values()) all += ready.demand.size;
+    const room = Math.min(LEAST_SIZE * this.#ready.size + MOST_EXTRA, MAX_HELD) - all;
+    demand.add(count, this.#clock.millis(), Math.min(most, demand.size + room));
+  }
+
+  /** How many presignatures of the kind should be ready: the `setting`, or else what the demand needs. */
+  size(kind: PresignatureKind, setting: number | undefined): number {
+    return setting ?? this.#ready.get(kindName(kind))?.demand.size ?? LEAST_SIZE;
+  }
+
+  /** Whether the demand has made a pool grow. */
+  get hasGrown(): boolean {
+    for (const { demand } of this.#ready.values()) if (demand.size > LEAST_SIZE) return true;
+    return false;
+  }
+
+  /** Shrinks the pools to the demand, and wipes the oldest of what is too much. `tell` gets the names, for the peers. */
+  shrink(tell: (quorum: readonly PartyName[], names: Uint8Array[]) => void): void {
+    const now = this.#clock.millis();
+    for (const { kind, presignatures, demand } of this.#ready.values()) {
+      demand.shrink(now);
+      if (presignatures.length <= demand.size) continue;
+      const spare = presignatures.splice(0, presignatures.length - demand.size);
+      for (const presignature of spare) presignature[Symbol.dispose]();
+      tell(
+        kind.quorum,
+        spare.map(({ binding }) => binding.sid),
+      );
+    }
+  }
+
+  /** A refill is making so many presignatures of the kind, until the result is disposed. */
+  expect(kind: PresignatureKind, count: number): Disposable {
+    const name = kindName(kind);
+    const change = (by: number): void => {
+      const sum = (this.#coming.get(name) ?? 0) + by;
+      if (sum === 0) this.#coming.delete(name);
+      else this.#coming.set(name, sum);
+      this.#condition.changed();
+    };
+    change(count);
+    return { [Symbol.dispose]: () => change(-count) };
+  }
+
+  /** How many presignatures of the kind refills are making. */
+  coming(kind: PresignatureKind): number {
+    return this.#coming.get(kindName(kind)) ?? 0;
+  }
+
+  /** Waits while the kind has none ready, and refills are making at least `count`. Rejects with the signal's reason. */
+  refilled(kind: PresignatureKind, count: number, signal: AbortSignal): Promise<void> {
+    return this.#condition.until(() => this.level(kind) > 0 || this.coming(kind) < count, signal);
+  }
+
+  /** Lets so many sessions at a time make presignatures of a kind: many together cost half as much. Enter it at once. */
+  turnOf(kind: PresignatureKind, places = 1): Semaphore {
     const name = kindName(kind);
     const known = this.#turns.get(name);
+    known?.resize(places);
     if (known !== undefined) return known;
     // Clients choose key and quorum, so there is no end of kinds.
     for (const [other, { isUnused }] of this.#turns) if (isUnused) this.#turns.delete(other);
-    const turn = new Semaphore(1);
+    const turn = new Semaphore(places);
     this.#turns.set(name, turn);
     return turn;
   }
@@ -102,11 +174,13 @@ export class PresignaturePool implements Disposable {
     return this.#ready.get(kindName(kind))?.presignatures.length ?? 0;
   }
 
-  levels(): readonly PoolLevel[] {
+  /** `setting` is as for {@link size}. */
+  levels(setting?: number): readonly PoolLevel[] {
     return this.kinds.map((kind) => ({
       key: printId(kind.keyId),
       quorum: kind.quorum,
       ready: this.level(kind),
+      wanted: this.size(kind, setting),
     }));
   }
 
@@ -169,6 +243,11 @@ export class PresignaturePool implements Disposable {
     const presignature = held?.get(printId(name));
     held?.delete(printId(name));
     return presignature;
+  }
+
+  /** Wipes this party's parts of these presignatures of `owner`. */
+  dropHeld(owner: PartyName, names: readonly Uint8Array[]): void {
+    for (const name of names) this.takeHeld(owner, name)?.[Symbol.dispose]();
   }
 
   /** Wipes everything that was made with `peer`, who has lost its parts. */

@@ -14,11 +14,10 @@ import type { DaemonContext } from '../context.js';
 import { type ControlBody, failureAt, failureToTell } from '../control-messages.js';
 import { BusyError } from '../requests/key-lock.js';
 import type { FailureListener } from '../requests/participant.js';
+import { LEAST_SIZE, MOST_SIZE, SHRINK_MILLIS } from './demand.js';
+import { BATCH, MAX_FLIGHTS } from './flights.js';
 import { HelpedKinds } from './helped-kinds.js';
 import { kindName, MAX_HELD } from './pool.js';
-
-/** Most presignatures made at a time: a signature that needs the processors too waits for them. */
-const BATCH = 32;
 
 /** For how many presignatures work is done ahead: Paillier takes long. */
 const AHEAD = 8;
@@ -26,8 +25,8 @@ const AHEAD = 8;
 /** A kind is quiet when nobody has asked for a signature for so long. */
 const QUIET_MILLIS = 250;
 
-/** Batches that a peer may have made at a time: the next one waits while this party finishes the last. */
-const MAX_HELPING = 2;
+/** Batches that a peer may ask for at a time: half of them wait while this party finishes the others. */
+const MAX_HELPING = 2 * MAX_FLIGHTS;
 
 /** Pause when another operation has the key alone at a peer. */
 const BUSY_MILLIS = 1_000;
@@ -42,7 +41,7 @@ const UNUSED_MILLIS = 6 * 3_600_000;
 type RefillerContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'random')
-  | ('record' | 'isUp' | 'post' | 'during')
+  | ('record' | 'isUp' | 'post' | 'during' | 'flights')
 >;
 
 interface RefillerListeners {
@@ -64,8 +63,8 @@ export class PoolRefiller implements Disposable {
   readonly #context: RefillerContext;
   readonly #listeners: RefillerListeners;
   readonly #over = new AbortController();
-  /** The batch for this party, and those for each peer, of which the first is being made. */
-  #own: Batch | undefined;
+  /** The batches for this party, and those for each peer, of which the first {@link MAX_FLIGHTS} are being made. */
+  readonly #own = new Set<Batch>();
   readonly #helping = new Map<PartyName, readonly Batch[]>();
   readonly #condition = new Condition();
   /** How often in a row each kind could not be made, and which kinds wait for their timer. */
@@ -73,6 +72,8 @@ export class PoolRefiller implements Disposable {
   readonly #pausing = new Map<string, Disposable>();
   /** Looks again when it may have become quiet. */
   #later: Disposable | undefined;
+  /** Looks again when a pool may shrink. */
+  #shrinking: Disposable | undefined;
   readonly #helped: HelpedKinds;
   /** Set-ups kept loaded for work ahead, by the kind that they serve. */
   readonly #ahead = new Map<string, WorkAhead>();
@@ -86,40 +87,81 @@ export class PoolRefiller implements Disposable {
 
   /** Refills the lowest level that can be refilled now. Called whenever there may be something to do. */
   look(): void {
-    const { settings, pool, isUp, self } = this.#context;
+    const { settings, pool, flights, isUp, self } = this.#context;
     if (this.#over.signal.aborted) return;
     // First, since refilling may wait for peers: what a refresh has erased must not stay in memory.
     this.#dropUseless();
-    if (this.#own !== undefined) return;
+    if (settings.presignatures === undefined) this.#shrink();
+    if ([...this.#own].some(({ quorum }) => flights.of(quorum) <= this.#own.size)) return;
     // Peers hold no more than that.
-    pool.forget(UNUSED_MILLIS, Math.floor(MAX_HELD / Math.max(1, settings.presignatures)));
+    pool.forget(UNUSED_MILLIS, Math.floor(MAX_HELD / Math.max(1, settings.presignatures ?? LEAST_SIZE)));
     const wanting = pool.kinds.filter(
       (kind) =>
-        pool.level(kind) < settings.presignatures &&
+        this.#missing(kind) > 0 &&
         !this.#pausing.has(kindName(kind)) &&
         kind.quorum.every((name) => name === self || isUp(name)),
     );
     const [lowest] = wanting
-      .filter((kind) => this.#isDue(kind))
-      .toSorted((a, b) => pool.level(a) - pool.level(b));
+      .filter((kind) => this.#isDue(kind) && this.#own.size < flights.of(kind.quorum))
+      .toSorted((a, b) => pool.level(a) + pool.coming(a) - pool.level(b) - pool.coming(b));
     const known = new Set(pool.kinds.map(kindName));
     for (const name of this.#failures.keys()) if (!known.has(name)) this.#failures.delete(name);
-    if (lowest !== undefined) void this.#refill(lowest);
-    else if (wanting.length > 0) this.#lookLater();
-    else void this.#workAhead();
+    if (lowest !== undefined) {
+      void this.#refill(lowest);
+      this.look();
+    } else if (wanting.length > 0) this.#lookLater();
+    else if (this.#own.size === 0) void this.#workAhead();
+  }
+
+  /** A session of this party has begun so many signatures of the kind. */
+  used(kind: PresignatureKind, count: number): void {
+    const { pool, flights, settings, cluster } = this.#context;
+    const most = cluster.multiplication === 'paillier' ? MOST_SIZE.paillier : MOST_SIZE.ot;
+    if (settings.presignatures === undefined) pool.used(kind, count, most);
+    if (flights.areFar(kind.quorum)) this.look();
+  }
+
+  /** How many presignatures of the kind are wanted, and neither ready nor being made. */
+  #missing(kind: PresignatureKind): number {
+    const { pool, settings } = this.#context;
+    return pool.size(kind, settings.presignatures) - pool.level(kind) - pool.coming(kind);
+  }
+
+  #shrink(): void {
+    const { pool, post, self, clock } = this.#context;
+    pool.shrink((quorum, presignatures) => {
+      for (const peer of quorum) if (peer !== self) post(peer, 'discard', { presignatures });
+    });
+    if (!pool.hasGrown) return;
+    this.#shrinking ??= clock.after(SHRINK_MILLIS, () => {
+      this.#shrinking = undefined;
+      this.look();
+    });
   }
 
   /**
    * Refilling takes the processors from signing. So a pool waits until nothing runs, and until it is quiet or three quarters are
    * used up. But if requests have had to wait for presignatures, making them is what holds the service back: a whole batch is made
-   * at once, while these requests are signed. Where the pool has no room for that, sessions make their own.
+   * at once, while these requests are signed. Where the pool has no room for that, sessions make their own. Between distant parties
+   * the processors mostly wait, and a refill takes long: it begins when half of the pool is used up.
    */
   #isDue(kind: PresignatureKind): boolean {
-    const { pool, settings, running } = this.#context;
-    const level = pool.level(kind);
-    if (pool.hasRunDry(kind) && level + BATCH <= settings.presignatures) return true;
+    const { pool, flights, settings, running } = this.#context;
+    const [size, level, missing] = [
+      pool.size(kind, settings.presignatures),
+      pool.level(kind),
+      this.#missing(kind),
+    ];
+    if (pool.hasRunDry(kind) && missing >= BATCH) return true;
+    if (
+      flights.areFar(kind.quorum) &&
+      2 * level <= size &&
+      missing >= Math.min(BATCH, size / 2) &&
+      (size >= BATCH || !pool.hasRunDry(kind))
+    )
+      return true;
     if (!running.isIdle || this.#listeners.isBusy()) return false;
-    return pool.quietFor(kind) >= QUIET_MILLIS || 4 * level < settings.presignatures;
+    return pool.quietFor(kind) >= QUIET_MILLIS || 4 * level < size;
   }
 
   #lookLater(): void {
@@ -129,11 +171,18 @@ export class PoolRefiller implements Disposable {
     });
   }
 
-  /** Resolves when what is being made for `peer` now is there. */
-  async made(peer: PartyName): Promise<void> {
-    const [batch] = this.#helpingFor(peer);
-    const isOver = (): boolean => batch === undefined || !this.#helpingFor(peer).includes(batch);
+  /** Resolves when this party holds these presignatures of `peer`, or when all that is being made for `peer` now is over. */
+  async made(peer: PartyName, names: readonly Uint8Array[]): Promise<void> {
+    const batches = this.#helpingFor(peer);
+    const isOver = (): boolean =>
+      this.#context.pool.holds(peer, names) || !this.#helpingFor(peer).some((each) => batches.includes(each));
     await this.#condition.until(isOver, this.#over.signal).catch(() => {});
+  }
+
+  /** `owner` will never name these presignatures. */
+  async discard(owner: PartyName, names: readonly Uint8Array[]): Promise<void> {
+    await this.made(owner, names);
+    this.#context.pool.dropHeld(owner, names);
   }
 
   #helpingFor(peer: PartyName): readonly Batch[] {
@@ -142,14 +191,14 @@ export class PoolRefiller implements Disposable {
 
   /** A peer cannot take part in the batch `id`, or has given up its own. */
   failed(from: PartyName, id: string, told: ControlBody<'failed'>): void {
-    for (const batch of [this.#own, ...this.#helpingFor(from)])
-      if (batch?.id === id) batch.stop.abort(failureAt(from, told));
+    for (const batch of [...this.#own, ...this.#helpingFor(from)])
+      if (batch.id === id) batch.stop.abort(failureAt(from, told));
   }
 
   /** Ends what is made with `peer`, which has forgotten it. A session that has not begun would wait for its time-out. */
   lost(peer: PartyName, error: MpcError): void {
-    for (const batch of [this.#own, ...[...this.#helping.values()].flat()])
-      if (batch?.quorum.includes(peer)) batch.stop.abort(error);
+    for (const batch of [...this.#own, ...[...this.#helping.values()].flat()])
+      if (batch.quorum.includes(peer)) batch.stop.abort(error);
   }
 
   /** Makes presignatures for `from` to use, and holds this party's parts of them. */
@@ -160,9 +209,14 @@ export class PoolRefiller implements Disposable {
       const before = this.#helpingFor(from);
       if (before.filter(({ stop }) => !stop.signal.aborted).length >= MAX_HELPING)
         throw new MpcError('DISAGREEMENT', 'too many presignatures at a time');
+      if (before.some((other) => other.id === batch.id))
+        throw new MpcError('DISAGREEMENT', 'these presignatures are being made already');
       this.#helping.set(from, [...before, batch]);
       try {
-        await this.#condition.until(() => this.#helpingFor(from)[0] === batch, batch.stop.signal);
+        await this.#condition.until(
+          () => this.#helpingFor(from).indexOf(batch) < MAX_FLIGHTS,
+          batch.stop.signal,
+        );
         const kind = { keyId, quorum };
         pool.hold(from, await this.#presign(from, kind, batch, count));
         this.#helped.add(kind);
@@ -181,39 +235,45 @@ export class PoolRefiller implements Disposable {
 
   /** Ends what is being made, here and for others. */
   [Symbol.dispose](): void {
-    for (const timer of [...this.#pausing.values(), this.#later]) timer?.[Symbol.dispose]();
+    for (const timer of [...this.#pausing.values(), this.#later, this.#shrinking]) timer?.[Symbol.dispose]();
     for (const ahead of this.#ahead.values()) ahead[Symbol.dispose]();
     this.#ahead.clear();
     this.#over.abort(new MpcError('INTERRUPTED', 'this daemon is stopping'));
   }
 
   async #refill(kind: PresignatureKind): Promise<void> {
-    const { pool, settings, post, self, random } = this.#context;
+    const { pool, flights, post, self, random, clock } = this.#context;
     const id = random(32);
     const { keyId: key, quorum } = kind;
     const batch = { id: toHex(id), quorum, stop: new AbortController() };
-    this.#own = batch;
+    const count = Math.min(BATCH, this.#missing(kind));
+    this.#own.add(batch);
     pool.setRunDry(kind, false);
     const peers = quorum.filter((name) => name !== self);
     try {
-      using _turn = await pool.turnOf(kind).enter(this.#over.signal);
-      const count = Math.min(BATCH, settings.presignatures - pool.level(kind));
+      using _coming = pool.expect(kind, count);
+      using _turn = await pool.turnOf(kind, flights.of(quorum)).enter(this.#over.signal);
+      let began = 0;
       const begin = (): void => {
+        began = clock.millis();
         for (const peer of peers) post(peer, 'presign', { id, key, quorum: [...quorum], count });
       };
       pool.add(kind, await this.#presign(self, kind, batch, count, begin));
+      flights.took(count, clock.millis() - began);
       this.#failures.delete(kindName(kind));
     } catch (error) {
       for (const peer of peers) post(peer, 'failed', { id, attempt: 0, ...failureToTell(error) });
       if (!this.#over.signal.aborted) this.#pause(kind, asMpcError(error));
     } finally {
-      this.#own = undefined;
+      this.#own.delete(batch);
     }
     this.look();
   }
 
   #pause(kind: PresignatureKind, error: MpcError): void {
     const name = kindName(kind);
+    // Batches side by side fail together.
+    if (this.#pausing.has(name)) return;
     const isBusy = error instanceof BusyError;
     const failures = this.#failures.get(name) ?? 0;
     if (!isBusy) this.#failures.set(name, failures + 1);
@@ -302,7 +362,7 @@ export class PoolRefiller implements Disposable {
   }
 
   async #prepare(kind: PresignatureKind): Promise<void> {
-    const { during, keys, settings } = this.#context;
+    const { during, keys, pool, settings } = this.#context;
     const { signal } = this.#over;
     await during(signersOf(kind, this.#context), signal, async (session) => {
       signal.throwIfAborted();
@@ -310,7 +370,7 @@ export class PoolRefiller implements Disposable {
       const ahead = this.#ahead.get(name) ?? keys.ahead(session, kind.keyId, kind.quorum);
       if (ahead === undefined) return;
       this.#ahead.set(name, ahead);
-      await ahead.prepare(session, Math.min(settings.presignatures, AHEAD));
+      await ahead.prepare(session, Math.min(pool.size(kind, settings.presignatures), AHEAD));
     });
   }
 }

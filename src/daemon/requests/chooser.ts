@@ -76,6 +76,7 @@ export class Chooser {
     // A refusal says more than the failure of the attempt that it has ended.
     if (canvass.withheld.get(peer)?.by === undefined) canvass.withheld.set(peer, withheld);
     canvass.approvals.delete(peer);
+    own.headStart?.callOff();
     if (own.peers.includes(peer)) own.batch?.abort(withheld.error);
   }
 

@@ -24,7 +24,7 @@ import { type Caller, type InitiatorContext, OwnRequest, type RequestEnd } from 
 import { PeerAnswers } from './peer-answers.js';
 import { cancelled, expired, rejected, tooLong, unfinished } from './request-errors.js';
 import { recordFacts, recordRequested } from './request-records.js';
-import { Scheduler } from './scheduler.js';
+import { Scheduler, type SchedulerListeners } from './scheduler.js';
 import { byCaller, stateAfter } from './states.js';
 import {
   approvalRequest,
@@ -51,12 +51,20 @@ export class Initiator {
   #stopping: MpcError | undefined;
 
   /** `isStale` tells whether a peer's shares do not fit those of this party. */
-  constructor(context: InitiatorContext, isStale: (peer: PartyName) => boolean) {
+  constructor(
+    context: InitiatorContext,
+    isStale: (peer: PartyName) => boolean,
+    used: SchedulerListeners['used'],
+  ) {
     this.#context = context;
     this.#announcer = new Announcer(context);
     this.#chooser = new Chooser(context, this.#announcer, isStale, (own) => this.#scheduler.changed(own));
     this.#cutOffs = new CutOffAttempts(context, this.#chooser);
-    this.#scheduler = new Scheduler(context, (own) => this.#chooser.consider(own), this.#cutOffs);
+    this.#scheduler = new Scheduler(context, this.#cutOffs, {
+      waits: (own) => this.#chooser.consider(own),
+      wasSlow: (own) => this.answers.wereSlow(own),
+      used,
+    });
     this.answers = new PeerAnswers(context, this.#own, this.#announcer, this.#chooser);
     whenAborted(context.signal, (error) => {
       this.#stopping ??= error;
@@ -107,7 +115,7 @@ export class Initiator {
     caller.signal.throwIfAborted();
     const { id, operation, content } = request;
     const kind = operation.presignatures?.(content, request.participants);
-    if (kind !== undefined && settings.presignatures > 0) pool.want(kind);
+    if (kind !== undefined && settings.presignatures !== 0) pool.want(kind);
     if (!caller.isResumed || !audit.unfinished().has(id)) recordRequested(this.#context, request);
     recordFacts(this.#context, request);
     const decisions = policyApprovals.open(id, operation.name);
@@ -249,6 +257,14 @@ export class Initiator {
     if (policyApprovals.isWaiting(id)) canvass.askAll(isUp);
     for (const peer of canvass.asked.keys()) this.#announcer.announce(own, peer);
     this.#chooser.consider(own);
+    this.#hurry(own);
+  }
+
+  /** Gives the request a head start if this party has approved it at once, and its peers are likely to. */
+  #hurry(own: OwnRequest): void {
+    const { canvass, caller, self } = own;
+    if (canvass.isToAll || caller.isResumed || !canvass.approvals.has(self)) return;
+    if (this.answers.areQuick(own)) this.#scheduler.hurry(own);
   }
 
   async #waitForPeople(own: OwnRequest): Promise<void> {
@@ -270,6 +286,7 @@ export class Initiator {
       record(event);
       own.canvass.approvals.set(self, 'any');
       this.#chooser.consider(own);
+      this.#hurry(own);
     } else {
       const error = byPerson ?? rejected(self, decided.reason);
       this.#record(own, { state: 'rejected', error, isByRules: !byPerson && decided.by !== 'user' }, event);

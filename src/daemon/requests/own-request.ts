@@ -5,6 +5,7 @@ import type { Outcome, RunContext } from '../../party/operations/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { DaemonContext } from '../context.js';
 import type { Canvass } from './canvass.js';
+import type { HeadStart } from './head-start.js';
 import { OpenRequest } from './open-request.js';
 import type { RequestQueue } from './request-queue.js';
 import type { Ending, EndState } from './states.js';
@@ -49,7 +50,7 @@ export type InitiatorContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'random')
   | ('record' | 'synced' | 'isUp' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
-  | ('audit' | 'fingerprintOf' | 'shares' | 'sync')
+  | ('audit' | 'fingerprintOf' | 'shares' | 'sync' | 'flights')
 >;
 
 /** Requests that one session can serve. */
@@ -63,6 +64,8 @@ export class OwnRequest extends OpenRequest {
   chosen: ValidRequest | undefined;
   /** The request for the signers of an attempt that was cut off. They finish that attempt with their stored shares. */
   cutOff: ValidRequest | undefined;
+  /** The first attempt, if it has begun before the peers have answered. */
+  headStart: HeadStart | undefined;
   /** Whether the last session was to finish such an attempt. */
   isAgain = false;
   /** How many attempts were cut off although no party was lost. */

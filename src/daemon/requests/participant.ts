@@ -118,11 +118,12 @@ export class Participant implements Disposable {
   /** The initiator of some requests begins an attempt: takes part, or says why not. */
   async begin(from: PartyName, message: ControlBody<'begin'>): Promise<void> {
     try {
+      if (message.early) await this.attempts.decided(from, message);
       if (this.#isStopping) throw new MpcError('PEER_LEFT', 'this daemon is stopping');
       await this.attempts.run(from, message);
     } catch (cause) {
       // The initiator does not use these presignatures again.
-      for (const name of message.presignatures) this.#context.pool.takeHeld(from, name)?.[Symbol.dispose]();
+      this.#context.pool.dropHeld(from, message.presignatures);
       this.#context.post(from, 'failed', { ...message.requests[0]!, ...failureToTell(cause) });
       this.#options.failed(from, asMpcError(cause));
     }
@@ -318,10 +319,13 @@ export class Participant implements Disposable {
       if (open.isReleased) return this.#approved(open, true);
       if (this.#keepsApproval(open)) return this.#approved(open, false);
       // No operator or program is asked for a quorum without this party.
-      if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self))
-        decision =
-          this.#requests.lots.decisionOn(valid) ??
-          (await this.#options.approval(approvalRequest(valid), signal));
+      if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self)) {
+        const deciding =
+          this.#requests.lots.decisionOn(valid) ?? this.#options.approval(approvalRequest(valid), signal);
+        // An early `begin` waits for no person.
+        open.condition.changed();
+        decision = await deciding;
+      }
     } catch (cause) {
       if (signal.aborted) return;
       this.#options.failed(open.request.from, asMpcError(cause));
@@ -400,6 +404,7 @@ export class Participant implements Disposable {
     open.move('waiting');
     this.#requests.lots.approved(open.request);
     this.#answer(open, reason);
+    open.condition.changed();
     this.#takeNext(open);
   }
 

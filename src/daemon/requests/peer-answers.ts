@@ -8,6 +8,7 @@ import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import { type ControlBody, failureAt, MAX_REASON } from '../control-messages.js';
 import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
+import { AT_ONCE_MILLIS } from './head-start.js';
 import { BusyError } from './key-lock.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { mayBeSigned, oldCopyHint, rejected } from './request-errors.js';
@@ -21,6 +22,8 @@ export class PeerAnswers {
   readonly #chooser: Chooser;
   /** The timers that wait for lost peers: one for each, however often it is lost. */
   readonly #absences = new Map<PartyName, Disposable>();
+  /** The peers that have approved the last signing at once. */
+  readonly #quick = new Set<PartyName>();
 
   constructor(
     context: InitiatorContext,
@@ -32,6 +35,16 @@ export class PeerAnswers {
     this.#own = own;
     this.#announcer = announcer;
     this.#chooser = chooser;
+  }
+
+  /** Whether all peers have got the request, and are likely to approve it at once. */
+  areQuick({ peers, told }: OwnRequest): boolean {
+    return peers.every((peer) => told.has(peer) && this.#quick.has(peer));
+  }
+
+  /** The head start of the request has failed, or has waited in vain. The peers that have not answered are not quick. */
+  wereSlow({ waitingFor }: OwnRequest): void {
+    for (const peer of waitingFor) this.#quick.delete(peer);
   }
 
   /** `peer` can be reached, and may not know of requests that were made in the meantime. */
@@ -49,11 +62,13 @@ export class PeerAnswers {
 
   /** `peer` has restarted or is gone. It has to approve again. */
   lost(peer: PartyName, error: MpcError): void {
+    this.#quick.delete(peer);
     const asked = [...this.#own.values()].filter(({ canvass }) => canvass.asked.has(peer));
     for (const own of asked) {
       const { approvals, withheld } = own.canvass;
       for (const peers of [own.told, approvals, own.awaited]) peers.delete(peer);
       if (own.lasts && withheld.get(peer)?.by === undefined) withheld.delete(peer);
+      own.headStart?.callOff();
       if (own.peers.includes(peer)) own.batch?.abort(error);
       // The peer has forgotten the approval of the lot.
       if (own.request.facts.lot !== undefined) own.endAfterAttempt({ error, state: 'failed' });
@@ -79,6 +94,7 @@ export class PeerAnswers {
     if (approved && quorum !== undefined && quorum.join() !== asked.get(from)?.facts.quorum?.join()) return;
     const approval = quorum ?? 'any';
     if (approved && String(approvals.get(from)) === String(approval)) return;
+    this.#noteSpeed(own, from, approved);
     const said = reason === '' ? undefined : printable(reason, MAX_REASON);
     if (approved) approvals.set(from, approval);
     else this.#chooser.withhold(own, from, { error: rejected(from, said), by: byRules ? 'rules' : 'others' });
@@ -101,8 +117,9 @@ export class PeerAnswers {
   /** An attempt has failed at `from`. */
   failed(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
     const own = this.#own.get(id);
-    if (own?.isRunning && attempt === own.number && own.peers.includes(from))
-      own.batch?.abort(failureAt(from, told));
+    if (attempt !== own?.number || !own.peers.includes(from)) return;
+    if (own.isRunning) own.batch?.abort(failureAt(from, told));
+    else own.headStart?.callOff();
   }
 
   /** The request `id` has ended at `from` for ever. */
@@ -188,6 +205,13 @@ export class PeerAnswers {
     record(failureRecord(id, error, state));
     const told = { id: fromHex(id)!, state, code: error.code, reason: toldOf(error, MAX_REASON) };
     for (const peer of this.#peersUp()) post(peer, 'end', told);
+  }
+
+  /** Only requests that could have a head start count. */
+  #noteSpeed({ request, canvass, madeAt }: OwnRequest, peer: PartyName, isApproved: boolean): void {
+    if (request.operation.together === undefined || canvass.isToAll) return;
+    if (isApproved && this.#context.clock.millis() - madeAt <= AT_ONCE_MILLIS) this.#quick.add(peer);
+    else this.#quick.delete(peer);
   }
 
   #peersUp(): readonly PartyName[] {

@@ -3,8 +3,9 @@ import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { Presignature } from '../../protocol/presign.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
-import { type ControlBody, MAX_ATTEMPTS } from '../control-messages.js';
+import { type ControlBody, failureAt, MAX_ATTEMPTS } from '../control-messages.js';
 import { causeOf } from './cut-off-attempts.js';
+import { HEAD_START_MILLIS } from './head-start.js';
 import { BusyError } from './key-lock.js';
 import { Batch } from './open-request.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
@@ -70,10 +71,40 @@ export class PeerAttempts {
     return stored?.isGiven === true;
   }
 
+  /**
+   * Waits a moment for this party's decision on the request of an early `begin`, and holds nothing meanwhile. {@link run} then checks
+   * the approval as for any other `begin`.
+   */
+  async decided(from: PartyName, { requests }: ControlBody<'begin'>): Promise<void> {
+    const { clock, policyApprovals, synced } = this.#context;
+    const { id, attempt } = requests[0]!;
+    const open = this.#requests.of(from, toHex(id));
+    if (open === undefined) return;
+    let isLate = false;
+    using _timer = clock.after(HEAD_START_MILLIS, () => {
+      isLate = true;
+      open.condition.changed();
+    });
+    const isOver = (): boolean =>
+      isLate || !open.isUndecided || attempt <= open.number || policyApprovals.isWaiting(open.request.id);
+    await open.condition.until(isOver, open.over.signal).catch(() => {});
+    // The hello tells of the approval. So it leaves after the record is on the disk, and after the answer.
+    await synced();
+  }
+
+  /** The initiator of `id` has called off its early attempt. */
+  calledOff(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
+    const open = this.#requests.of(from, id);
+    if (open === undefined || attempt < open.number) return;
+    open.number = attempt;
+    open.batch?.abort(failureAt(from, told));
+    open.condition.changed();
+  }
+
   /** Takes part in an attempt. Throws what keeps this party from it, or ends it. */
   async run(
     from: PartyName,
-    { requests, parties, exclusive, presignatures, again }: ControlBody<'begin'>,
+    { requests, parties, exclusive, presignatures, again, early }: ControlBody<'begin'>,
   ): Promise<void> {
     const { locks, signal } = this.#context;
     const batch = requests.map(({ id, attempt }) => this.#enter(from, toHex(id), attempt));
@@ -96,6 +127,8 @@ export class PeerAttempts {
         isAgain: again === true,
         presignatures: this.#presignatures(valid, presignatures),
         signal: running.signal,
+        // Another peer may never approve.
+        opened: early && !exclusive ? () => undefined : undefined,
         released: () => running.released(),
         done: (i) => batch[i]!.move('done'),
       });

@@ -26,6 +26,11 @@ export class RequestQueue<T, R> {
     return this.#waiting.size === 0 && !this.#isServed;
   }
 
+  /** The items that wait, the oldest first. */
+  get waiting(): Iterable<T> {
+    return this.#waiting.keys();
+  }
+
   /** Resolves with the result of `item` once it has been taken and done, or with undefined if it has left before. */
   wait(item: T): Promise<R | undefined> {
     return new Promise((resolve, reject) => {

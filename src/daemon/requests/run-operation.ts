@@ -33,6 +33,11 @@ export interface Attempt {
   readonly signal: AbortSignal;
   /** Tells the callers, who are at the initiator, of the progress. */
   readonly tellCallers?: EventSink | undefined;
+  /**
+   * For an attempt that begins before all have approved. Called when the hellos of a session agree, with its signal. The session
+   * waits for the result, and repeats the checks of its beginning. The operation counts as running only from then on.
+   */
+  readonly opened?: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
   /** Called when the presignatures have been made that the requests need. */
   readonly presigned?: (() => void) | undefined;
   /** Called when this party is about to give out its shares of signatures: from then on, it makes no others. */
@@ -65,6 +70,7 @@ export async function runOperation(
     presignatures = [],
     signal,
     tellCallers,
+    opened,
     presigned,
     released,
     done,
@@ -80,17 +86,26 @@ export async function runOperation(
   const { name: step } = operation;
   // The presignatures are wiped even if the operation does not begin.
   using _presignatures = disposableAll(presignatures);
-  // The terms of the key may have changed since the requests were approved.
-  for (const { content } of requests) operation.participants(content, context);
+  // The terms of the key, and the rules, may have changed since the requests were approved.
+  const checkKey = (): void => {
+    for (const { content } of requests) operation.participants(content, context);
+  };
+  checkKey();
   const approved = requests.map(approvalRequest);
   const kept = new AttemptShares(context, requests, owners, isAgain);
   // A share that is sent again has been judged, counted and recorded.
   const isRepeated = isAgain && kept.isGiven(id);
-  if (!isRepeated) policyApprovals.confirm(approved);
-  const entries = requests.map((request) =>
-    running.enter({ id: request.id, operation: step, key: facts.key }),
-  );
+  const checkRules = (): void => {
+    if (!isRepeated) policyApprovals.confirm(approved);
+  };
+  checkRules();
+  const entries: ReturnType<typeof running.enter>[] = [];
   using _entries = disposableAll(entries);
+  const enter = (): void => {
+    for (const request of requests.slice(entries.length))
+      entries.push(running.enter({ id: request.id, operation: step, key: facts.key }));
+  };
+  if (opened === undefined) enter();
   const emit: EventSink = (event) => {
     tellCallers?.(event);
     if (isForEveryUser(event)) context.emit(event);
@@ -100,11 +115,19 @@ export async function runOperation(
       for (const entry of entries) entry.progress(stage, count, total);
       emit({ event: 'progress', party: self, step, stage, done: count, total });
     };
+    const whenOpened: typeof session.withSession = (options, body) =>
+      session.withSession(options, async (run) => {
+        await opened?.(run.signal);
+        checkKey();
+        checkRules();
+        enter();
+        return await body(run);
+      });
     let counted: Counted | undefined;
     const ran = operation.run(
       {
         keys,
-        session: { progress, ...session },
+        session: Object.assign({ progress }, session, opened && { withSession: whenOpened }),
         // No two attempts have a name in common: a request begins each attempt at most once.
         name: `${id} ${number}`,
         shared: !exclusive,

@@ -3,23 +3,26 @@
  * that needs its key alone has all participants reserve the key first. A failed attempt is repeated while no share has left,
  * or is finished with its stored shares.
  */
-import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import type { Outcome } from '../../party/operations/operation.js';
+import type { Outcome, PresignatureKind } from '../../party/operations/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
+import { BATCH } from '../presignatures/flights.js';
 import type { CutOffAttempts } from './cut-off-attempts.js';
+import { AT_ONCE_MILLIS, HeadStart } from './head-start.js';
 import { BusyError, type KeyLock } from './key-lock.js';
-import { Batch } from './open-request.js';
+import { beginAttempt, during } from './own-attempts.js';
 import type { InitiatorContext, Mode, OwnRequest, Queue } from './own-request.js';
 import { RequestQueue } from './request-queue.js';
-import { runOperation } from './run-operation.js';
 import { countSignatures, sessionKindOf, signaturesOf, type ValidRequest } from './validate-request.js';
 
 /** Most sessions for this party's users that run at a time. Further requests wait, and are signed together then. */
 const MAX_RUNNING = 4;
+
+/** Most sessions of one queue between distant parties. Other keys find a place at once. */
+const MAX_OF_QUEUE = MAX_RUNNING - 1;
 
 /**
  * A session costs as much as several signatures. So it waits for requests that were made just now and are about to be approved,
@@ -37,10 +40,18 @@ const LOSS_PAUSE_MILLIS = 500;
 const BUSY_PAUSE_MILLIS = 200;
 const BUSY_PAUSE_MAX_MILLIS = 5_000;
 
+export interface SchedulerListeners {
+  /** Called when a request waits again after an attempt, since its peers may have answered otherwise in the meantime. */
+  readonly waits: (own: OwnRequest) => void;
+  /** Called when the head start of a request has come to nothing. */
+  readonly wasSlow: (own: OwnRequest) => void;
+  /** Called when approved requests begin so many signatures. */
+  readonly used: (kind: PresignatureKind, count: number) => void;
+}
+
 export class Scheduler {
   readonly #context: InitiatorContext;
-  /** Called when a request waits again after an attempt, since its peers may have answered otherwise in the meantime. */
-  readonly #waits: (own: OwnRequest) => void;
+  readonly #listeners: SchedulerListeners;
   readonly #cutOffs: CutOffAttempts;
   readonly #approved = new Set<OwnRequest>();
   /** Requests that are not approved yet, and were made just now, the oldest first. Older ones leave at the next look. */
@@ -49,11 +60,14 @@ export class Scheduler {
   /** Approved requests that wait for a session, by what they have in common. */
   readonly #queues = new Map<string, Queue>();
   readonly #condition = new Condition();
+  /** The last head start, and the number of requests in the last signing session. */
+  #headStart: HeadStart | undefined;
+  #lastSize = 1;
 
-  constructor(context: InitiatorContext, waits: (own: OwnRequest) => void, cutOffs: CutOffAttempts) {
+  constructor(context: InitiatorContext, cutOffs: CutOffAttempts, listeners: SchedulerListeners) {
     this.#cutOffs = cutOffs;
     this.#context = context;
-    this.#waits = waits;
+    this.#listeners = listeners;
   }
 
   add(own: OwnRequest): void {
@@ -70,6 +84,40 @@ export class Scheduler {
     this.#new.delete(own);
     this.#approved.delete(own);
     this.#condition.changed();
+  }
+
+  /** Begins a new signing before its peers have answered, unless the request could share a session with others. */
+  hurry(own: OwnRequest): void {
+    const { pool, flights } = this.#context;
+    const { request } = own;
+    const { operation, content, participants } = request;
+    if (operation.together === undefined || own.ending !== undefined || own.isApproved || own.attempts > 0)
+      return;
+    const kind = operation.presignatures?.(content, participants);
+    if (kind !== undefined && pool.level(kind) < signaturesOf(request)) return;
+    const isLone =
+      this.#lastSize === 1 &&
+      !this.#headStart?.isPending &&
+      !this.#isGathering(own.madeAt, own) &&
+      this.#approved.size < (flights.areFar(participants.parties) ? MAX_OF_QUEUE : 1);
+    if (isLone) void this.#startEarly(own);
+  }
+
+  async #startEarly(own: OwnRequest): Promise<void> {
+    const headStart = new HeadStart(this.#context, own, own.request);
+    own.headStart = this.#headStart = headStart;
+    const { signal } = headStart;
+    try {
+      using _lock = await this.#context.locks.of(own.request.facts.key).share(signal);
+      using _place = await this.#places.enter(signal);
+      signal.throwIfAborted();
+      await headStart.begun(beginAttempt(this.#context, [own], 'prepared', { headStart }));
+    } catch {
+      // A failure after the approvals is that of the attempt. Before them, the next attempt finds the same cause, if it is still there.
+      headStart.callOff();
+      this.#listeners.wasSlow(own);
+    }
+    if (this.#headStart === headStart) this.#headStart = undefined;
   }
 
   /** Runs the request once it is approved. Tries again until it is done, or a failure will not pass by itself. */
@@ -110,10 +158,15 @@ export class Scheduler {
   /** Runs the request as soon as all have approved it and its key is free for it. */
   async #attempt(own: OwnRequest): Promise<Outcome> {
     for (;;) {
-      this.#waits(own);
+      this.#listeners.waits(own);
       await own.condition.until(() => own.isApproved, own.over.signal);
       // The request may have ended, or lost an approval, while this function woke up.
       if (own.over.signal.aborted || !own.isApproved) continue;
+      const early = own.headStart?.finish(own.request);
+      if (early !== undefined) {
+        this.#began([own]);
+        return await early;
+      }
       own.isAgain = own.cutOff !== undefined;
       const outcome = await (own.isAgain
         ? this.#runAgain(own)
@@ -130,7 +183,9 @@ export class Scheduler {
     const queue = this.#queueOf(own);
     own.queue = queue;
     try {
-      return await queue.wait(own);
+      const outcome = queue.wait(own);
+      this.#condition.changed();
+      return await outcome;
     } finally {
       own.queue = undefined;
     }
@@ -142,7 +197,9 @@ export class Scheduler {
     using _lock = await this.#context.locks.of(own.request.facts.key).share(signal);
     using _place = await this.#places.enter(signal);
     signal.throwIfAborted();
-    return own.isApproved && own.chosen === own.cutOff ? (await this.#begin([own], 'again'))[0] : undefined;
+    return own.isApproved && own.chosen === own.cutOff
+      ? (await beginAttempt(this.#context, [own], 'again'))[0]
+      : undefined;
   }
 
   #queueOf({ request, mode, lasts }: OwnRequest): Queue {
@@ -152,71 +209,100 @@ export class Scheduler {
     if (known !== undefined) return known;
     // Clients choose key, quorum and receivers, so there is no end of names.
     for (const [other, { isUnused }] of this.#queues) if (isUnused) this.#queues.delete(other);
-    const queue: Queue = new RequestQueue((oldest) => this.#serve(queue, oldest.request, mode));
+    const sessions = new Semaphore(MAX_OF_QUEUE);
+    const queue: Queue = new RequestQueue((oldest) => this.#serve(queue, sessions, oldest, mode));
     this.#queues.set(name, queue);
     return queue;
   }
 
-  /** Runs a session for what waits in the queue, as soon as there is room. There may be nothing left by then. */
+  /**
+   * Runs a session for what waits in the queue, as soon as there is room. There may be nothing left by then. Resolves when the next
+   * session may follow: between distant parties as soon as this one has begun.
+   */
   async #serve(
     queue: Queue,
-    { operation, content, facts, participants }: ValidRequest,
+    sessions: Semaphore,
+    { request, madeAt }: OwnRequest,
     mode: Mode,
   ): Promise<void> {
-    const { locks, pool, signal } = this.#context;
+    const { locks, pool, flights, clock, signal } = this.#context;
+    const { operation, content, facts, participants } = request;
+    const width = flights.of(participants.parties);
+    const session = width > 1 ? await sessions.enter(signal) : undefined;
     const kind = operation.presignatures?.(content, participants);
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
-    if (this.#isGathering) await this.#gather();
+    // Between distant parties, the approvals of requests that were made together come a round trip later.
+    const areComing = (): boolean =>
+      width > 1 ? this.#isGathering(madeAt) && signaturesIn(queue, BATCH) < BATCH : this.#isGathering();
+    if (areComing()) await this.#gather(areComing);
     const isDry = kind !== undefined && ready() === 0;
     if (isDry && mode === 'prepared') pool.setRunDry(kind, true);
     // If the pool is being refilled, it waits for that. Otherwise it keeps the turn, and makes its own presignatures.
-    const turn = isDry ? await pool.turnOf(kind).enter(signal) : undefined;
+    if (isDry && mode === 'prepared' && width > 1)
+      await pool.refilled(kind, Math.max(1, signaturesIn(queue, width * BATCH)), signal);
+    const turn = isDry && ready() === 0 ? await pool.turnOf(kind, width).enter(signal) : undefined;
     if (ready() > 0) turn?.[Symbol.dispose]();
-    const serve = async (presigned: () => void): Promise<void> => {
+    const serve = async (next: () => void): Promise<void> => {
+      using _session = session;
       using _turn = turn;
       using _lock = await locks.of(facts.key).share(signal);
       using _place = await this.#places.enter(signal);
       await queue.serve(
         (waiting) => batchOf(waiting, ready()),
-        (batch) => this.#begin(batch, mode, presigned),
+        (batch) => {
+          const began = clock.millis();
+          const presigned = (): void => {
+            flights.took(countSignatures(batch.map((own) => own.request)), clock.millis() - began);
+            // While this session signs, the next one makes its presignatures.
+            turn?.[Symbol.dispose]();
+            next();
+          };
+          const outcomes = beginAttempt(this.#context, batch, mode, { presigned });
+          this.#began(batch);
+          if (width > 1) next();
+          return outcomes;
+        },
       );
     };
-    // While this session signs, the next one makes its presignatures.
-    await new Promise<void>((resolve, reject) => {
-      const presigned = (): void => {
-        turn?.[Symbol.dispose]();
-        resolve();
-      };
-      serve(presigned).then(resolve, reject);
-    });
+    await new Promise<void>((resolve, reject) => void serve(resolve).then(resolve, reject));
   }
 
-  /** Waits until the requests that were made just now are approved, or {@link GATHERING_MILLIS} are over. */
-  async #gather(): Promise<void> {
+  /** A session for these approved requests has begun. */
+  #began(batch: readonly OwnRequest[]): void {
+    const requests = batch.map((own) => own.request);
+    const [{ operation, content, participants }] = requests as [ValidRequest];
+    const kind = operation.presignatures?.(content, participants);
+    if (operation.together !== undefined) this.#lastSize = batch.length;
+    if (kind !== undefined) this.#listeners.used(kind, countSignatures(requests));
+  }
+
+  /** Waits while requests are coming, but no longer than {@link GATHERING_MILLIS}. */
+  async #gather(areComing: () => boolean): Promise<void> {
     const { clock, signal } = this.#context;
     let isLate = false;
     using _timer = clock.after(GATHERING_MILLIS, () => {
       isLate = true;
       this.#condition.changed();
     });
-    await this.#condition.until(() => isLate || !this.#isGathering, signal);
+    await this.#condition.until(() => isLate || !areComing(), signal);
     // The request that was approved last is on its way into its queue.
     await pause(clock, 0, signal);
   }
 
-  /** Whether a request was made just now that is not approved yet. */
-  get #isGathering(): boolean {
+  /** Whether a request that is not approved yet was made at about this time. `other` does not count. */
+  #isGathering(time = this.#context.clock.millis(), other?: OwnRequest): boolean {
     const now = this.#context.clock.millis();
     for (const own of this.#new) {
-      if (now - own.madeAt < GATHERING_MILLIS) return true;
-      this.#new.delete(own);
+      if (now - own.madeAt > AT_ONCE_MILLIS) this.#new.delete(own);
+      else if (own !== other && time - own.madeAt < GATHERING_MILLIS)
+        return own.madeAt - time < GATHERING_MILLIS;
     }
     return false;
   }
 
   /** Whether a request runs or is about to begin: it is approved, or was made just now. */
   get isBusy(): boolean {
-    return this.#approved.size > 0 || this.#isGathering;
+    return this.#approved.size > 0 || this.#isGathering();
   }
 
   /** Runs the request while nothing else runs on its key. Undefined when it has to be approved again. */
@@ -231,9 +317,9 @@ export class Scheduler {
       using _lock = await this.#lockExclusively(own, lock);
       using _place = await this.#places.enter(signal);
       signal.throwIfAborted();
-      this.#waits(own);
+      this.#listeners.waits(own);
       // An approval may also have been lost while the request waited for the key or for its place.
-      return own.chosen === chosen ? (await this.#begin([own], 'exclusive'))[0] : undefined;
+      return own.chosen === chosen ? (await beginAttempt(this.#context, [own], 'exclusive'))[0] : undefined;
     } finally {
       this.#release(own);
     }
@@ -243,7 +329,7 @@ export class Scheduler {
   async #lockExclusively(own: OwnRequest, lock: KeyLock): Promise<Disposable> {
     const { id } = own.request;
     own.turn += 1;
-    return await this.#during([own], 'reserving', async ({ signal }) => {
+    return await during(this.#context, [own], 'reserving', async ({ signal }) => {
       const expired = (): void => own.batch?.abort(keptWaiting([...own.awaited]));
       await lock.reserve(id, this.#context.self, signal, expired);
       for (const peer of own.peers) {
@@ -262,68 +348,6 @@ export class Scheduler {
     own.awaited.clear();
     if (own.turn === 0) return;
     for (const peer of own.told) post(peer, 'reserve', { id: own.id, turn: own.turn, on: false });
-  }
-
-  /** Runs the next attempt at some requests in one session, together with all other participants. */
-  #begin(
-    batch: readonly OwnRequest[],
-    mode: Mode | 'again',
-    presigned?: () => void,
-  ): Promise<readonly Outcome[]> {
-    const { post, pool } = this.#context;
-    const [{ request, peers, caller }] = batch as readonly [OwnRequest];
-    const requests = batch.map((own) => own.request);
-    const exclusive = mode === 'exclusive';
-    const isAgain = mode === 'again';
-    const kind =
-      mode === 'prepared'
-        ? request.operation.presignatures?.(request.content, request.participants)
-        : undefined;
-    const presignatures = kind ? pool.take(kind, countSignatures(requests)) : [];
-    const named = presignatures.map(({ binding }) => binding.sid);
-    if (mode === 'prepared' && named.length === 0) for (const own of batch) own.mode = 'shared';
-    const attempts = batch.map((own) => {
-      own.number += 1;
-      own.attempts += 1;
-      return { id: own.id, attempt: own.number };
-    });
-    const parties = [...request.participants.parties];
-    const begin = { requests: attempts, parties, exclusive, presignatures: named };
-    for (const peer of peers) post(peer, 'begin', isAgain ? { ...begin, again: true } : begin);
-    return this.#during(batch, 'running', async (running) => {
-      // This lets `begin` leave first. Then all participants prepare the session at the same time, not one after the other.
-      await setImmediate();
-      return await runOperation(this.#context, requests, {
-        number: attempts[0]!.attempt,
-        exclusive,
-        owners: batch,
-        isAgain,
-        presignatures,
-        signal: running.signal,
-        tellCallers: (event) => {
-          for (const own of batch) own.caller.emit(event);
-        },
-        presigned,
-        released: () => running.released(),
-        done: (i, outcome) => {
-          batch[i]!.move('done');
-          batch[i]!.caller.ends?.({ state: 'done', outcome, parties });
-        },
-        backupTarget: caller.backupTarget,
-        privateKey: caller.privateKey,
-        maker: caller.maker,
-      });
-    });
-  }
-
-  /** Runs `act`, which ends with the requests, and with the loss or failure of a participant. */
-  async #during<T>(
-    batch: readonly OwnRequest[],
-    step: 'reserving' | 'running',
-    act: (running: Batch) => Promise<T>,
-  ): Promise<T> {
-    using running = new Batch(batch, step, this.#context.signal);
-    return await act(running);
   }
 
   /** Waits for half to all of so many milliseconds. Throws the signal's reason. */
@@ -348,6 +372,16 @@ function batchOf(waiting: readonly OwnRequest[], ready: number): readonly OwnReq
     return count > room || i >= most;
   });
   return end < 0 ? waiting : waiting.slice(0, end);
+}
+
+/** How many signatures the waiting requests need, up to `most`. */
+function signaturesIn({ waiting }: Queue, most: number): number {
+  let count = 0;
+  for (const { request } of waiting) {
+    count += signaturesOf(request);
+    if (count >= most) return most;
+  }
+  return count;
 }
 
 /** Whether a party takes no part in a session, for a reason that may lie in one of its requests. */

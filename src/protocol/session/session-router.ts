@@ -206,7 +206,10 @@ export class SessionRouter {
     operations.set(frame.operation, [...kept, Uint8Array.from(bytes)]);
     while (operations.size > EARLY_OPERATIONS || sizeOf(operations) > EARLY_BYTES) {
       const [oldest = ''] = operations.keys();
+      // An honest peer aborts the session that it has opened early for a request that this party has refused.
+      const isOver = hasAbort(operations.get(oldest));
       operations.delete(oldest);
+      if (isOver) continue;
       this.#notice(
         from,
         `early messages for ${quoted(oldest)}: too many wait for operations that are not open`,

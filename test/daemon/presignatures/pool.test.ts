@@ -46,7 +46,7 @@ test('presignatures of a kind are taken once each, the oldest first', () => {
   const [one, two, three] = [presignature(), presignature(), presignature()];
   pool.add(kind, [one, two]);
   pool.add({ keyId: Uint8Array.from(keyId), quorum: [...QUORUM] }, [three]);
-  assert.deepEqual(pool.levels(), [{ key: toHex(keyId), quorum: QUORUM, ready: 3 }]);
+  assert.deepEqual(pool.levels(), [{ key: toHex(keyId), quorum: QUORUM, ready: 3, wanted: 4 }]);
   assert.deepEqual(
     [1, 3, 2, 1].map((count) => pool.take(kind, count)),
     [[one], [], [two, three], []],

@@ -410,23 +410,23 @@ test('presignatures for more or fewer signatures than were approved are refused,
   for (const each of held) assert.throws(() => each.reserve(), { code: 'BUG' });
 });
 
-test('a peer can have a batch of presignatures made and the next one waiting, and no more', async (context) => {
+test('a peer can have four batches of presignatures made and the next four waiting, and no more', async (context) => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob');
   const { mock: posted } = context.mock.method(bob.context, 'post');
-  const ids = [1, 2, 3].map(() => randomBytes(32));
+  const ids = Array.from({ length: 9 }, () => randomBytes(32));
   for (const id of ids)
     receive(bob, 'alice', 'presign', { id, key: sharing.keyId, quorum: ['alice', 'bob'], count: 1 });
   await ticks();
   const failed = () => posted.calls.map(({ arguments: [, , body] }) => (body as ControlBody<'failed'>).id);
-  assert.deepEqual(failed(), [ids[2]]);
-  // The next one begins when the first has ended.
+  assert.deepEqual(failed(), [ids[8]]);
+  // The next one begins when any has ended.
   const running = () => bob.context.running.list().map(({ id }) => fromHex(id));
-  assert.deepEqual(running(), [ids[0]]);
-  receive(bob, 'alice', 'failed', { id: ids[0]!, attempt: 0, code: 'X', reason: '' });
-  await until(() => failed().length === 2, 'the end of the first');
+  assert.deepEqual(running(), ids.slice(0, 4));
+  receive(bob, 'alice', 'failed', { id: ids[2]!, attempt: 0, code: 'X', reason: '' });
+  await until(() => failed().length === 2, 'the end of the third');
   await ticks();
-  assert.deepEqual(running(), [ids[1]]);
+  assert.deepEqual(running(), [ids[0], ids[1], ids[3], ids[4]]);
 });
 
 test('a presignature that is named for a request that cannot begin is used up', async () => {

@@ -57,7 +57,8 @@ export class Cluster {
       world: this.world,
       wires: this.wires,
       multiplication,
-      presignatures: 0,
+      presignatures: plan.isBrisk ? undefined : 0,
+      syncMillis: plan.isBrisk ? 20 : undefined,
       hasRealSessions: true,
       approval: (self: PartyName, clock: Clock) => this.#approval(self, clock),
       fatal: (self: PartyName, error: Error) => {
@@ -215,6 +216,7 @@ export class History extends Cluster {
   async play(): Promise<void> {
     const machine = this.machines.get(this.plan.liar)!;
     await this.pass(3_000);
+    if (this.plan.isBrisk) await this.#warmUp();
     for (const step of this.plan.steps) {
       this.world.tell('plan', () => JSON.stringify(step).replaceAll('"', ''));
 
@@ -245,6 +247,15 @@ export class History extends Cluster {
     await this.pass(REST_MILLIS);
   }
 
+  async #warmUp(): Promise<void> {
+    this.wires.roundTrip = 80;
+    const key = printId(this.first.keyId);
+    for (const party of this.plan.parties) {
+      this.ask(party, 'sign', { key, items: [{ message: this.world.dice.bytes(8) }] });
+      await this.pass(10_000);
+    }
+  }
+
   get #storedBytes(): number {
     return this.honest
       .flatMap(({ disk }) => [...disk.files.values()])
@@ -268,11 +279,22 @@ export class History extends Cluster {
       }
       case 'ask': {
         const order = { key: printId(this.first.keyId), ...this.#orderOf(step.operation, dice) };
-        if (step.party === liar) this.#askAsLiar(step.operation, order, step.isForged).catch(() => {});
+        // Only the liar's daemon gives a request a head start.
+        const isByDaemon = this.plan.isBrisk && step.operation === 'sign' && !step.isForged;
+        if (isByDaemon && dice.oneIn(6)) this.#rush(step.party, order);
+        else if (step.party === liar && !isByDaemon)
+          this.#askAsLiar(step.operation, order, step.isForged).catch(() => {});
         else this.ask(step.party, step.operation, order);
         return await this.pass(step.overlaps ? dice.pick([100, 17_100]) : REST_MILLIS);
       }
     }
+  }
+
+  /** Two requests for more signatures than one refill makes. */
+  #rush(party: PartyName, order: object): void {
+    const item = () => ({ message: this.world.dice.bytes(8) });
+    for (let i = 0; i < 2; i += 1)
+      this.ask(party, 'sign', { ...order, items: Array.from({ length: 40 }, item) });
   }
 
   /** Rejects when the liar's own state does not let it go on. */
@@ -302,7 +324,7 @@ const beginnings = new Map<string, Promise<Beginning>>();
 /** The key of a plan, made once for all plans of its kind. */
 export function beginningOf(plan: Plan): Promise<Beginning> {
   const name = [plan.parties, formatPolicy(plan.policy), plan.isOld].join(' ');
-  const beginning = beginnings.get(name) ?? makeKey({ ...plan, seed: 0 });
+  const beginning = beginnings.get(name) ?? makeKey({ ...plan, seed: 0, isBrisk: false });
   beginnings.set(name, beginning);
   return beginning;
 }

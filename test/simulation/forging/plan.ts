@@ -57,6 +57,8 @@ export interface Plan {
   readonly keepsConfirmations: boolean;
   /** Honest parties that approve a deletion. */
   readonly careless: readonly PartyName[];
+  /** The parties keep presignatures, are far from each other, and have signed before the first step. */
+  readonly isBrisk?: boolean;
   readonly steps: readonly Step[];
 }
 
@@ -139,4 +141,17 @@ export function planOf(seed: number): Plan {
       ...Array.from({ length }, (_, at) => step(at > 0 && at === length - 1)),
     ],
   };
+}
+
+/** A plan in which the liar also meddles with head starts, and with batches of presignatures side by side. */
+export function briskPlanOf(seed: number): Plan {
+  const plan = planOf(seed);
+  const dice = new Dice(~seed);
+  const signing = (): Step => ({
+    ...{ kind: 'ask', operation: 'sign', isForged: false, seed: dice.below(2 ** 31), times: 3, most: 0 },
+    conduct: { ...HONEST, cuts: dice.oneIn(4), lies: dice.oneIn(4), meddles: dice.oneIn(2) },
+    party: dice.oneIn(2) ? plan.liar : dice.pick(plan.parties),
+    overlaps: dice.oneIn(2),
+  });
+  return { ...plan, isBrisk: true, steps: [signing(), signing(), ...plan.steps.slice(-2)] };
 }

@@ -146,6 +146,7 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
     approvals: [approval],
   },
   presign: { id, key: common.key, quorum: ['alice', 'bob'], count: 8 },
+  discard: { presignatures: [id] },
 };
 
 export const SUBJECTS = Object.keys(BODIES) as Subject[];

@@ -1,0 +1,105 @@
+/**
+ * A head start saves a lone signing one round trip: `begin` and the hello leave together with the request (docs/protocol.md §12).
+ * Each peer decides first, and only then opens its session. This party's session stands still after the hellos until all have
+ * approved. Until then the request waits like any other, and a head start that fails is no failure of anybody.
+ */
+import { whenAborted } from '../../core/abort-signal.js';
+import { Condition } from '../../core/condition.js';
+import { invariant, MpcError } from '../../core/errors.js';
+import type { Outcome } from '../../party/operations/operation.js';
+import type { DaemonContext } from '../context.js';
+import { failureToTell } from '../control-messages.js';
+import { Batch, type OpenRequest } from './open-request.js';
+import type { ValidRequest } from './validate-request.js';
+
+/** An approval has come at once if it arrives within this time. */
+export const AT_ONCE_MILLIS = 500;
+
+/** How long a head start waits for the decisions, at the initiator and at each peer. */
+export const HEAD_START_MILLIS = 1_000;
+
+type Context = Pick<DaemonContext, 'self' | 'clock' | 'post' | 'signal'>;
+
+export class HeadStart {
+  readonly #context: Context;
+  readonly #own: OpenRequest;
+  /** The proposal whose parties get the `begin`. */
+  readonly #request: ValidRequest;
+  readonly #stop = new AbortController();
+  readonly #condition = new Condition();
+  readonly #timer: Disposable;
+  readonly #unlisten: () => void;
+  /** The number of the attempt and its outcomes, once `begin` is sent. */
+  #session: { readonly attempt: number; readonly outcomes: Promise<readonly Outcome[]> } | undefined;
+  /** Set when all have approved. */
+  #running: Batch | undefined;
+
+  constructor(context: Context, own: OpenRequest, request: ValidRequest) {
+    this.#context = context;
+    this.#own = own;
+    this.#request = request;
+    this.#timer = context.clock.after(HEAD_START_MILLIS, () => this.callOff());
+    this.#unlisten = whenAborted(own.over.signal, () => this.callOff());
+  }
+
+  /** Aborted when the session must end. */
+  get signal(): AbortSignal {
+    return this.#stop.signal;
+  }
+
+  /** Whether the head start still waits for the approvals. */
+  get isPending(): boolean {
+    return this.#running === undefined && !this.signal.aborted;
+  }
+
+  /** `begin` has been sent for the request's last attempt. Resolves when its session is over. */
+  async begun(outcomes: Promise<readonly Outcome[]>): Promise<void> {
+    this.#session = { attempt: this.#own.number, outcomes };
+    await outcomes;
+  }
+
+  /** Resolves when all have approved. Rejects with the reason of the session's `signal`. */
+  approved(signal: AbortSignal): Promise<void> {
+    return this.#condition.until(() => this.#running !== undefined, signal);
+  }
+
+  /** Shares of the signatures are about to leave this party. */
+  released(): void {
+    invariant(this.#running !== undefined, 'a share leaves before all have approved');
+    this.#running.released();
+  }
+
+  /** Lets the session go on as an attempt for `chosen`, which all its parties have approved. Undefined when the session cannot. */
+  finish(chosen: ValidRequest): Promise<Outcome> | undefined {
+    if (this.isPending && this.#session !== undefined && chosen === this.#request)
+      return this.#run(this.#session.outcomes);
+    this.callOff();
+    return undefined;
+  }
+
+  /** Ends the session here and at the peers, unless it has become an attempt like any other. */
+  callOff(): void {
+    if (!this.isPending) return;
+    const { self, post } = this.#context;
+    const error = new MpcError('INTERRUPTED', 'the request was not approved at once');
+    this.#stop.abort(error);
+    this.#stopWaiting();
+    if (this.#session === undefined) return;
+    const told = { id: this.#own.id, attempt: this.#session.attempt, ...failureToTell(error) };
+    for (const peer of this.#request.participants.parties) if (peer !== self) post(peer, 'failed', told);
+  }
+
+  async #run(outcomes: Promise<readonly Outcome[]>): Promise<Outcome> {
+    using running = new Batch([this.#own], 'running', this.#context.signal);
+    whenAborted(running.signal, (reason) => this.#stop.abort(reason));
+    this.#running = running;
+    this.#stopWaiting();
+    this.#condition.changed();
+    return (await outcomes)[0]!;
+  }
+
+  #stopWaiting(): void {
+    this.#timer[Symbol.dispose]();
+    this.#unlisten();
+  }
+}

@@ -1,0 +1,84 @@
+/** The attempts that this party begins at its own requests. */
+import { setImmediate } from 'node:timers/promises';
+import type { Outcome } from '../../party/operations/operation.js';
+import type { ControlBody } from '../control-messages.js';
+import type { HeadStart } from './head-start.js';
+import { Batch } from './open-request.js';
+import type { InitiatorContext, Mode, OwnRequest } from './own-request.js';
+import { runOperation } from './run-operation.js';
+import { countSignatures } from './validate-request.js';
+
+interface Options {
+  /** Called when the session has made its own presignatures. */
+  readonly presigned?: () => void;
+  /** Set when the peers have not answered yet. */
+  readonly headStart?: HeadStart;
+}
+
+/** Runs the next attempt at some requests in one session, together with all other participants. */
+export function beginAttempt(
+  context: InitiatorContext,
+  batch: readonly OwnRequest[],
+  mode: Mode | 'again',
+  { presigned, headStart }: Options = {},
+): Promise<readonly Outcome[]> {
+  const { post, pool, synced } = context;
+  const [{ request, peers, caller }] = batch as readonly [OwnRequest];
+  const requests = batch.map((own) => own.request);
+  const exclusive = mode === 'exclusive';
+  const isAgain = mode === 'again';
+  const kind =
+    mode === 'prepared'
+      ? request.operation.presignatures?.(request.content, request.participants)
+      : undefined;
+  const presignatures = kind ? pool.take(kind, countSignatures(requests)) : [];
+  const named = presignatures.map(({ binding }) => binding.sid);
+  if (mode === 'prepared' && named.length === 0) for (const own of batch) own.mode = 'shared';
+  const attempts = batch.map((own) => {
+    own.number += 1;
+    own.attempts += 1;
+    return { id: own.id, attempt: own.number };
+  });
+  const parties = [...request.participants.parties];
+  const begin: ControlBody<'begin'> = { requests: attempts, parties, exclusive, presignatures: named };
+  if (isAgain) begin.again = true;
+  if (headStart !== undefined) begin.early = true;
+  for (const peer of peers) post(peer, 'begin', begin);
+  const run = async (running: Pick<Batch, 'signal' | 'released'>): Promise<readonly Outcome[]> => {
+    // This lets `begin` leave first. Then all participants prepare the session at the same time, not one after the other.
+    await (headStart === undefined ? setImmediate() : synced().catch(() => headStart.callOff()));
+    return await runOperation(context, requests, {
+      number: attempts[0]!.attempt,
+      exclusive,
+      owners: batch,
+      isAgain,
+      presignatures,
+      signal: running.signal,
+      tellCallers: (event) => {
+        for (const own of batch) own.caller.emit(event);
+      },
+      opened: headStart && ((signal) => headStart.approved(signal)),
+      presigned,
+      released: () => running.released(),
+      done: (i, outcome) => {
+        batch[i]!.move('done');
+        batch[i]!.caller.ends?.({ state: 'done', outcome, parties });
+      },
+      backupTarget: caller.backupTarget,
+      privateKey: caller.privateKey,
+      maker: caller.maker,
+    });
+  };
+  return headStart === undefined ? during(context, batch, 'running', run) : run(headStart);
+}
+
+/** Runs `act`, which ends with the requests, and with the loss or failure of a participant. */
+export async function during<T>(
+  context: InitiatorContext,
+  batch: readonly OwnRequest[],
+  step: 'reserving' | 'running',
+  act: (running: Batch) => Promise<T>,
+): Promise<T> {
+  using running = new Batch(batch, step, context.signal);
+  return await act(running);
+}

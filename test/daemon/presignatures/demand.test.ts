@@ -1,0 +1,77 @@
+// How large pools become, and how many batches are made side by side.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { randomBytes } from '#src/core/bytes.js';
+import { Semaphore } from '#src/core/condition.js';
+import { Demand, LEAST_SIZE, MOST_EXTRA, MOST_SIZE } from '#src/daemon/presignatures/demand.js';
+import { BATCH, Flights } from '#src/daemon/presignatures/flights.js';
+import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
+import { TestClock } from '../../support/daemons/clock.js';
+
+const quorum = ['alice', 'bob'];
+
+test('rare signatures keep a pool small, and a steady load keeps it large', () => {
+  const demand = new Demand();
+  let now = 0;
+  const load = (count: number, pause: number): number => {
+    for (const end = now + 600_000; now < end; now += pause) {
+      demand.add(count, now, MOST_SIZE.ot);
+      demand.shrink(now);
+    }
+    return demand.size;
+  };
+  assert.deepEqual([load(1, 3_000), load(50, 1_000), load(2, 1_000), load(1, 3_000)], [4, 128, 32, 4]);
+});
+
+test('a hundred busy keys share the room of a few large pools, and idle ones give it back', () => {
+  const clock = new TestClock();
+  using pool = new PresignaturePool(clock);
+  const kinds = Array.from({ length: 100 }, () => ({ keyId: randomBytes(16), quorum }));
+  for (const kind of kinds) {
+    pool.want(kind);
+    pool.used(kind, 500, MOST_SIZE.ot);
+  }
+  const sizes = pool.levels().map(({ wanted }) => wanted);
+  assert.ok(sizes.reduce((sum, size) => sum + size) <= 100 * LEAST_SIZE + MOST_EXTRA);
+  assert.deepEqual([sizes[0], sizes[99]], [128, 4]);
+  clock.pass(60_000);
+  pool.shrink(() => {});
+  pool.used(kinds[99]!, 500, MOST_SIZE.ot);
+  assert.deepEqual([pool.size(kinds[0]!, undefined), pool.size(kinds[99]!, undefined)], [64, 128]);
+});
+
+test('batches are made side by side only while the network takes a good part of their time', () => {
+  const flightsAt = (
+    roundTrip: number | undefined,
+    millis: number,
+    multiplication: 'ot' | 'paillier' = 'ot',
+  ): number => {
+    const flights = new Flights('alice', { cluster: { multiplication }, roundTripTo: () => roundTrip });
+    flights.took(BATCH, millis);
+    flights.took(1, 10);
+    return flights.of(quorum);
+  };
+  assert.deepEqual(
+    [flightsAt(undefined, 200), flightsAt(2, 200), flightsAt(80, 500), flightsAt(300, 1_300)],
+    [1, 1, 4, 4],
+  );
+  assert.deepEqual([flightsAt(80, 1_000), flightsAt(80, 5_000), flightsAt(80, 500, 'paillier')], [3, 1, 1]);
+});
+
+test('a semaphore with other places lets in as many as it has', async () => {
+  const turns = new Semaphore(1);
+  const inside: Disposable[] = [];
+  for (let i = 0; i < 4; i += 1)
+    void turns.enter(new AbortController().signal).then((place) => inside.push(place));
+  const after = async (act: () => void): Promise<number> => {
+    act();
+    await new Promise(setImmediate);
+    return inside.length;
+  };
+  const leave = () => inside.pop()![Symbol.dispose]();
+  const counts: number[] = [];
+  for (const act of [() => {}, () => turns.resize(3), () => turns.resize(1), leave, leave, leave, leave])
+    counts.push(await after(act));
+  assert.deepEqual(counts, [1, 3, 3, 2, 1, 1, 0]);
+  assert.ok(turns.isUnused);
+});

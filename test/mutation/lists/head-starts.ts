@@ -1,0 +1,75 @@
+// A signing that begins before its approvals, and batches of presignatures side by side.
+import type { Mutant } from '../mutant.js';
+
+const early = { test: 'simulation/head-start' };
+const rushes = { test: 'simulation/rushes', file: 'daemon/presignatures/refiller' };
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a head start goes on without the approvals',
+    file: 'daemon/requests/head-start',
+    edits: [['until(() => this.#running !== undefined', 'until(() => true']],
+    named: 'a hello is no approval',
+    ...early,
+  },
+  {
+    name: 'a head start holds the key while a peer thinks',
+    file: 'daemon/requests/head-start',
+    edits: [['clock.after(HEAD_START_MILLIS,', 'clock.after(60_000,']],
+    named: 'a hello is no approval',
+    ...early,
+  },
+  {
+    name: 'an early begin waits for ever',
+    file: 'daemon/requests/peer-attempts',
+    edits: [['isLate = true;', '']],
+    named: 'an early begin is no approval',
+    ...early,
+  },
+  {
+    name: 'a hello tells of a decision that is not on the disk',
+    file: 'daemon/requests/peer-attempts',
+    edits: [['await synced();', '']],
+    named: 'before its decision is on the disk',
+    ...early,
+  },
+  {
+    name: 'a head start misses a freeze',
+    file: 'daemon/requests/run-operation',
+    edits: [['await opened?.(run.signal); checkKey();', 'await opened?.(run.signal);']],
+    named: 'frozen during a head start',
+    ...early,
+  },
+  {
+    name: 'rejections after head starts fill the log',
+    file: 'protocol/session/session-router',
+    edits: [['if (isOver) continue;', '']],
+    named: 'leave no warning',
+    ...early,
+  },
+  {
+    name: 'a peer has any number of batches made at a time',
+    edits: [['.indexOf(batch) < MAX_FLIGHTS', '.includes(batch)']],
+    named: 'only some batches made at a time',
+    ...rushes,
+  },
+  {
+    name: 'two batches of one name are made side by side',
+    edits: [['other.id === batch.id', 'false']],
+    named: 'only some batches made at a time',
+    ...rushes,
+  },
+  {
+    name: 'signers keep the presignatures that their owner has discarded',
+    edits: [['this.#context.pool.dropHeld(owner, names);', '']],
+    named: 'shrinks at all signers',
+    ...rushes,
+  },
+  {
+    name: 'every busy key gets a large pool',
+    file: 'daemon/presignatures/pool',
+    edits: [['Math.min(most, demand.size + room)', 'most']],
+    test: 'daemon/presignatures/demand',
+    named: 'a hundred busy keys',
+  },
+];

@@ -1,0 +1,243 @@
+// A lone signing takes two round trips. A head start that comes to nothing costs its presignature, and nothing else.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
+import { Distant, ROUND_TRIP } from './distant.js';
+import type { Asked } from './users.js';
+
+const earlyBegins = (distant: Distant): number =>
+  distant.said('alice', 'begin').filter(({ early }) => early).length;
+
+async function roundTripsOf(distant: Distant, asked: Asked): Promise<number> {
+  const millis = await distant.timeOf(asked);
+  assert.ifError(asked.error);
+  return millis / ROUND_TRIP;
+}
+
+for (const signers of [2, 3])
+  test(`a lone signature of ${signers} signers takes two round trips, also if it lasts or is for all`, async () => {
+    await using distant = await Distant.start({ signers });
+    for (const manner of [{}, { lastsAfter: 0 }, { lastsAfter: 10 }, { isForAll: true }]) {
+      assert.equal(await roundTripsOf(distant, distant.ask(manner)), 2);
+      await distant.pass(2_000);
+    }
+  });
+
+test('a signature that the rules approve at once takes two round trips', async () => {
+  await using distant = await Distant.start({
+    rules: [{ name: 'all', operation: 'sign', kind: 'bytes', approvals: 0 }],
+  });
+  assert.equal(await roundTripsOf(distant, distant.ask()), 2);
+});
+
+test('signatures one after the other take two round trips each: the pool keeps up', async () => {
+  await using distant = await Distant.start();
+  await distant.rush(1, 3_000);
+  await distant.pass(ROUND_TRIP * 3);
+  for (let i = 0; i < 80; i += 1) assert.equal(await roundTripsOf(distant, distant.ask()), 2);
+});
+
+test('of requests that come together, only the first has a head start', async () => {
+  await using distant = await Distant.start({ presignatures: 8 });
+  for (let i = 0; i < 2; i += 1) {
+    for (let j = 0; j < 5; j += 1) distant.ask();
+    await distant.pass(3_000);
+  }
+  const sizes = distant.said('alice', 'begin').map(({ requests }) => requests.length);
+  assert.deepEqual(sizes.slice(1), [1, 4, 5]);
+  assert.equal(earlyBegins(distant), 1);
+});
+
+test('a rejection costs one presignature: error, records and failures are those without a head start', async () => {
+  await using distant = await Distant.start({ signers: 3 });
+  const quorum = ['alice', 'bob', 'carol'];
+  const [alice, bob] = [distant.at('alice'), distant.at('bob')];
+  const levels = () => [
+    alice.context.pool.levels()[0]!.ready,
+    ...['bob', 'carol'].map((name) => distant.at(name).context.pool.heldFor('alice')),
+  ];
+  distant.decides.set('carol', { after: 0, rejects: true });
+  const refused = async () => {
+    const failures = quorum.map((name) => alice.daemon.initiator.failuresOf(name));
+    const asked = distant.ask({ quorum });
+    const millis = await distant.timeOf(asked);
+    const { code, message, hint, culprits } = asked.error!;
+    await distant.pass(ROUND_TRIP);
+    const last = distant.run.machines.get('bob')!.disk.log.at(-1);
+    return {
+      ...{ millis, code, message, hint, culprits, last: { ...last, id: '' } },
+      records: quorum.map((name) => distant.recordsOf(name, asked)),
+      failures: quorum.map((name, i) => alice.daemon.initiator.failuresOf(name) - failures[i]!),
+    };
+  };
+  let runs = 0;
+  for (const { context } of [alice, bob]) {
+    const enter = context.running.enter.bind(context.running);
+    context.running.enter = (entry) => {
+      if (entry.operation === 'sign') runs += 1;
+      return enter(entry);
+    };
+  }
+  const early = await refused();
+  assert.deepEqual([earlyBegins(distant), levels(), runs], [2, [3, 3, 3], 0]);
+  await distant.pass(5_000);
+  assert.deepEqual(await refused(), early);
+  assert.equal(early.code, 'REJECTED');
+  assert.deepEqual([earlyBegins(distant), levels(), distant.warnings], [2, [4, 4, 4], []]);
+});
+
+test('many rejections after head starts leave no warning', async () => {
+  await using distant = await Distant.start();
+  for (let i = 0; i < 140; i += 1) {
+    distant.decides.set('bob', i % 2 === 0 ? { after: 0, rejects: true } : { after: 0 });
+    distant.ask({ quorum: ['alice', 'bob'] });
+    await distant.pass(2_000);
+  }
+  assert.deepEqual([earlyBegins(distant), distant.warnings], [70, []]);
+});
+
+test('after a rejection another quorum signs', async () => {
+  await using distant = await Distant.start();
+  distant.decides.set('bob', { after: 0, rejects: true });
+  const asked = distant.ask({ lastsAfter: 0 });
+  await roundTripsOf(distant, asked);
+  assert.equal(earlyBegins(distant), 1);
+  assert.deepEqual(distant.recordsOf('bob', asked), ['requested', 'lasting', 'decided']);
+});
+
+test('a slow approval holds no key, and the request waits as any other', async () => {
+  await using distant = await Distant.start({ signers: 3 });
+  distant.decides.set('carol', { after: 20_000 });
+  const asked = distant.ask({ lastsAfter: 0 });
+  await distant.pass(500);
+  const { daemon, context } = distant.at('alice');
+  const own = daemon.initiator.find(asked.id!)!;
+  assert.deepEqual([own.state, own.waitingFor, own.share], ['waiting', ['carol'], 'none']);
+  assert.deepEqual(
+    context.running.list().filter(({ operation }) => operation === 'sign'),
+    [],
+  );
+  await distant.pass(600);
+  assert.equal(distant.at('bob').daemon.participant.find(asked.id!)!.state, 'waiting');
+
+  distant.decides.clear();
+  const refresh = distant.run.users.ask(distant.run.machines.get('bob')!, 'refresh')!;
+  assert.ok((await roundTripsOf(distant, refresh)) < 30);
+  assert.equal(own.state, 'waiting');
+  await roundTripsOf(distant, asked);
+  assert.deepEqual(distant.recordsOf('alice', asked), ['requested', 'lasting', 'decided', 'signing', 'done']);
+  assert.deepEqual([daemon.initiator.failuresOf('carol'), distant.warnings], [0, []]);
+
+  // Carol has to approve at once before the next head start.
+  for (const trips of [3, 2]) {
+    await distant.pass(3_000);
+    assert.equal(await roundTripsOf(distant, distant.ask()), trips);
+  }
+});
+
+test('an approval that takes a moment keeps the head start', async () => {
+  await using distant = await Distant.start();
+  distant.decides.set('bob', { after: ROUND_TRIP });
+  for (let i = 0; i < 2; i += 1) assert.equal(await roundTripsOf(distant, distant.ask()), 3);
+});
+
+test('a peer that asks a person gives the head start up at once', async () => {
+  await using distant = await Distant.start();
+  distant.decides.set('bob', { after: 5_000 });
+  distant.at('bob').context.policyApprovals.isWaiting = () => true;
+  const asked = distant.ask();
+  await distant.pass(ROUND_TRIP);
+  assert.equal(distant.at('alice').daemon.initiator.find(asked.id!)!.headStart!.isPending, false);
+  await roundTripsOf(distant, asked);
+});
+
+test('a hello is no approval: the initiator makes no share before all have answered', async () => {
+  await using distant = await Distant.start();
+  const isAnswer = (bytes: Uint8Array): boolean => {
+    const frame = decodeFrame(bytes);
+    return frame.kind === 'control' && frame.subject === 'answer';
+  };
+  distant.run.wires.liars.set('bob', {
+    says: (sent) => (isAnswer(sent as Uint8Array) ? [] : [sent]),
+    hears: (bytes) => bytes,
+  });
+  const asked = distant.ask({ lastsAfter: 0 });
+  await distant.pass(900);
+  assert.equal(earlyBegins(distant), 1);
+  assert.equal(distant.at('alice').context.shares.attemptOf(asked.id!), undefined);
+  for (const party of ['alice', 'bob']) assert.ok(!distant.recordsOf(party, asked).includes('signing'));
+  await distant.pass(200);
+  assert.equal(distant.at('alice').daemon.initiator.find(asked.id!)!.headStart!.isPending, false);
+  asked.isGivenUp = true;
+});
+
+test('an early begin is no approval: a peer that has not decided opens no session', async () => {
+  await using distant = await Distant.start();
+  distant.decides.set('bob', { after: 5_000 });
+  // Alice never calls her attempt off, and begins another one.
+  let frames = 0;
+  const { wires } = distant.run;
+  wires.liars.set('alice', {
+    says(sent) {
+      const frame = decodeFrame(sent as Uint8Array);
+      return frame.kind === 'abort' || (frame.kind === 'control' && frame.subject === 'failed') ? [] : [sent];
+    },
+    hears(bytes) {
+      const frame = decodeFrame(bytes);
+      if (frame.kind !== 'control' && !frame.operation.startsWith('presign')) frames += 1;
+      return bytes;
+    },
+  });
+  const asked = distant.ask();
+  await distant.pass(1_200);
+  const id = distant.at('alice').daemon.initiator.find(asked.id!)!.id;
+  const body = encodeControl('begin', {
+    requests: [{ id, attempt: 2 }],
+    exclusive: false,
+    presignatures: [],
+    early: true,
+  });
+  wires.sendUndistorted('alice', 'bob', encodeFrame({ kind: 'control', subject: 'begin', body }));
+  await distant.pass(1_200);
+  const reasons = distant.said('bob', 'failed').map(({ reason }) => reason);
+  assert.equal(reasons.filter((reason) => reason.includes('not approved here')).length, 2);
+  assert.equal(frames, 0);
+});
+
+test('no hello leaves a peer before its decision is on the disk', async () => {
+  await using distant = await Distant.start();
+  const order: string[] = [];
+  distant.run.wires.liars.set('bob', {
+    says(sent) {
+      const frame = decodeFrame(sent as Uint8Array);
+      order.push(frame.kind === 'control' ? frame.subject : frame.kind);
+      return [sent];
+    },
+    hears: (bytes) => bytes,
+  });
+  await roundTripsOf(distant, distant.ask());
+  assert.deepEqual(order.slice(0, 2), ['answer', 'hello']);
+});
+
+test('a request that is cancelled during its head start is not signed', async () => {
+  await using distant = await Distant.start();
+  const asked = distant.ask();
+  await distant.pass(ROUND_TRIP - 5);
+  distant.at('alice').daemon.initiator.cancel(asked.id!);
+  await distant.pass(1_000);
+  assert.equal(asked.error?.code, 'INTERRUPTED');
+  for (const party of ['alice', 'bob'])
+    assert.deepEqual(distant.recordsOf(party, asked), ['requested', 'decided', 'failed']);
+});
+
+test('a key that is frozen during a head start gets no share of a peer', async () => {
+  await using distant = await Distant.start();
+  const asked = distant.ask();
+  await distant.pass(ROUND_TRIP - 5);
+  const { keys, pool, clock } = distant.at('alice').context;
+  keys.freezer.freeze(pool.levels()[0]!.key, clock.now());
+  await distant.pass(1_000);
+  assert.match(asked.error!.message, /frozen/);
+  assert.ok(!distant.recordsOf('bob', asked).includes('signing'));
+});

@@ -1,0 +1,121 @@
+// Many signatures between distant parties: batches side by side, and a pool that follows the demand.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { MAX_FLIGHTS } from '#src/daemon/presignatures/flights.js';
+import { encodeFrame } from '#src/protocol/session/frames.js';
+import { Distant, ROUND_TRIP } from './distant.js';
+
+const refillsAt = (distant: Distant, party: string): number =>
+  distant
+    .at(party)
+    .context.running.list()
+    .filter(({ operation }) => operation === 'presign').length;
+
+function poolOf(distant: Distant): {
+  readonly ready: number;
+  readonly wanted: number;
+  readonly held: number;
+} {
+  const { pool, settings } = distant.at('alice').context;
+  const { ready, wanted } = pool.levels(settings.presignatures)[0]!;
+  return { ready, wanted, held: distant.at('bob').context.pool.heldFor('alice') };
+}
+
+// One batch at a time gives at most 32 signatures in three round trips from a pool, and 64 without: 133 and 267 a second.
+for (const presignatures of [undefined, 0, 64])
+  test(`distant parties sign more than one batch at a time gives, with the setting ${presignatures}`, async (context) => {
+    await using distant = await Distant.start({ presignatures });
+    const perSecond = await distant.rush(256, 2_500, () => {
+      if (presignatures) assert.ok(poolOf(distant).ready <= presignatures);
+      assert.ok(refillsAt(distant, 'alice') <= MAX_FLIGHTS);
+    });
+    context.diagnostic(`${perSecond} a second`);
+    assert.ok(perSecond > 280, `${perSecond} a second`);
+    assert.deepEqual([distant.said('bob', 'failed'), distant.warnings], [[], []]);
+  });
+
+test('near parties make one batch at a time', async () => {
+  await using distant = await Distant.start({ roundTrip: 20 });
+  // The rest of the time is as if the processors took it.
+  distant.run.wires.roundTrip = 1;
+  let most = 0;
+  await distant.rush(64, 500, () => {
+    most = Math.max(most, refillsAt(distant, 'alice'));
+  });
+  assert.equal(most, 1);
+});
+
+test('a refresh gets its turn during a rush', async () => {
+  await using distant = await Distant.start();
+  await distant.rush(128, 1_000);
+  const refresh = distant.run.users.ask(distant.run.machines.get('carol')!, 'refresh')!;
+  await distant.rush(64, 25 * ROUND_TRIP);
+  assert.ok(refresh.outcome);
+});
+
+test('the pool grows with a rush, and shrinks at all signers when it is idle', async () => {
+  await using distant = await Distant.start();
+  assert.deepEqual(poolOf(distant), { ready: 4, wanted: 4, held: 4 });
+  for (let i = 0; i < 60; i += 1) distant.ask();
+  await distant.pass(5_000);
+  assert.deepEqual(poolOf(distant), { ready: 64, wanted: 64, held: 64 });
+  await distant.pass(90_000);
+  assert.deepEqual(poolOf(distant), { ready: 32, wanted: 32, held: 32 });
+  await distant.pass(240_000);
+  assert.deepEqual(poolOf(distant), { ready: 4, wanted: 4, held: 4 });
+  assert.equal(await distant.timeOf(distant.ask({})), 3 * ROUND_TRIP);
+  assert.deepEqual(distant.said('bob', 'failed'), []);
+});
+
+test('neither a rush nor a rest changes a pool whose size is set', async () => {
+  await using distant = await Distant.start({ presignatures: 6 });
+  for (let i = 0; i < 60; i += 1) distant.ask();
+  for (const millis of [5_000, 600_000]) {
+    await distant.pass(millis);
+    assert.deepEqual(poolOf(distant), { ready: 6, wanted: 6, held: 6 });
+  }
+});
+
+test('requests that are refused make no pool grow', async () => {
+  await using distant = await Distant.start();
+  distant.decides.set('bob', { after: 0, rejects: true });
+  for (let i = 0; i < 20; i += 1) distant.ask({ quorum: ['alice', 'bob'] });
+  await distant.pass(20_000);
+  assert.deepEqual(poolOf(distant), { ready: 4, wanted: 4, held: 4 });
+});
+
+test('a peer has only some batches made at a time, however many it asks for', async () => {
+  await using distant = await Distant.start();
+  const { wires, world } = distant.run;
+  const key = distant.at('alice').context.pool.kinds[0]!.keyId;
+  const ids = Array.from({ length: 20 }, () => world.dice.bytes(32));
+  for (const id of [ids[0]!, ...ids]) {
+    const body = encodeControl('presign', { id, key, quorum: ['alice', 'bob'], count: 64 });
+    wires.sendUndistorted('alice', 'bob', encodeFrame({ kind: 'control', subject: 'presign', body }));
+  }
+  await distant.pass(ROUND_TRIP);
+  assert.equal(refillsAt(distant, 'bob'), MAX_FLIGHTS);
+  const reasons = distant.said('bob', 'failed').map(({ reason }) => reason);
+  assert.match(reasons[0]!, /being made already/);
+  assert.equal(reasons.filter((reason) => reason.includes('too many')).length, 20 - 2 * MAX_FLIGHTS);
+});
+
+test('a peer discards only its own presignatures', async () => {
+  await using distant = await Distant.start();
+  const { pool } = distant.at('alice').context;
+  using taken = pool.take(pool.kinds[0]!, 1)[0]!;
+  const body = encodeControl('discard', { presignatures: [taken.binding.sid] });
+  for (const [from, held] of [
+    ['carol', 4],
+    ['alice', 3],
+  ] as const) {
+    distant.run.wires.sendUndistorted(
+      from,
+      'bob',
+      encodeFrame({ kind: 'control', subject: 'discard', body }),
+    );
+    await distant.pass(ROUND_TRIP);
+    assert.equal(poolOf(distant).held, held);
+  }
+});
