@@ -3,6 +3,7 @@ import { OPERATION_NAMES, OPERATION_ROWS, type OperationName } from '../config/o
 import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { asciiOnly } from '../core/untrusted.js';
+import { appendAt, setAt } from './json-edits.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
 /** A passkey that a person has used at two consoles. */
@@ -11,6 +12,38 @@ export interface NewPasskey {
   readonly passkey: Passkey;
 }
 
+const USUAL_PEOPLE = 2;
+
+/** The conditions of both rules for payments. A payment to the key itself replaces a transaction that is stuck. */
+const PAYMENT = { operation: 'sign', to: ['@payees', '@own'] };
+
+/** No rule allows a payment beside those that limit it, and no other operation needs fewer people. */
+const SIGN_RULES = [
+  { name: 'texts and files', operation: 'sign', kind: ['text', 'bytes'] },
+  {
+    name: 'ether to known payees',
+    ...{ ...PAYMENT, kind: 'ethereum', chain: 1, asset: 'ETH', function: 'transfer' },
+    ...{ amount: '1', perDay: '5', fee: '0.01', feesPerDay: '0.1' },
+  },
+  {
+    name: 'bitcoin to known payees',
+    ...{ ...PAYMENT, kind: 'bitcoin', asset: 'BTC' },
+    ...{ amount: '0.05', perDay: '0.25', fee: '0.001', feesPerDay: '0.005' },
+  },
+].map((rule) => ({ ...rule, approvals: USUAL_PEOPLE }));
+
+const headOf = (consoles: ReadonlyMap<PartyName, string>) => ({
+  version: 1,
+  previous: null,
+  rpId: commonDomain([...consoles.values()].map((origin) => new URL(origin).hostname)),
+  consoles: Object.fromEntries(consoles),
+  people: {},
+});
+
+/** The text of a policy that allows nothing. People enrol under it, and every party comes to the same text. */
+export const enrolmentDraft = (consoles: ReadonlyMap<PartyName, string>): string =>
+  textOf({ ...headOf(consoles), rules: [] });
+
 /** The text of the first file. It has no people yet: they enrol at the consoles that it names. */
 export function firstDraft(
   consoles: ReadonlyMap<PartyName, string>,
@@ -18,34 +51,14 @@ export function firstDraft(
 ): string {
   const [party = 'alice'] = consoles.keys();
   return textOf({
-    version: 1,
-    previous: null,
-    rpId: commonDomain([...consoles.values()].map((origin) => new URL(origin).hostname)),
-    consoles: Object.fromEntries(consoles),
-    people: {},
+    ...headOf(consoles),
     groups: {},
     lists: { payees: [] },
     tokens,
     chains,
     contracts,
     wallets,
-    rules: [
-      ...draftRulesOf('sign'),
-      {
-        name: 'small payments to known payees',
-        operation: 'sign',
-        kind: 'ethereum',
-        chain: 1,
-        asset: 'ETH',
-        function: 'transfer',
-        to: '@payees',
-        amount: '0.1',
-        perDay: '1',
-        fee: '0.01',
-        approvals: 1,
-      },
-      ...OPERATION_NAMES.filter((operation) => operation !== 'sign').flatMap(draftRulesOf),
-    ],
+    rules: [...SIGN_RULES, ...OPERATION_NAMES.flatMap(draftRulesOf)],
     tests: [
       {
         name: 'bare digests are never signed',
@@ -62,18 +75,15 @@ function draftRulesOf(operation: OperationName): readonly object[] {
 }
 
 /** The text of a file that can replace `policy`, with new passkeys and their people. */
-export function nextDraft({ text, hash }: ApprovalPolicy, passkeys: readonly NewPasskey[]): string {
-  const file = JSON.parse(text) as {
-    previous: string;
-    people: Record<string, { passkeys: Passkey[] }>;
-  };
-  file.previous = hash;
-  for (const { person, passkey } of passkeys) {
-    const known = Object.hasOwn(file.people, person) ? file.people[person] : undefined;
-    if (known === undefined) file.people[person] = { passkeys: [passkey] };
-    else if (!known.passkeys.some(({ id }) => id === passkey.id)) known.passkeys.push(passkey);
-  }
-  return textOf(file);
+export const nextDraft = ({ text, hash }: ApprovalPolicy, passkeys: readonly NewPasskey[]): string =>
+  withPasskeys(setAt(text, ['previous'], hash), passkeys);
+
+/** The text of a draft with new passkeys and their people. The result is not checked: its authors go on with it. */
+export function withPasskeys(draft: string, passkeys: readonly NewPasskey[]): string {
+  const { people } = JSON.parse(draft) as { people: Record<string, { passkeys?: Passkey[] }> };
+  return passkeys
+    .filter(({ person, passkey }) => !people[person]?.passkeys?.some(({ id }) => id === passkey.id))
+    .reduce((text, { person, passkey }) => appendAt(text, ['people', person, 'passkeys'], passkey), draft);
 }
 
 /** JSON on several lines, in ASCII. */

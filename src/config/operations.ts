@@ -16,7 +16,7 @@ interface Row {
   readonly hasKey: boolean;
   /** What a request does to the name of its key. */
   readonly keyName: 'kept' | 'set' | 'set at new holders' | 'freed';
-  /** The rule for the operation in the first draft of approvals.json. `null`: the draft does not allow the operation. */
+  /** The rule for the operation in the first draft of approvals.json. `null`: the draft has no general rule for it. */
   readonly draft: { readonly name: string; readonly approvals: number } | null;
   /** The harm of a rule that needs no person: "the rule … without a person's approval". `null`: no warning. */
   readonly unseen: string | null;
@@ -31,7 +31,8 @@ const ROWS = {
     needsPerson: false,
     hasKey: true,
     keyName: 'kept',
-    draft: { name: 'any signature', approvals: 2 },
+    // The draft has several rules, each for some kinds: one for all would defeat their limits.
+    draft: null,
     // The warnings depend on the conditions of the rule.
     unseen: null,
     sideDoor: null,

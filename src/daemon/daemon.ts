@@ -231,6 +231,8 @@ export class Daemon implements Disposable {
         return this.exchange.decided(from, toHex(body.id), body.approvals);
       case 'enrolment':
         return await this.exchange.enrolled(from, body);
+      case 'policy-offer':
+        return this.exchange.offers.received(from, body.text);
       case 'policy-change':
         return await this.exchange.missed(from, body);
       case 'frozen':

@@ -167,13 +167,17 @@ class Server implements ServiceControl {
   }
 
   reload(): void {
-    // One reload after the other, so that the newest files win.
-    this.#reloaded = this.#reloaded
-      .then(() => this.#reload())
-      .then(
-        () => this.#tellReloaded(),
-        (cause) => this.#tellReloaded(asMpcError(cause)),
-      );
+    void this.#reloadInTurn();
+  }
+
+  /** One reload after the other, so that the newest files win. The daemon tells of a failure, so callers may ignore it. */
+  #reloadInTurn(): Promise<void> {
+    const done = this.#reloaded.then(() => this.#reload());
+    this.#reloaded = done.then(
+      () => this.#tellReloaded(),
+      (cause) => this.#tellReloaded(asMpcError(cause)),
+    );
+    return done;
   }
 
   /** Ends the requests that are left, and has their ends recorded before the log is closed. */
@@ -206,6 +210,7 @@ class Server implements ServiceControl {
         await renewal.look();
         return this.#status();
       },
+      reload: () => this.#reloadInTurn(),
       consoleLink: origin === undefined ? undefined : () => `${origin}/#${sessions.link()}`,
     });
     return {

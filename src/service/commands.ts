@@ -154,6 +154,21 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   'give-freeze': giveFreeze,
   enrol,
   'install-approvals': installApprovals,
+  'offer-approvals'({ context: { self }, daemon }, { text }) {
+    daemon.exchange.offers.offer(text);
+    return { event: 'approvals-offered', party: self };
+  },
+  'offered-approvals': ({ context: { self }, daemon: { exchange } }, { peer }) => ({
+    event: 'approvals-offer',
+    party: self,
+    text: exchange.offers.of(peer),
+    console: exchange.consoleOf(peer),
+  }),
+  async reload({ context: { self }, reload }) {
+    if (reload === undefined) throw new MpcError('USAGE', 'this daemon has no files to read again');
+    await reload();
+    return { event: 'files-read', party: self };
+  },
   suspend,
   reject({ context: { self }, daemon, approvals }, order, { client }) {
     const ids =

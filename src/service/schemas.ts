@@ -16,6 +16,7 @@ import { FREEZE_COMMANDS, frozenDescription } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
 import { requestIdField as id, LASTING_COMMANDS } from './lasting-schemas.js';
 import { WAITING_COMMANDS } from './waiting-schemas.js';
+import { SETUP_COMMANDS } from './setup-schemas.js';
 
 export type { DescribedSignature } from '../crypto/signatures/described.js';
 export type { OperationResult } from './operation-result.js';
@@ -225,6 +226,7 @@ const nothing = z.strictObject({});
 
 export const COMMANDS = {
   ...FREEZE_COMMANDS,
+  ...SETUP_COMMANDS,
   /** Backs up the share in force. */
   backup: {
     order: z.strictObject({ key, backup: backupField }),

@@ -1,30 +1,19 @@
 /** `ecdsa-mpc approvals init`, `install` and `propose`: how a new approval policy is drafted and comes into force. */
 
-import { firstDraft, nextDraft } from '../../approvals/draft.js';
-import { parseAcceptedPolicy } from '../../approvals/parse.js';
-import { loadCluster, partiesOf } from '../../config/cluster.js';
-import { usualConsole } from '../../config/settings.js';
+import { withPasskeys } from '../../approvals/draft.js';
 import { PUBLIC, writeNewFile } from '../../storage/files/files.js';
-import { askDaemon, findDaemon } from '../daemon.js';
+import { askDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { printJson, printLine, tellResult } from '../ui.js';
 import { soundFile, tellStraySpace } from './approvals-check.js';
+import { knownAtDaemon, newDraft } from './approvals-drafts.js';
 
 export async function write(file: string, options: SharedOptions, context: CommandContext): Promise<void> {
-  const cluster = loadCluster(options.config);
-  const isUp = options.self !== undefined && (await findDaemon(options, options.self)) !== undefined;
-  const known = isUp ? await askDaemon('approval-policy', {}, options, context) : undefined;
-  const parties = partiesOf(cluster);
-  const consoles = new Map(
-    parties.map((party) => [party, known?.consoles[party] ?? usualConsole(parties, party).origin]),
-  );
+  const known = await knownAtDaemon(options, context);
   const confirmed = known?.enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0) ?? [];
-  const text =
-    known?.text === undefined
-      ? firstDraft(consoles, cluster)
-      : nextDraft(parseAcceptedPolicy(known.text, 'approvals.json'), confirmed);
+  const text = withPasskeys(newDraft(options, known), confirmed);
   writeNewFile(file, text, PUBLIC);
   if (options.json) return printJson({ event: 'approvals-draft', file });
   printLine(`made ${file}`);
@@ -51,8 +40,13 @@ export async function proposeFile(
   options: SharedOptions,
   context: CommandContext,
 ): Promise<void> {
+  requireSelf(options);
+  await propose(soundFile(file).text, options, context);
+}
+
+/** Asks all parties for the policy `text`, and waits unless the options say otherwise. */
+export async function propose(text: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
-  const { text } = soundFile(file);
   await asParty(self, options, async (emit) => {
     const result = await runOperation('approvals', { text }, { self, options, context, emit });
     if (result !== undefined) tellResult(result, ['✓ The new approval policy is in force'], options);

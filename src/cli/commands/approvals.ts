@@ -4,11 +4,14 @@ import { Command } from 'commander';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, digitsOption, namesOption } from '../options.js';
+import { editCommands, setupCommand } from './approvals-edits.js';
 
 const actions = () => import('../actions/approvals.js');
 const changeActions = () => import('../actions/approvals-change.js');
 
-const EXAMPLES = `  $ ecdsa-mpc approvals init approvals.json --self alice
+const EXAMPLES = `  $ ecdsa-mpc approvals setup ann bea cleo
+  $ ecdsa-mpc approvals add-payee 0x70997970C51812dc3A010C7d01b50e0d17dc79C8 "Acme Ltd"
+  $ ecdsa-mpc approvals init approvals.json --self alice
   $ ecdsa-mpc approvals check approvals.json
   hash 5f1c…, 4 tests hold
   payments to known payees
@@ -21,8 +24,8 @@ export function approvalsCommand(context: CommandContext): Command {
   const init = new Command('init')
     .summary('write a draft of the approval policy')
     .description(
-      'Write a draft of the approval policy. The first draft has the consoles of all parties, and examples ' +
-        'of rules. A later draft is the file in force, with everybody who has enrolled since. Change the draft ' +
+      'Write a draft of the approval policy. The first draft has the consoles of all parties, and rules ' +
+        'to begin with. A later draft is the file in force, with everybody who has enrolled since. Change the draft ' +
         'as needed.',
     )
     .argument('<file>', 'the file to write')
@@ -106,6 +109,9 @@ export function approvalsCommand(context: CommandContext): Command {
         'same rules. Where the settings say `"approval": "policy"`, nothing happens that the policy does not ' +
         'allow; see docs/approvals.md.',
     )
+    .addCommand(setupCommand(context));
+  for (const each of editCommands(context)) command.addCommand(each);
+  command
     .addCommand(init)
     .addCommand(check)
     .addCommand(show)

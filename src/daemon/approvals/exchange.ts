@@ -18,6 +18,7 @@ import type { ControlBody } from '../control-messages.js';
 import type { Initiator } from '../requests/initiator.js';
 import type { Participant } from '../requests/participant.js';
 import { holdersOf } from '../requests/validate-request.js';
+import { PolicyOffers } from './offers.js';
 import type { PolicyChange } from './policy-file.js';
 import { Rejections } from './rejections.js';
 
@@ -73,6 +74,7 @@ export class ApprovalExchange {
   /** Grows whenever the rules or settings of this party or a peer may have changed. */
   rulesNumber = 0;
   readonly rejections: Rejections;
+  readonly offers: PolicyOffers;
   readonly #options: ExchangeOptions;
   readonly #greetings = new Map<PartyName, Greeting>();
   /** One message of each peer at a time. */
@@ -87,6 +89,7 @@ export class ApprovalExchange {
   constructor(options: ExchangeOptions) {
     this.#options = options;
     this.rejections = new Rejections(options.context, options.participant.dormant);
+    this.offers = new PolicyOffers(options.context, this.#greetings);
     options.context.policyApprovals.changed = () => {
       this.rulesNumber += 1;
       for (const peer of this.#peersUp()) this.#greet(peer);
@@ -122,14 +125,14 @@ export class ApprovalExchange {
   }
 
   linkUp(peer: PartyName): void {
-    const { post, policyApprovals } = this.#options.context;
     this.#greet(peer);
     this.rejections.sendAgain(peer);
-    for (const use of policyApprovals.people.usesHere) post(peer, 'enrolment', use);
+    this.#tellEnrolments(peer);
   }
 
   lost(peer: PartyName): void {
     this.#greetings.delete(peer);
+    this.offers.lost(peer);
   }
 
   /**
@@ -166,7 +169,8 @@ export class ApprovalExchange {
   async greeted(peer: PartyName, told: ControlBody<'greeting'>): Promise<void> {
     const { policyApprovals } = this.#options.context;
     const policy = told.policy === null ? undefined : toHex(told.policy);
-    const isNews = this.#greetings.get(peer)?.policy !== policy;
+    const before = this.#greetings.get(peer);
+    const isNews = before?.policy !== policy;
     const { version, suspended } = told;
     this.rulesNumber += 1;
     this.#greetings.set(peer, { version, policy, console: told.console ?? undefined, suspended });
@@ -174,6 +178,9 @@ export class ApprovalExchange {
     await this.#inTurn(peer, () => {
       // The peer may not have been able to check a rejection by the file that it had.
       if (isNews) this.rejections.sendAgain(peer);
+      // Without a file the peer could not check enrolments.
+      if (isNews && before !== undefined && before.policy === undefined) this.#tellEnrolments(peer);
+      this.offers.send(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#bringTogether(peer, policy, isNews);
     });
   }
@@ -215,6 +222,11 @@ export class ApprovalExchange {
       console: origin ?? null,
       suspended: [...people.suspendedHere],
     });
+  }
+
+  #tellEnrolments(peer: PartyName): void {
+    const { post, policyApprovals } = this.#options.context;
+    for (const use of policyApprovals.people.usesHere) post(peer, 'enrolment', use);
   }
 
   /** Puts in force whom `peer` suspends. */

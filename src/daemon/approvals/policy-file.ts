@@ -56,6 +56,7 @@ export class PolicyFile {
   /** Ids of the requests whose changes this daemon has put in force. */
   readonly #made = new Set<string>();
   #warnings: readonly string[] = [];
+  #isByRequest = false;
   /** The last file that was proposed. One request needs it several times, and its tests can take a second. */
   #proposed: ApprovalPolicy | undefined;
 
@@ -70,6 +71,11 @@ export class PolicyFile {
 
   get policy(): ApprovalPolicy | undefined {
     return this.#policy;
+  }
+
+  /** Whether a request has brought the file in force since this daemon has started. */
+  get isByRequest(): boolean {
+    return this.#isByRequest;
   }
 
   /** The flaws of the file in force, each with its remedy. */
@@ -196,6 +202,7 @@ export class PolicyFile {
 
   #use(policy: ApprovalPolicy, request?: string): void {
     this.#policy = policy;
+    this.#isByRequest = request !== undefined;
     this.#warnings = [...flawsOf(policy)]
       .slice(0, MAX_WARNINGS)
       .map(({ what, hint }) => printable(`${what}: ${hint}`, MAX_WARNING));

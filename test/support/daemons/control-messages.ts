@@ -123,6 +123,7 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   answer: { id, approved: true, reason: '' },
   approvals: { id, approvals: [approval] },
   enrolment: { person: 'ann', passkey, proof: approval },
+  'policy-offer': { text: '{}' },
   'policy-change': { from: 'alice', request: randomBytes(20), approvals: [approval] },
   begin: { requests: [{ id, attempt: 1 }], exclusive: false, presignatures: [randomBytes(32)] },
   failed: { id, attempt: 0, code: 'BUSY', reason: 'busy' },

@@ -1,0 +1,128 @@
+/** `ecdsa-mpc approvals add-person`, `add-payee` and their like: each makes the next policy, shows the change, and proposes it. */
+
+import { checkChosen, passkeysOf } from '../../approvals/adoption.js';
+import { changesOf, newWarnings, readingOfChange } from '../../approvals/changes.js';
+import * as edits from '../../approvals/edits.js';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { APPROVALS_FILE } from '../../approvals/policy.js';
+import { loadCluster, partiesOf } from '../../config/cluster.js';
+import { show } from '../../config/json-file.js';
+import { usualConsole } from '../../config/settings.js';
+import type { Token } from '../../content/catalog.js';
+import { describe } from '../../content/content.js';
+import { MpcError } from '../../core/errors.js';
+import { terminalSafe } from '../../core/untrusted.js';
+import { displayPath, exists, PUBLIC, putInPlace, readText } from '../../storage/files/files.js';
+import { askingFlagOf } from '../asking.js';
+import { askDaemon, noDaemon } from '../daemon.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { printJson, printLine } from '../ui.js';
+import { propose } from './approvals-change.js';
+import { inStateFolder, type Known, knownAtDaemon, newDraft, usualDraft } from './approvals-drafts.js';
+
+export interface EditOptions extends SharedOptions {
+  /** A draft to change in the place of the policy in force. */
+  readonly file?: string;
+  readonly dryRun?: boolean;
+}
+
+/** Makes the next text from a draft. */
+type Change = (text: string, known: Known | undefined) => string | Promise<string>;
+
+async function change(options: EditOptions, context: CommandContext, apply: Change): Promise<void> {
+  const known = await knownAtDaemon(options, context);
+  const isAdopted = known !== undefined && known.people.length > 0;
+  const file = options.file ?? (isAdopted ? undefined : usualDraft(options));
+  const isThere = file !== undefined && exists(file);
+  // Only the daemon knows which policy is in force.
+  if (known === undefined && !(isThere && options.file) && hasPolicy(options)) throw noDaemon(requireSelf(options));
+  const flag = file === undefined ? undefined : askingFlagOf(options);
+  if (flag !== undefined && file !== undefined)
+    throw new MpcError('USAGE', `${flag} is for a proposal, and this command changes ${displayPath(file)}`, {
+      hint: `leave ${flag} out`,
+    });
+  const before = parseAcceptedPolicy(isThere ? readText(file) : newDraft(options, known), file ?? APPROVALS_FILE);
+  const after = parseAcceptedPolicy(await apply(before.text, known), APPROVALS_FILE);
+  const changes = changesOf(before, after);
+  const warnings = newWarnings(before, after, loadCluster(options.config).policy);
+  // With these flags, standard output is for programs.
+  const output = options.json || options.detach ? process.stderr : process.stdout;
+  for (const line of describe(readingOfChange(changes, warnings))) output.write(`${terminalSafe(line)}\n`);
+  if (file === undefined && !options.dryRun) return await propose(after.text, options, context);
+  const written = options.dryRun ? undefined : file;
+  if (written !== undefined) putInPlace(written, after.text, PUBLIC);
+  if (options.json) return printJson({ event: 'approvals-draft', file: written, hash: after.hash, warnings });
+  if (written === undefined) return printLine('nothing was changed');
+  const shown = displayPath(written);
+  const next = isAdopted ? `propose ${shown}` : `setup NAME…${options.file ? ` --file ${shown}` : ''}`;
+  printLine(`wrote the draft ${shown}; to put it in force: ecdsa-mpc approvals ${next}`);
+}
+
+const hasPolicy = (options: SharedOptions): boolean =>
+  options.self !== undefined && exists(inStateFolder(options, APPROVALS_FILE));
+
+/** The command for an edit that needs nothing from the daemon. */
+const commandOf =
+  <C>(edit: edits.Edit<C>) =>
+  (what: C, options: EditOptions, context: CommandContext): Promise<void> =>
+    change(options, context, (text) => edit(text, what, 'draft'));
+
+export const removePerson = commandOf(edits.removePerson);
+export const addPayee = commandOf(edits.addPayee);
+export const removePayee = commandOf(edits.removePayee);
+export const addToken = commandOf<Token>(edits.addToken);
+export const removeToken = commandOf(edits.removeToken);
+export const removeParty = commandOf(edits.removeParty);
+
+export interface PersonOptions extends EditOptions {
+  readonly group?: string[];
+  readonly asks?: string[];
+  /** Beginnings of fingerprints. */
+  readonly passkey?: string[];
+}
+
+export const addPerson = (name: string, options: PersonOptions, context: CommandContext): Promise<void> =>
+  change(options, context, (text, known) => {
+    const { group: groups, asks, passkey: chosen = [] } = options;
+    if (known === undefined) throw noDaemon(requireSelf(options));
+    const enrolled = passkeysOf(name, known.enrolments, chosen);
+    checkChosen(chosen, enrolled);
+    const isKnown = parseAcceptedPolicy(text, APPROVALS_FILE).people.has(name);
+    if (enrolled.length === 0 && !(isKnown && (groups ?? asks))) throw notEnrolled(name, known, isKnown);
+    const passkeys = enrolled.map(({ passkey }) => passkey);
+    return edits.addPerson(text, { name, passkeys, groups, asks }, 'draft');
+  });
+
+function notEnrolled(name: string, { hash, enrolments }: Known, isKnown: boolean): MpcError {
+  const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
+  if (hash === undefined)
+    return usage('nobody can enrol before there is an approval policy', `run: ecdsa-mpc approvals setup ${name} …`);
+  const begun = enrolments.find(({ person }) => person === name);
+  if (begun !== undefined)
+    return usage(
+      `${name} has used the new passkey only at the console of ${begun.offeredAt}`,
+      `let ${name} confirm the passkey at the console of another party`,
+    );
+  return usage(
+    isKnown ? `${name} is in the approval policy already, and has no new passkey` : `${show(name)} has not enrolled`,
+    'let the person make a passkey at one console, and confirm it at another; `ecdsa-mpc console` prints a link',
+  );
+}
+
+export const addParty = (
+  { name, console: given }: { readonly name: string; readonly console?: string | undefined },
+  options: EditOptions,
+  context: CommandContext,
+): Promise<void> =>
+  change(options, context, async (text, known) => {
+    const told = known && (await askDaemon('offered-approvals', { peer: name }, options, context)).console;
+    const parties = partiesOf(loadCluster(options.config));
+    const { consoles } = parseAcceptedPolicy(text, APPROVALS_FILE);
+    const usual = parties.includes(name) ? usualConsole(parties, name).origin : undefined;
+    const origin = given ?? consoles.get(name) ?? told ?? usual;
+    if (origin !== undefined) return edits.addParty(text, { name, console: origin }, 'draft');
+    throw new MpcError('USAGE', `the console of ${show(name)} is not known: the party is not in the cluster file`, {
+      hint: 'name the address that browsers show, for example --console http://localhost:9004',
+    });
+  });

@@ -1,0 +1,270 @@
+/**
+ * `ecdsa-mpc approvals setup`: brings a cluster from no approval policy to one with people, by one command at each party.
+ *
+ * 1. Each party installs a policy that allows nothing, under which people can enrol.
+ * 2. The party whose operator names the people waits for their passkeys, writes the policy, and offers it to the others.
+ * 3. Each operator reads the policy, compares its hash with the other operators, and installs it at the own party.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { checkChosen, fingerprintsIn, type Offer, passkeysOf, sortOffers } from '../../approvals/adoption.js';
+import { enrolmentDraft } from '../../approvals/draft.js';
+import { addPerson } from '../../approvals/edits.js';
+import { personName } from '../../approvals/fields.js';
+import { readApprovalPolicy } from '../../approvals/flaws.js';
+import { setAt } from '../../approvals/json-edits.js';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { APPROVALS_FILE, type ApprovalPolicy } from '../../approvals/policy.js';
+import { summaryOf } from '../../approvals/summary.js';
+import { warningsOf } from '../../approvals/warnings.js';
+import { loadCluster, partiesOf } from '../../config/cluster.js';
+import { show } from '../../config/json-file.js';
+import { plainAddress } from '../../content/addresses.js';
+import { folded } from '../../content/layout.js';
+import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
+import { asciiJson, terminalSafe, visible } from '../../core/untrusted.js';
+import type { CommandName, CommandOrder, CommandResult } from '../../service/schemas.js';
+import { displayPath, exists, removeFile } from '../../storage/files/files.js';
+import { Answers } from '../answers.js';
+import { askDaemon } from '../daemon.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { printJson } from '../ui.js';
+import { soundFile } from './approvals-check.js';
+import { type Known, newDraft, usualDraft } from './approvals-drafts.js';
+import { letPolicyDecide, requireConsole } from './approvals-settings.js';
+
+export interface SetupOptions extends SharedOptions {
+  readonly file?: string;
+  readonly group?: string[];
+  /** Beginnings of fingerprints. */
+  readonly passkey?: string[];
+  /** The hash that the operator has agreed to. */
+  readonly hash?: string;
+}
+
+const PAUSE_MILLIS = 300;
+
+export const setup = (names: readonly string[], options: SetupOptions, context: CommandContext): Promise<void> =>
+  new Setup([...new Set(names)], options, context).run();
+
+class Setup {
+  readonly #self: PartyName;
+  readonly #began = performance.now();
+  readonly #told = new Set<string>();
+
+  constructor(
+    private readonly names: readonly string[],
+    private readonly options: SetupOptions,
+    private readonly context: CommandContext,
+  ) {
+    this.#self = requireSelf(options);
+  }
+
+  async run(): Promise<void> {
+    const { options, context } = this;
+    const known = await this.#ask('approval-policy', {});
+    const policy = known.people.length > 0 ? await this.#keep(known) : await this.#adopt(known);
+    await letPolicyDecide(options, context);
+    const { hash } = policy;
+    if (options.json) printJson({ event: 'approvals-installed', party: this.#self, hash, previous: known.hash });
+    else this.#tell(`✓ The approval policy ${hash.slice(0, 16)} decides at ${this.#self}`);
+  }
+
+  /** A policy with people is in force. If it does not decide yet, the operator must agree to it. */
+  async #keep({ text = '' }: Known): Promise<ApprovalPolicy> {
+    const policy = parseAcceptedPolicy(text, APPROVALS_FILE);
+    if (this.options.file !== undefined || this.names.some((name) => !policy.people.has(name)))
+      throw new MpcError('USAGE', `${this.#self} has an approval policy with people already`, {
+        hint: 'change it by approval: ecdsa-mpc approvals add-person NAME, or ecdsa-mpc approvals propose FILE',
+      });
+    const { approval } = await this.#ask('status', {});
+    if (approval !== 'policy' || this.options.hash !== undefined) await this.#agree(policy);
+    return policy;
+  }
+
+  async #adopt(known: Known): Promise<ApprovalPolicy> {
+    const { names, options } = this;
+    const usual = usualDraft(options);
+    const file = options.file ?? (exists(usual) ? usual : undefined);
+    const draft = file === undefined ? undefined : soundFile(file);
+    const isAuthor = names.length > 0 || options.file !== undefined || (draft?.people.size ?? 0) > 0;
+    if (isAuthor) this.#checkNames(draft ?? parseAcceptedPolicy(newDraft(options, known), APPROVALS_FILE));
+    if (file !== undefined) this.#tell(`${isAuthor ? 'taking' : 'not taking'} the draft ${displayPath(file)}`);
+    if (known.hash === undefined) await requireConsole(options, this.context);
+    const policy = isAuthor ? await this.#write(draft) : await this.#awaitOffer();
+    try {
+      if (isAuthor) await this.#ask('offer-approvals', { text: policy.text });
+      await this.#agree(policy);
+      await this.#ask('install-approvals', { text: policy.text });
+    } finally {
+      // Also after Ctrl-C. A daemon that cannot be reached has forgotten the offer.
+      const context = { ...this.context, signal: AbortSignal.timeout(2_000) };
+      if (isAuthor) await askDaemon('offer-approvals', {}, options, context).catch(() => {});
+    }
+    if (isAuthor && file === usual) removeFile(usual);
+    return policy;
+  }
+
+  /** Refuses at once what would fail after everybody has enrolled. */
+  #checkNames({ people, groups, rules }: ApprovalPolicy): void {
+    const wrong = this.names.find((name) => !personName.safeParse(name).success);
+    if (wrong !== undefined)
+      throw new MpcError('USAGE', `${show(wrong)} is not a name for a person`, {
+        hint: 'use up to 40 lower-case letters, digits and hyphens, a letter first',
+      });
+    const group = this.options.group?.find((name) => !groups.has(name));
+    if (group !== undefined)
+      throw new MpcError('USAGE', `the draft has no group ${show(group)}`, { hint: 'name a group of --file' });
+    const { size } = new Set([...people.keys(), ...this.names]);
+    const counts = rules.filter(({ operation }) => operation === 'approvals').map(({ approvals }) => approvals);
+    const needed = counts.length === 0 ? 1 : Math.min(...counts);
+    if (size < needed)
+      throw new MpcError('USAGE', `the rules need ${needed} people, and there would be ${size}`, {
+        hint: 'name all people: ecdsa-mpc approvals setup ann bea cleo',
+      });
+  }
+
+  /** The policy of the draft, with the people once they have enrolled. */
+  async #write(draft: ApprovalPolicy | undefined): Promise<ApprovalPolicy> {
+    const { options } = this;
+    const { passkey: chosen = [], group: groups } = options;
+    const names = this.names.filter((name) => !draft?.people.has(name));
+    const known = await this.#until(async (now) => {
+      if (now.hash === undefined) return undefined;
+      const missing = names.filter((name) => passkeysOf(name, now.enrolments, chosen).length === 0);
+      for (const name of missing)
+        if (!now.enrolments.some(({ person }) => person === name))
+          await this.#tellLink(`${name} makes a passkey here`);
+      if (missing.length === 0) return now;
+      return this.#tellOnce(`waiting for ${missing.join(', ')}`);
+    });
+    const enrolled = names.flatMap((name) => passkeysOf(name, known.enrolments, chosen));
+    checkChosen(chosen, enrolled);
+    let text = setAt(draft?.text ?? newDraft(options, known), ['previous'], known.hash);
+    // The passkeys were made for this domain, and these consoles.
+    text = setAt(text, ['rpId'], known.rpId);
+    for (const [party, origin] of Object.entries(known.consoles)) text = setAt(text, ['consoles', party], origin);
+    for (const { person, passkey } of enrolled)
+      text = addPerson(text, { name: person, passkeys: [passkey], groups }, 'draft');
+    const { fit, doubts } = sortOffers([{ peer: this.#self, text }], known.enrolments);
+    if (fit[0] !== undefined) return fit[0];
+    throw new MpcError('USAGE', doubts.join(), { hint: 'remove the person from the draft, and name the person here' });
+  }
+
+  /** The policy that a peer offers. */
+  #awaitOffer(): Promise<ApprovalPolicy> {
+    let [last, sorted] = ['', sortOffers([], [])];
+    return this.#until(async ({ peers, enrolments }) => {
+      const offers: Offer[] = [];
+      for (const { peer, hash } of peers)
+        offers.push({ peer, hash, text: (await this.#ask('offered-approvals', { peer })).text });
+      // The tests of a policy can take a second.
+      const now = JSON.stringify([offers, enrolments]);
+      if (now !== last) [last, sorted] = [now, sortOffers(offers, enrolments)];
+      const { fit, doubts } = sorted;
+      for (const doubt of doubts) this.#tellOnce(`not yet: ${doubt}`);
+      const wanted = fit.find(({ hash }) => hash === this.options.hash);
+      if (wanted !== undefined || fit.length === 1) return wanted ?? fit[0];
+      if (fit.length === 0) return this.#tellOnce('waiting for the operator who names the people');
+      throw new MpcError('DISAGREEMENT', `peers offer different policies: ${fit.map(({ hash }) => hash).join(', ')}`, {
+        hint: 'ask the other operators which is meant, and add --hash HASH',
+      });
+    });
+  }
+
+  /** Lets people enrol, until `look` returns something. */
+  async #until<T>(look: (known: Known) => Promise<T | undefined>): Promise<T> {
+    const { signal } = this.context;
+    for (;;) {
+      const known = await this.#ask('approval-policy', {});
+      if (known.people.length > 0)
+        throw new MpcError('USAGE', `${this.#self} has got an approval policy meanwhile`, {
+          hint: 'look at it: ecdsa-mpc approvals setup',
+        });
+      if (known.hash === undefined && (await this.#openEnrolment(known))) continue;
+      for (const { person, offeredAt, confirmedAt } of known.enrolments)
+        if (offeredAt !== this.#self && confirmedAt.length === 0)
+          await this.#tellLink(`${person} has made a passkey at ${offeredAt}, and can confirm it here`);
+      const found = await look(known);
+      if (found !== undefined) return found;
+      for (const { peer, hash } of known.peers)
+        if (hash !== undefined && hash !== known.hash) this.#tellOnce(`${peer} has another approval policy`);
+      if (performance.now() - this.#began > (this.options.timeout ?? Infinity))
+        throw new MpcError('TIMEOUT', 'the time is over, and no policy with people was installed', {
+          hint: 'run the command again: it goes on where it has stopped',
+        });
+      await sleep(PAUSE_MILLIS, undefined, { signal }).catch(() => throwIfAborted(signal));
+    }
+  }
+
+  /** Installs the policy under which people enrol, unless a peer is further, or has not named its console. */
+  async #openEnrolment({ consoles, peers }: Known): Promise<boolean> {
+    const missing = partiesOf(loadCluster(this.options.config)).filter((party) => consoles[party] === undefined);
+    if (missing.length > 0) {
+      this.#tellOnce(`waiting for ${missing.join(', ')}: not connected, or without a console`);
+      return false;
+    }
+    const { text, hash } = readApprovalPolicy(enrolmentDraft(new Map(Object.entries(consoles))), 'the consoles');
+    if (peers.some((peer) => (peer.hash ?? hash) !== hash)) return false;
+    await this.#ask('install-approvals', { text });
+    return true;
+  }
+
+  /** Shows the policy. Throws unless the operator agrees to it. */
+  async #agree(policy: ApprovalPolicy): Promise<void> {
+    const { options } = this;
+    for (const line of [...summaryOf(policy), ...listsOf(policy)]) this.#tellFolded(line);
+    for (const warning of warningsOf(policy, loadCluster(options.config).policy))
+      this.#tellFolded(`warning: ${warning}`);
+    this.#tell('Ask each person whether the console has shown this fingerprint:');
+    for (const [fingerprint, person] of fingerprintsIn(policy)) this.#tell(`  ${fingerprint} ${person}`);
+    this.#tell('Ask each other operator whether the command shows this hash:');
+    this.#tell(`  ${policy.hash}`);
+    if (options.hash === policy.hash) return;
+    if (options.hash !== undefined)
+      throw new MpcError('DISAGREEMENT', `the approval policy has the hash ${policy.hash}, and --hash names another`, {
+        hint: 'nothing was installed; find out why the two differ',
+      });
+    using answers = new Answers(this.context.signal);
+    const answer = await answers.ask(`Let this policy decide at ${this.#self}? Type yes or no: `);
+    if (answer?.toLowerCase() !== 'yes')
+      throw new MpcError('USAGE', `the policy does not decide at ${this.#self}: the answer was not yes`, {
+        hint: 'run the command again; a script agrees with --hash HASH',
+      });
+  }
+
+  #ask<N extends CommandName>(name: N, order: CommandOrder<N>): Promise<CommandResult<N>> {
+    return askDaemon(name, order, this.options, this.context);
+  }
+
+  #tell(line: string): void {
+    (this.options.json ? process.stderr : process.stdout).write(`${terminalSafe(line)}\n`);
+  }
+
+  /** For a line with words of a peer, which must not pass for the lines of this command. */
+  #tellFolded(line: string): void {
+    const indent = /^ */.exec(line)![0];
+    for (const part of folded(line.trimStart(), indent, `${indent}  > `)) this.#tell(part);
+  }
+
+  #tellOnce(line: string): undefined {
+    if (!this.#told.has(line)) this.#tellFolded(line);
+    this.#told.add(line);
+  }
+
+  async #tellLink(words: string): Promise<void> {
+    if (this.#told.has(words)) return;
+    this.#told.add(words);
+    this.#tell(`${words}: ${(await this.#ask('console', {})).link}`);
+  }
+}
+
+/** What the rules do not say by themselves: whom and what they mean. */
+function* listsOf({ consoles, lists, names, tokens, chains, contracts, wallets }: ApprovalPolicy): Generator<string> {
+  for (const [party, origin] of consoles) yield `console of ${party}: ${origin}`;
+  for (const [list, items] of lists)
+    for (const item of items) yield `in @${list}: ${visible(item)} ${names.get(plainAddress(item) ?? '') ?? ''}`.trimEnd();
+  for (const [what, entries] of Object.entries({ token: tokens, chain: chains, contract: contracts, wallet: wallets }))
+    for (const entry of entries) yield `${what}: ${asciiJson(entry)}`;
+}
