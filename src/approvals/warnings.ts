@@ -9,13 +9,15 @@ import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 import { freesOwnNames } from './key-names.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
+export const NO_PEOPLE = 'people is empty: nobody can approve anything';
+
 /**
  * Sentences for people, without full stops. Takes little time, also for a file that a peer proposes. `signers` says who signs
  * by the cluster file, if there is one at hand.
  */
 export function* warningsOf(policy: ApprovalPolicy, signers?: Policy): Generator<string> {
   if (policy.people.size === 0) {
-    yield 'people is empty: nobody can approve anything';
+    yield NO_PEOPLE;
     for (const rule of policy.rules)
       for (const warning of warningsWithoutPeople(rule)) yield `"${rule.name}" ${warning}`;
     return;

@@ -3,7 +3,11 @@ import { test } from 'node:test';
 import { firstDraft, nextDraft } from '#src/approvals/draft.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { Authenticator, policyFile } from '../support/approvals/approvals.js';
+import { addPayee, addPerson } from '#src/approvals/edits.js';
+import { warningsOf } from '#src/approvals/warnings.js';
+import { Authenticator, CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
+
+const BITCOIN_PAYEE = 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4';
 
 const read = (text: string) => readApprovalPolicy(text, 'approvals.json');
 
@@ -57,4 +61,35 @@ test('the first draft takes over the catalog of the cluster', () => {
   const draft = read(firstDraft(new Map([['alice', 'http://localhost:9001']]), { chains, contracts }));
   assert.deepEqual([draft.chains, draft.contracts], [chains, contracts]);
   assert.equal(draft.contracts.length, 1);
+});
+
+test('the first draft has no warning, and nobody gets a payment past its limits', () => {
+  let text = firstDraft(new Map(Object.entries(CONSOLES)), {});
+  for (const [name, { passkey }] of Object.entries(PEOPLE))
+    text = addPerson(text, { name, passkeys: [passkey] }, 'draft');
+  assert.deepEqual([...warningsOf(read(text))], []);
+
+  const everybody = { ann: 'alice', bea: 'bob', cleo: 'charlie' };
+  const ether = { kind: 'ethereum', chain: 1, asset: 'ETH', function: 'transfer', to: PAYEE, amount: '1', fee: '0.01' };
+  const bitcoin = { kind: 'bitcoin', asset: 'BTC', to: BITCOIN_PAYEE, amount: '0.05', fee: '0.001' };
+  const example = (expect: string, facts: object, more: object = {}) => ({
+    ...{ name: expect, request: { operation: 'sign', from: 'alice', ...facts }, approvals: everybody },
+    ...{ expect, ...more },
+  });
+  const tests = [
+    ...[ether, bitcoin].flatMap((payment) => [
+      example('approved', payment),
+      example('waiting', payment, { approvals: { ann: 'alice' } }),
+      example('rejected', { ...payment, amount: '1.1' }),
+      example('rejected', { ...payment, fee: '0.02' }),
+      example('rejected', { ...payment, to: `0x${'12'.repeat(20)}` }),
+      example('rejected', payment, { spent: '5' }),
+    ]),
+    example('approved', { kind: 'text' }),
+    ...['digest', 'ethereum', 'ethereum-message', 'ethereum-typed-data', 'ethereum-authorization', 'bitcoin'].map((kind) =>
+      example('rejected', { kind }),
+    ),
+  ];
+  for (const address of [PAYEE, BITCOIN_PAYEE]) text = addPayee(text, { address }, 'draft');
+  assert.equal(read(JSON.stringify({ ...JSON.parse(text), tests })).tests.length, tests.length);
 });

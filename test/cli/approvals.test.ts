@@ -32,8 +32,9 @@ test('init writes a draft that check accepts, and replaces no file', async () =>
   assert.deepEqual(Object.keys(draft.consoles), ['alice', 'bob', 'charlie', 'dave']);
   const checked = await approvals('check', 'draft.json');
   assert.equal(checked.status, 0);
-  assert.match(checked.stdout, /^hash [0-9a-f]{64}, 1 test holds\nany signature\n {2}sign\n/);
-  assert.match(checked.stdout, /\nwarning: people is empty: nobody can approve anything\n$/);
+  assert.match(checked.stdout, /^hash [0-9a-f]{64}, 1 test holds\n/);
+  assert.doesNotMatch(checked.stdout, /warning/);
+  assert.match(checked.stdout, /\nthe people come next: ecdsa-mpc approvals setup /);
   const again = await approvals('init', 'draft.json');
   assert.deepEqual([again.status, again.stdout], [2, '']);
   assert.match(again.stderr, /draft\.json exists already/);

@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { checkChosen, type Enrolled, passkeysOf, sortOffers } from '#src/approvals/adoption.js';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { enrolmentId } from '#src/approvals/people.js';
+import { Authenticator, PEOPLE, policyFile } from '../support/approvals/approvals.js';
+
+const enrolled = (person: string, { passkey }: Authenticator, confirmedAt = ['bob']): Enrolled => ({
+  ...{ person, passkey, fingerprint: enrolmentId(person, passkey) },
+  ...{ offeredAt: 'alice', confirmedAt },
+});
+const ALL = Object.entries(PEOPLE).map(([name, device]) => enrolled(name, device));
+const text = JSON.stringify(policyFile());
+const { hash } = readApprovalPolicy(text, 'approvals.json');
+
+test('two parties must vouch for the passkeys of an offer', () => {
+  const alone = [{ peer: 'alice', text, hash }, { peer: 'bob' }];
+  assert.equal(sortOffers(alone, ALL).fit[0]?.hash, hash);
+  const once = [...ALL.slice(0, 2), enrolled('cleo', PEOPLE.cleo, [])];
+  assert.deepEqual(sortOffers(alone, once), {
+    fit: [],
+    doubts: ['alice offers a policy with a passkey of cleo that no second party has seen'],
+  });
+  assert.deepEqual(sortOffers(alone, [...ALL.slice(0, 2), enrolled('dora', PEOPLE.cleo)]).fit, []);
+  assert.equal(sortOffers([...alone, { peer: 'charlie', text, hash }], []).fit.length, 1);
+});
+
+test('an offer that is faulty, or has no people, is not fit', () => {
+  const empty = JSON.stringify({ ...policyFile(), people: {}, groups: { treasury: [] } });
+  const { fit, doubts } = sortOffers([{ peer: 'alice', text: '{' }, { peer: 'bob', text: empty }], ALL);
+  assert.deepEqual(fit, []);
+  assert.match(doubts.join('\n'), /of alice.*not valid JSON\nthe approval policy of bob has no people/);
+});
+
+test('of several passkeys under one name, only the one that the operator names is taken', () => {
+  const [ann, other] = [ALL[0]!, enrolled('ann', new Authenticator())];
+  assert.deepEqual(passkeysOf('ann', [ann, { ...other, confirmedAt: [] }], []), [ann]);
+  assert.throws(() => passkeysOf('ann', [ann, other], []), /2 new passkeys have the name ann/);
+  assert.deepEqual(passkeysOf('ann', [other, ann], [ann.fingerprint.slice(0, 16)]), [ann]);
+  assert.throws(() => checkChosen([other.fingerprint], [ann]), /no new passkey/);
+});

@@ -1,0 +1,163 @@
+// `approvals setup` and the commands that change people, payees and parties, at three daemons that are processes.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { before, test } from 'node:test';
+import { enrolmentId } from '#src/approvals/people.js';
+import { freePort } from '../network/node.js';
+import { Authenticator, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { type Ended, startCommand, unfolded } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { until } from '../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const makeFolder = clusterFolders();
+reuseProcesses();
+let daemons: DaemonProcesses;
+
+before(async () => {
+  const { cwd } = await makeFolder('setup', PARTIES, { multiplication: 'ot' });
+  const ports = await Promise.all(PARTIES.map(freePort));
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    console: { address: `127.0.0.1:${ports[PARTIES.indexOf(self)]}` },
+  }));
+});
+
+const known = (self: string) => daemons.order(self, 'approval-policy', {});
+const run = (self: string, ...args: string[]): Promise<Ended> => daemons.run(self, 'approvals', ...args);
+const answering = (input: string, self: string, ...args: string[]) =>
+  startCommand(['approvals', 'setup', `--self=${self}`, ...args], { cwd: daemons.cwd, input });
+
+async function succeeds(ending: Promise<Ended>): Promise<string> {
+  const { status, stdout, stderr } = await ending;
+  assert.equal(status, 0, stdout + stderr);
+  return stdout;
+}
+
+async function fails(ending: Promise<Ended>, words: RegExp): Promise<void> {
+  const ended = await ending;
+  assert.notEqual(ended.status, 0);
+  assert.match(unfolded(ended), words);
+}
+
+async function signedAt(self: string, person: string, device: Authenticator, id: string) {
+  const { hash, consoles } = await known(self);
+  const decided = { person, decision: 'approved', until: Date.now() + 3_600_000, policy: hash! } as const;
+  return device.approve(id, decided, { origin: consoles[self]! });
+}
+
+/** Returns the fingerprint. */
+async function enrol(person: string, device: Authenticator, ...places: string[]): Promise<string> {
+  const { passkey } = device;
+  const fingerprint = enrolmentId(person, passkey);
+  for (const self of places)
+    await daemons.order(self, 'enrol', { person, passkey, proof: await signedAt(self, person, device, fingerprint) });
+  return fingerprint;
+}
+
+/** ann and bea approve the next change. Resolves when it is in force everywhere. */
+async function approve(): Promise<void> {
+  const { hash } = await known('alice');
+  for (const [self, person] of [['alice', 'ann'], ['bob', 'bea']] as const) {
+    const { id } = await until(
+      async () => (await daemons.requests(self)).find(({ state }) => state === 'waiting'),
+      `a change at ${self}`,
+    );
+    await daemons.order(self, 'give-approval', { id, approval: await signedAt(self, person, PEOPLE[person], id) });
+  }
+  for (const self of PARTIES) await until(async () => (await known(self)).hash !== hash, `the change at ${self}`);
+  await daemons.atRest();
+}
+
+test('before there is a policy, the commands change a draft, also without a daemon', async () => {
+  const told = await succeeds(run('alice', 'add-payee', 'Acme Ltd', PAYEE));
+  assert.match(told, /Acme Ltd.*wrote the draft state\/alice\/approvals-draft.json/s);
+  await fails(run('alice', 'add-payee', '--address', PAYEE), /is in the list payees already/);
+  await fails(run('alice', 'remove-payee', PAYEE, '--detach'), /--detach is for a proposal/);
+  await fails(run('alice', 'add-payee'), /the address is missing/);
+  await daemons.startAll();
+  await fails(run('alice', 'add-person', 'ann'), /nobody can enrol before there is an approval policy/);
+  await fails(run('alice', 'setup', 'ann'), /the rules need 2 people, and there would be 1/);
+  await fails(run('alice', 'setup', 'Ann', 'bea'), /"Ann" is not a name for a person/);
+  assert.equal((await known('alice')).hash, undefined);
+});
+
+test('an offer installs nothing, and one party cannot vouch for passkeys, whatever the operator would answer', async () => {
+  await daemons.order('charlie', 'offer-approvals', { text: JSON.stringify(policyFile()) });
+  const ended = await answering('yes\n', 'bob', '--timeout=1s').ended;
+  assert.match(ended.stdout, /not yet: charlie offers a policy with a passkey of ann that no second/);
+  assert.match(ended.stderr, /the time is over/);
+  const { people, rules } = await known('bob');
+  assert.deepEqual([people, rules, (await daemons.status('bob')).approval], [[], [], 'manual']);
+  await daemons.order('charlie', 'offer-approvals', {});
+});
+
+test('each operator agrees to the hash at the own party, and may come late', async () => {
+  // alice has no policy yet, and so takes no enrolment.
+  const ann = await enrol('ann', PEOPLE.ann, 'bob');
+  await fails(run('alice', 'setup', 'ann,bea', '--timeout=1s'), /the time is over/);
+  await enrol('ann', PEOPLE.ann, 'alice');
+  await enrol('bea', PEOPLE.bea, 'alice', 'bob');
+  await enrol('ann', new Authenticator(), 'alice', 'bob');
+  await until(
+    async () => (await known('alice')).enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0).length === 3,
+    'all enrolments at alice',
+  );
+  await fails(run('alice', 'setup', 'ann', 'bea'), /2 new passkeys have the name ann/);
+  const args = ['ann', 'bea', `--passkey=${ann.slice(0, 16)}`];
+  const refused = await answering('no\n', 'alice', ...args).ended;
+  assert.match(refused.stderr, /the answer was not yes/);
+  assert.match(refused.stdout, new RegExp(`in @payees: ${PAYEE} Acme Ltd\n.*  ${ann} ann\n`, 's'));
+  assert.deepEqual((await known('alice')).people, []);
+
+  const [, hash] = /this hash:\n {2}(\w{64})\n/.exec(refused.stdout)!;
+  await succeeds(run('alice', 'setup', ...args, `--hash=${hash}`));
+  assert.ok(!existsSync(join(daemons.stateOf('alice'), 'approvals-draft.json')));
+  await fails(run('bob', 'setup', `--hash=${'0'.repeat(64)}`), /and --hash names another/);
+  assert.deepEqual((await known('bob')).people, []);
+  await succeeds(answering('yes\n', 'bob').ended);
+  // charlie has seen no enrolment. Two operators have adopted the policy.
+  assert.equal(JSON.parse(await succeeds(run('charlie', 'setup', '--json', `--hash=${hash}`))).hash, hash);
+  for (const self of PARTIES)
+    assert.deepEqual([(await known(self)).hash, (await daemons.status(self)).approval], [hash, 'policy']);
+  assert.match(await succeeds(run('bob', 'setup')), /decides at bob/);
+  await fails(run('bob', 'setup', 'eve', 'mallory'), /has an approval policy with people already/);
+});
+
+test('add-person needs a passkey that two parties have seen, and waits for the approvals', async () => {
+  await fails(run('alice', 'remove-person', 'bea'), /nobody could change the approval policy again/);
+  await fails(run('alice', 'add-person', 'cleo'), /"cleo" has not enrolled/);
+  await enrol('cleo', PEOPLE.cleo, 'alice');
+  await fails(run('alice', 'add-person', 'cleo'), /only at the console of alice/);
+  await enrol('cleo', PEOPLE.cleo, 'charlie');
+  await fails(run('alice', 'add-person', 'cleo', `--passkey=${'0'.repeat(16)}`), /no new passkey/);
+  const added = daemons.command('alice', 'approvals', 'add-person', 'cleo').ended;
+  await approve();
+  assert.match(await succeeds(added), /cleo.*The new approval policy is in force/s);
+  assert.deepEqual((await known('charlie')).people.map(({ name }) => name), ['ann', 'bea', 'cleo']);
+});
+
+test('a change can be detached, only shown, or collected in a draft', async () => {
+  assert.match(await succeeds(run('alice', 'remove-person', '--name=cleo', '--detach')), /^[0-9a-f]{64}\n$/);
+  await approve();
+  assert.equal((await known('bob')).people.length, 2);
+  assert.match(await succeeds(run('alice', 'remove-payee', 'Acme Ltd', '--dry-run')), /nothing was changed/);
+  assert.deepEqual(await daemons.requests('alice'), []);
+
+  await fails(run('alice', 'add-party', 'dave'), /the console of "dave" is not known/);
+  const token = ['USDC', '--chain=1', `--address=${PAYEE}`, '--decimals=6'];
+  for (const args of [['add-party', 'dave', 'http://localhost:9004'], ['add-token', ...token]])
+    await succeeds(run('alice', ...args, '--file=next.json'));
+  await succeeds(run('alice', 'propose', 'next.json', '--detach'));
+  await approve();
+  const { text, consoles } = await known('charlie');
+  assert.equal(text, readFileSync(join(daemons.cwd, 'next.json'), 'utf8'));
+  assert.equal(consoles.dave, 'http://localhost:9004');
+  assert.match(text!, /"symbol": ?"USDC"/);
+
+  await daemons.stopAll();
+  await fails(run('alice', 'remove-party', 'dave'), /no daemon of alice is up/);
+});

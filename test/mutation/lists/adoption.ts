@@ -1,0 +1,23 @@
+/** The first approval policy, and the commands that change a policy. */
+import type { Mutant } from '../mutant.js';
+
+const VOUCHING = { file: 'approvals/adoption', test: 'approvals/adoption', named: 'two parties must vouch' };
+
+export const mutants: readonly Mutant[] = [
+  { name: 'one party vouches for an offered policy', edits: [['.length >= 2', '.length >= 1']], ...VOUCHING },
+  { name: 'a passkey that one party has seen is adopted', edits: [['confirmedAt.length > 0', 'true']], ...VOUCHING },
+  {
+    name: 'all passkeys under one name are adopted',
+    file: 'approvals/adoption',
+    edits: [['all.length < 2', 'true']],
+    test: 'approvals/adoption',
+    named: 'of several passkeys under one name',
+  },
+  {
+    name: 'an edit may leave a rule impossible',
+    file: 'approvals/edits',
+    edits: [['rule.approvals > most', 'false']],
+    test: 'approvals/edits',
+    named: 'no removal leaves a rule impossible',
+  },
+];
