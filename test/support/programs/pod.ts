@@ -1,0 +1,135 @@
+/**
+ * Stands for `kubectl` and the kubelet, on a copy of this machine (machine.ts). The Bash functions here run the containers of
+ * examples/kubernetes/party.yaml as ordinary processes, with what a pod gives them: user, mounts, modes, host name, process id 1
+ * and a read-only root.
+ */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseAllDocuments } from 'yaml';
+import { z } from 'zod';
+import { REPOSITORY } from '../processes/command.js';
+
+export const MANIFESTS: readonly Record<string, unknown>[] = parseAllDocuments(
+  readFileSync(join(REPOSITORY, 'examples/kubernetes/party.yaml'), 'utf8'),
+).map((document) => document.toJS());
+
+const words = z.array(z.string());
+const probe = z.object({ exec: z.object({ command: words }) }).optional();
+const containerSchema = z.object({
+  name: z.string(),
+  command: words,
+  args: words.default([]),
+  workingDir: z.string(),
+  env: z.array(z.strictObject({ name: z.string(), value: z.string() })),
+  volumeMounts: z.array(z.strictObject({ name: z.string(), mountPath: z.string(), readOnly: z.boolean().optional() })),
+  // All containers are confined like this.
+  securityContext: z.strictObject({
+    allowPrivilegeEscalation: z.literal(false),
+    readOnlyRootFilesystem: z.literal(true),
+    capabilities: z.strictObject({ drop: z.tuple([z.literal('ALL')]) }),
+  }),
+  ...{ startupProbe: probe, livenessProbe: probe, readinessProbe: probe },
+});
+const source = z.object({ name: z.string(), items: z.array(z.object({ key: z.string(), path: z.string() })).optional() });
+const podSchema = z.object({
+  hostAliases: z.array(z.object({ ip: z.string(), hostnames: words })),
+  securityContext: z.object({ runAsUser: z.int(), runAsGroup: z.int(), fsGroup: z.int() }),
+  initContainers: z.tuple([containerSchema]),
+  containers: z.tuple([containerSchema]),
+  volumes: z.tuple([
+    z.object({
+      name: z.literal('files'),
+      projected: z.object({
+        defaultMode: z.int(),
+        sources: z.array(z.strictObject({ configMap: source.optional(), secret: source.optional() })),
+      }),
+    }),
+  ]),
+});
+
+const ofKind = (wanted: string) => MANIFESTS.find(({ kind }) => kind === wanted);
+const pod = z.object({ spec: z.object({ template: z.object({ spec: podSchema }) }) }).parse(ofKind('StatefulSet')).spec
+  .template.spec;
+const settings = z
+  .object({ metadata: z.object({ name: z.string() }), data: z.record(z.string(), z.string()) })
+  .parse(ofKind('ConfigMap'));
+
+const quoted = (...all: readonly string[]): string => all.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ');
+
+const { runAsUser, runAsGroup, fsGroup } = pod.securityContext;
+const { defaultMode, sources } = pod.volumes[0].projected;
+
+function functionsOf(container: z.output<typeof containerSchema>): string {
+  const { name, command, args, workingDir, env, volumeMounts } = container;
+  const confined = `setpriv --reuid ${runAsUser} --regid ${runAsGroup} --groups ${fsGroup} --bounding-set=-all --no-new-privs \
+    env -i -C ${workingDir} PATH="$PATH" ${env.map((each) => quoted(`${each.name}=${each.value}`)).join(' ')}`;
+  const enter = [
+    'hostname alice-0; mount --bind /run/pod/hosts /etc/hosts',
+    ...volumeMounts.map(
+      (each) => `mkdir -p ${each.mountPath}; mount --bind ${each.readOnly ? '-o ro' : ''} /run/pod/${each.name} ${each.mountPath}`,
+    ),
+    'mount -o remount,bind,ro /; mount -o remount,bind,ro /run',
+    `exec ${confined} "$@"`,
+  ].join('\n');
+  const probes = (['startupProbe', 'livenessProbe', 'readinessProbe'] as const).flatMap((kind) =>
+    container[kind] ? [`${kind}() { in_${name} ${quoted(...container[kind].exec.command)}; }`] : [],
+  );
+  return `
+start_${name}() {
+  unshare --mount --pid --uts --fork --mount-proc sh -ec ${quoted(enter)} sh ${quoted(...command, ...args)} >>/run/pod/log 2>&1 &
+  CONTAINER=$!
+  until [ "$(stat -c %u /proc/$(first_process)/ 2>/dev/null)" = ${runAsUser} ] || [ ! -e /proc/$CONTAINER ]; do sleep 0.05; done
+}
+in_${name}() { nsenter --target "$(first_process)" --mount --pid --uts --root --wd ${confined} "$@"; }
+${probes.join('\n')}`;
+}
+
+const copies = sources.flatMap(({ configMap, secret }) => {
+  const { name, items } = (configMap ?? secret)!;
+  const from = `/run/pod/${configMap ? 'configmap' : 'secret'}-${name}`;
+  return items?.map(({ key, path }) => `install -D ${from}/${key} $next/${path}`) ?? [`cp ${from}/* $next`];
+});
+
+/** `start_NAME` starts a container, `in_NAME` runs a command in it, and each probe is a function of its name. */
+export const POD_FUNCTIONS = `
+mkdir -p /run/pod/state /run/pod/files
+printf '%s\\n' '127.0.0.1 localhost' ${quoted(...pod.hostAliases.map(({ ip, hostnames }) => [ip, ...hostnames].join(' ')))} >/run/pod/hosts
+first_process() { awk '{ print $1 }' /proc/$CONTAINER/task/$CONTAINER/children 2>/dev/null; }
+
+# Writes the ConfigMaps and the Secret as the kubelet does: into a new folder, to which the link ..data then leads.
+project() {
+  local next=$(mktemp -d /run/pod/files/..XXXXXX) name
+  ${copies.join('\n  ')}
+  chown -R 0:${fsGroup} /run/pod/files
+  find $next -type d -exec chmod 2755 {} + -o -exec chmod ${(defaultMode | 0o440).toString(8)} {} +
+  chmod 3777 /run/pod/files
+  ln -sfn $(basename $next) /run/pod/files/..data
+  for name in $(ls $next); do ln -sfn ..data/$name /run/pod/files/$name; done
+}
+
+# What fsGroup does to the volume when it is mounted.
+open_to_group() {
+  chgrp -R ${fsGroup} /run/pod/state
+  chmod -R g+rwX /run/pod/state
+  find /run/pod/state -type d -exec chmod g+s {} +
+}
+${[...pod.initContainers, ...pod.containers].map(functionsOf).join('\n')}
+
+kubectl() {
+  local folder word
+  case "$1 $2" in
+    'create configmap' | 'create secret')
+      folder=/run/pod/$2-$([ $2 = secret ] && echo $4 || echo $3)
+      mkdir -p $folder
+      for word; do case $word in --from-file=*) cp \${word#*=} $folder ;; esac; done ;;
+    'apply -f')
+      folder=/run/pod/configmap-${settings.metadata.name}
+      mkdir -p $folder
+      ${Object.entries(settings.data).map(([name, text]) => `printf %s ${quoted(text)} >$folder/${name}`).join('\n')}
+      project; open_to_group; start_prepare ;;
+    'exec alice-0') in_$4 "\${@:6}" ;;
+    'exec -i') shift 2; kubectl exec "$@" ;;
+    *) echo "not known here: kubectl $*"; return 1 ;;
+  esac
+}
+`;
