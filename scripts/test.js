@@ -14,6 +14,7 @@ import { fileURLToPath } from 'node:url';
  * `make test` leaves them out. CI runs them after it, and the long form (TORTURE=1) has them, too.
  */
 const SLOW = [
+  'cli/approvals-setup',
   'cli/demo',
   'cli/everyday',
   'cli/getting-started',
@@ -39,6 +40,7 @@ const SLOW = [
   'library/ethereum',
   'library/lasting',
   'scripts/install',
+  'scripts/kubernetes',
   'scripts/package',
 ];
 /** These files start first, in this order, so that no long file runs alone at the end. */

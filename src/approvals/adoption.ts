@@ -49,7 +49,9 @@ export function checkChosen(chosen: readonly string[], taken: readonly Enrolled[
 /** Each passkey of a policy by its fingerprint, with its person. */
 export const fingerprintsIn = ({ people }: ApprovalPolicy): ReadonlyMap<string, string> =>
   new Map(
-    [...people].flatMap(([person, { passkeys }]) => passkeys.map((each) => [enrolmentId(person, each), person])),
+    [...people].flatMap(([person, { passkeys }]) =>
+      passkeys.map((each) => [enrolmentId(person, each), person]),
+    ),
   );
 
 /** What a peer has told of its approval policy. */

@@ -32,7 +32,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   'certs request': OF_CERTIFICATE,
   'certs install': OF_CERTIFICATE,
   'certs check': OF_CERTIFICATE,
-  init: [...OF_FOLDER, '--passphrase-file', '--multiplication'],
+  init: [...OF_FOLDER, '--settings', '--passphrase-file', '--multiplication'],
   serve: [...OF_KEYS, '--multiplication'],
   status: OF_DAEMON,
   'keys export-public': [...OF_KEYS, '--key', '--derive'],

@@ -153,7 +153,12 @@ export const CONTROL_SCHEMAS = {
     approvals: z.array(personalApprovalSchema).max(MAX_APPROVALS),
   }),
   /** A first approval policy, which the receiver's operator may adopt. `null` takes the offer back. */
-  'policy-offer': z.strictObject({ text: z.string().max(128 * 1024).nullable() }),
+  'policy-offer': z.strictObject({
+    text: z
+      .string()
+      .max(128 * 1024)
+      .nullable(),
+  }),
   /** A person has used a new passkey at the sender's console. */
   enrolment: firstUse,
   /**

@@ -6,7 +6,12 @@ const party = z.string();
 export const SETUP_COMMANDS = {
   /** Offers the text of a first approval policy to the operators of all peers. Without `text`, takes the offer back. */
   'offer-approvals': {
-    order: z.strictObject({ text: z.string().max(128 * 1024).optional() }),
+    order: z.strictObject({
+      text: z
+        .string()
+        .max(128 * 1024)
+        .optional(),
+    }),
     result: z.strictObject({ event: z.literal('approvals-offered'), party }),
   },
   /** What a peer offers, and the origin of its console. Both are only the peer's word. */

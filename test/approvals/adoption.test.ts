@@ -27,7 +27,13 @@ test('two parties must vouch for the passkeys of an offer', () => {
 
 test('an offer that is faulty, or has no people, is not fit', () => {
   const empty = JSON.stringify({ ...policyFile(), people: {}, groups: { treasury: [] } });
-  const { fit, doubts } = sortOffers([{ peer: 'alice', text: '{' }, { peer: 'bob', text: empty }], ALL);
+  const { fit, doubts } = sortOffers(
+    [
+      { peer: 'alice', text: '{' },
+      { peer: 'bob', text: empty },
+    ],
+    ALL,
+  );
   assert.deepEqual(fit, []);
   assert.match(doubts.join('\n'), /of alice.*not valid JSON\nthe approval policy of bob has no people/);
 });

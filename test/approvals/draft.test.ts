@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { firstDraft, nextDraft } from '#src/approvals/draft.js';
+import { addPayee, addPerson } from '#src/approvals/edits.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { addPayee, addPerson } from '#src/approvals/edits.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { Authenticator, CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 
@@ -70,7 +70,15 @@ test('the first draft has no warning, and nobody gets a payment past its limits'
   assert.deepEqual([...warningsOf(read(text))], []);
 
   const everybody = { ann: 'alice', bea: 'bob', cleo: 'charlie' };
-  const ether = { kind: 'ethereum', chain: 1, asset: 'ETH', function: 'transfer', to: PAYEE, amount: '1', fee: '0.01' };
+  const ether = {
+    kind: 'ethereum',
+    chain: 1,
+    asset: 'ETH',
+    function: 'transfer',
+    to: PAYEE,
+    amount: '1',
+    fee: '0.01',
+  };
   const bitcoin = { kind: 'bitcoin', asset: 'BTC', to: BITCOIN_PAYEE, amount: '0.05', fee: '0.001' };
   const example = (expect: string, facts: object, more: object = {}) => ({
     ...{ name: expect, request: { operation: 'sign', from: 'alice', ...facts }, approvals: everybody },
@@ -86,9 +94,14 @@ test('the first draft has no warning, and nobody gets a payment past its limits'
       example('rejected', payment, { spent: '5' }),
     ]),
     example('approved', { kind: 'text' }),
-    ...['digest', 'ethereum', 'ethereum-message', 'ethereum-typed-data', 'ethereum-authorization', 'bitcoin'].map((kind) =>
-      example('rejected', { kind }),
-    ),
+    ...[
+      'digest',
+      'ethereum',
+      'ethereum-message',
+      'ethereum-typed-data',
+      'ethereum-authorization',
+      'bitcoin',
+    ].map((kind) => example('rejected', { kind })),
   ];
   for (const address of [PAYEE, BITCOIN_PAYEE]) text = addPayee(text, { address }, 'draft');
   assert.equal(read(JSON.stringify({ ...JSON.parse(text), tests })).tests.length, tests.length);

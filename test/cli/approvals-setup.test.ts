@@ -54,21 +54,32 @@ async function enrol(person: string, device: Authenticator, ...places: string[])
   const { passkey } = device;
   const fingerprint = enrolmentId(person, passkey);
   for (const self of places)
-    await daemons.order(self, 'enrol', { person, passkey, proof: await signedAt(self, person, device, fingerprint) });
+    await daemons.order(self, 'enrol', {
+      person,
+      passkey,
+      proof: await signedAt(self, person, device, fingerprint),
+    });
   return fingerprint;
 }
 
 /** ann and bea approve the next change. Resolves when it is in force everywhere. */
 async function approve(): Promise<void> {
   const { hash } = await known('alice');
-  for (const [self, person] of [['alice', 'ann'], ['bob', 'bea']] as const) {
+  for (const [self, person] of [
+    ['alice', 'ann'],
+    ['bob', 'bea'],
+  ] as const) {
     const { id } = await until(
       async () => (await daemons.requests(self)).find(({ state }) => state === 'waiting'),
       `a change at ${self}`,
     );
-    await daemons.order(self, 'give-approval', { id, approval: await signedAt(self, person, PEOPLE[person], id) });
+    await daemons.order(self, 'give-approval', {
+      id,
+      approval: await signedAt(self, person, PEOPLE[person], id),
+    });
   }
-  for (const self of PARTIES) await until(async () => (await known(self)).hash !== hash, `the change at ${self}`);
+  for (const self of PARTIES)
+    await until(async () => (await known(self)).hash !== hash, `the change at ${self}`);
   await daemons.atRest();
 }
 
@@ -103,7 +114,8 @@ test('each operator agrees to the hash at the own party, and may come late', asy
   await enrol('bea', PEOPLE.bea, 'alice', 'bob');
   await enrol('ann', new Authenticator(), 'alice', 'bob');
   await until(
-    async () => (await known('alice')).enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0).length === 3,
+    async () =>
+      (await known('alice')).enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0).length === 3,
     'all enrolments at alice',
   );
   await fails(run('alice', 'setup', 'ann', 'bea'), /2 new passkeys have the name ann/);
@@ -137,7 +149,10 @@ test('add-person needs a passkey that two parties have seen, and waits for the a
   const added = daemons.command('alice', 'approvals', 'add-person', 'cleo').ended;
   await approve();
   assert.match(await succeeds(added), /cleo.*The new approval policy is in force/s);
-  assert.deepEqual((await known('charlie')).people.map(({ name }) => name), ['ann', 'bea', 'cleo']);
+  assert.deepEqual(
+    (await known('charlie')).people.map(({ name }) => name),
+    ['ann', 'bea', 'cleo'],
+  );
 });
 
 test('a change can be detached, only shown, or collected in a draft', async () => {
@@ -149,7 +164,10 @@ test('a change can be detached, only shown, or collected in a draft', async () =
 
   await fails(run('alice', 'add-party', 'dave'), /the console of "dave" is not known/);
   const token = ['USDC', '--chain=1', `--address=${PAYEE}`, '--decimals=6'];
-  for (const args of [['add-party', 'dave', 'http://localhost:9004'], ['add-token', ...token]])
+  for (const args of [
+    ['add-party', 'dave', 'http://localhost:9004'],
+    ['add-token', ...token],
+  ])
     await succeeds(run('alice', ...args, '--file=next.json'));
   await succeeds(run('alice', 'propose', 'next.json', '--detach'));
   await approve();

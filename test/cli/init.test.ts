@@ -35,6 +35,7 @@ test('a first party gets a cluster file, a TLS key, a state folder and settings,
     /^made cluster.json\nmade certs\/zoe-key.pem\nmade certs\/zoe.csr\nmade state\/zoe\/settings.json\nnext:\n/,
   );
   for (const next of [
+    'certs ca',
     'certs sign certs/*.csr',
     'certs install zoe.bundle',
     'serve --self zoe',

@@ -21,9 +21,14 @@ after(() => {
   for (const child of typed) child.kill();
 });
 
-test('docs/approvals.md leads three people to a signature in five commands', { skip: NO_BROWSER }, async () => {
+test('docs/approvals.md leads three people to a signature in five commands', {
+  skip: NO_BROWSER,
+}, async () => {
   const { next } = await blocksOf('approvals.md');
-  const { cwd } = await makeFolder('team', PARTIES, { multiplication: 'ot', policy: { threshold: 2, of: PARTIES } });
+  const { cwd } = await makeFolder('team', PARTIES, {
+    multiplication: 'ot',
+    policy: { threshold: 2, of: PARTIES },
+  });
   const ports = await Promise.all(PARTIES.map(freePort));
   const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     approval: 'manual',
@@ -34,7 +39,10 @@ test('docs/approvals.md leads three people to a signature in five commands', { s
   /** Types a line of the page on the machine of `party`. */
   const type = (party: string, line: string) => {
     const command = `exec 2>&1; exec ${line.replace('ecdsa-mpc', `'${process.execPath}' '${LAUNCHER}'`)}`;
-    const child = spawn('bash', ['-c', command], { cwd, env: { ...withoutMachineCas(), ECDSA_MPC_SELF: party } });
+    const child = spawn('bash', ['-c', command], {
+      cwd,
+      env: { ...withoutMachineCas(), ECDSA_MPC_SELF: party },
+    });
     typed.push(child);
     let text = '';
     child.stdout.setEncoding('utf8').on('data', (part) => {
@@ -42,7 +50,10 @@ test('docs/approvals.md leads three people to a signature in five commands', { s
     });
     const status = new Promise((resolve) => child.once('close', resolve));
     const prints = (pattern: RegExp) =>
-      until(() => pattern.exec(text) ?? (child.exitCode !== null && assert.fail(text)), `${pattern} at ${party}`);
+      until(
+        () => pattern.exec(text) ?? (child.exitCode === null ? undefined : assert.fail(text)),
+        `${pattern} at ${party}`,
+      );
     const ends = async (answer = ''): Promise<string> => {
       child.stdin.end(answer);
       assert.equal(await status, 0, text);
@@ -50,7 +61,8 @@ test('docs/approvals.md leads three people to a signature in five commands', { s
     };
     return { prints, ends, text: () => text };
   };
-  const shows = (text: string, block: string): void => assertShows(text, block.replace(/localhost:\d+/g, '…'));
+  const shows = (text: string, block: string): void =>
+    assertShows(text, block.replace(/localhost:\d+/g, '…'));
 
   const alice = type('alice', next('setup ann bea cleo'));
   const follow = next('approvals setup');
@@ -58,7 +70,11 @@ test('docs/approvals.md leads three people to a signature in five commands', { s
 
   const faults: string[] = [];
   const people: Approver[] = [];
-  for (const [name, second] of [['ann', bob], ['bea', charlie], ['cleo', bob]] as const) {
+  for (const [name, second] of [
+    ['ann', bob],
+    ['bea', charlie],
+    ['cleo', bob],
+  ] as const) {
     const person = await Approver.arrive(name, faults);
     people.push(person);
     await person.open((await alice.prints(new RegExp(`^${name} makes .*(http\\S+)\n`, 'm')))[1]!);
@@ -70,7 +86,9 @@ test('docs/approvals.md leads three people to a signature in five commands', { s
   shows(bob.text(), next('can confirm it here'));
 
   const setups = [alice, bob, charlie];
-  const compared = await Promise.all(setups.map(({ prints }) => prints(/^Ask each person.*\n(?=Let this policy)/ms)));
+  const compared = await Promise.all(
+    setups.map(({ prints }) => prints(/^Ask each person.*\n(?=Let this policy)/ms)),
+  );
   assert.equal(new Set(compared.map(([lines]) => lines)).size, 1);
   shows(bob.text(), next('Type yes or no'));
   assert.doesNotMatch(bob.text(), /warning/);

@@ -14,7 +14,12 @@ import { temporaryFolder } from '../support/storage/stored-keys.js';
 const { folder, remove } = temporaryFolder();
 after(remove);
 
-const VERSIONS = { ConfigMap: 'v1', Service: 'v1', NetworkPolicy: 'networking.k8s.io/v1', StatefulSet: 'apps/v1' };
+const VERSIONS = {
+  ConfigMap: 'v1',
+  Service: 'v1',
+  NetworkPolicy: 'networking.k8s.io/v1',
+  StatefulSet: 'apps/v1',
+};
 
 test('the manifests have no unknown field, lack none, and have values of the right types', () => {
   const models = join(installed('kubernetes'), 'node_modules/@kubernetes/client-node/dist/gen/models');
@@ -26,19 +31,36 @@ test('the manifests have no unknown field, lack none, and have values of the rig
     );
     writeFileSync(join(folder, 'manifests.mts'), lines.join('\n'));
     const args = ['--noEmit', '--strict', '--skipLibCheck', '--module', 'nodenext', 'manifests.mts'];
-    const { status, stdout, stderr } = spawnSync(join(REPOSITORY, 'node_modules/.bin/tsc'), args, { cwd: folder, encoding: 'utf8' });
+    const { status, stdout, stderr } = spawnSync(join(REPOSITORY, 'node_modules/.bin/tsc'), args, {
+      cwd: folder,
+      encoding: 'utf8',
+    });
     return status === 0 ? '' : `${status} ${stdout}${stderr}`;
   };
   assert.equal(faultsOf(), '');
-  for (const { kind, apiVersion } of MANIFESTS) assert.equal(apiVersion, VERSIONS[kind as keyof typeof VERSIONS]);
-  assert.match(faultsOf((json) => json.replace('"fsGroup"', '"fsGrup"')), /fsGrup.* does not exist/);
-  assert.match(faultsOf((json) => json.replace('"replicas":1', '"replicas":"1"')), /not assignable/);
-  assert.match(faultsOf((json) => json.replace('"name":"daemon",', '')), /'name' is missing/);
+  for (const { kind, apiVersion } of MANIFESTS)
+    assert.equal(apiVersion, VERSIONS[kind as keyof typeof VERSIONS]);
+  assert.match(
+    faultsOf((json) => json.replace('"fsGroup"', '"fsGrup"')),
+    /fsGrup.* does not exist/,
+  );
+  assert.match(
+    faultsOf((json) => json.replace('"replicas":1', '"replicas":"1"')),
+    /not assignable/,
+  );
+  assert.match(
+    faultsOf((json) => json.replace('"name":"daemon",', '')),
+    /'name' is missing/,
+  );
 });
 
-test('the pod waits to be told that it is new, serves, reloads, and comes back after a kill', { skip: NO_COPY }, async () => {
+test('the pod waits to be told that it is new, serves, reloads, and comes back after a kill', {
+  skip: NO_COPY,
+}, async () => {
   const page = readFileSync(join(REPOSITORY, 'docs/deployment.md'), 'utf8').split('## Kubernetes')[1]!;
-  const [create, isNew, commands, reload] = [...page.matchAll(/^```sh\n(.*?)^```/gms)].map(([, text]) => text);
+  const [create, isNew, commands, reload] = [...page.matchAll(/^```sh\n(.*?)^```/gms)].map(
+    ([, text]) => text,
+  );
   const script = `
     ln -s ${LAUNCHER} /usr/local/bin/ecdsa-mpc
     printf '127.0.0.1 localhost\\n127.0.0.5 mpc-a.example.org\\n' >/etc/hosts

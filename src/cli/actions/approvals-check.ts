@@ -18,7 +18,9 @@ export async function checkFile(file: string, options: SharedOptions): Promise<v
   const { hash, previous, tests } = policy;
   // The first file cannot have people yet: they enrol under it.
   const isFirst = previous === null && policy.people.size === 0;
-  const warnings = [...warningsOf(policy, signersOf(options))].filter((each) => !(isFirst && each === NO_PEOPLE));
+  const warnings = [...warningsOf(policy, signersOf(options))].filter(
+    (each) => !(isFirst && each === NO_PEOPLE),
+  );
   if (options.json)
     return printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
   printLine(`hash ${hash}, ${tests.length === 1 ? '1 test holds' : `${tests.length} tests hold`}`);

@@ -22,7 +22,10 @@ export const inStateFolder = (options: SharedOptions, name: string): string =>
 export const usualDraft = (options: SharedOptions): string => inStateFolder(options, 'approvals-draft.json');
 
 /** Missing when no party is named, or its daemon is down. */
-export async function knownAtDaemon(options: SharedOptions, context: CommandContext): Promise<Known | undefined> {
+export async function knownAtDaemon(
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<Known | undefined> {
   const isUp = options.self !== undefined && (await findDaemon(options, options.self)) !== undefined;
   return isUp ? await askDaemon('approval-policy', {}, options, context) : undefined;
 }
@@ -37,6 +40,8 @@ export function newDraft(options: SharedOptions, known: Known | undefined): stri
   );
   if (inForce === undefined) return firstDraft(consoles, cluster);
   const isForEnrolment = inForce.people.size + inForce.rules.length === 0;
-  const text = isForEnrolment ? setAt(firstDraft(inForce.consoles, cluster), ['rpId'], inForce.rpId) : inForce.text;
+  const text = isForEnrolment
+    ? setAt(firstDraft(inForce.consoles, cluster), ['rpId'], inForce.rpId)
+    : inForce.text;
   return nextDraft({ ...inForce, text }, []);
 }

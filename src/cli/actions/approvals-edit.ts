@@ -36,13 +36,17 @@ async function change(options: EditOptions, context: CommandContext, apply: Chan
   const file = options.file ?? (isAdopted ? undefined : usualDraft(options));
   const isThere = file !== undefined && exists(file);
   // Only the daemon knows which policy is in force.
-  if (known === undefined && !(isThere && options.file) && hasPolicy(options)) throw noDaemon(requireSelf(options));
+  if (known === undefined && !(isThere && options.file) && hasPolicy(options))
+    throw noDaemon(requireSelf(options));
   const flag = file === undefined ? undefined : askingFlagOf(options);
   if (flag !== undefined && file !== undefined)
     throw new MpcError('USAGE', `${flag} is for a proposal, and this command changes ${displayPath(file)}`, {
       hint: `leave ${flag} out`,
     });
-  const before = parseAcceptedPolicy(isThere ? readText(file) : newDraft(options, known), file ?? APPROVALS_FILE);
+  const before = parseAcceptedPolicy(
+    isThere ? readText(file) : newDraft(options, known),
+    file ?? APPROVALS_FILE,
+  );
   const after = parseAcceptedPolicy(await apply(before.text, known), APPROVALS_FILE);
   const changes = changesOf(before, after);
   const warnings = newWarnings(before, after, loadCluster(options.config).policy);
@@ -97,7 +101,10 @@ export const addPerson = (name: string, options: PersonOptions, context: Command
 function notEnrolled(name: string, { hash, enrolments }: Known, isKnown: boolean): MpcError {
   const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
   if (hash === undefined)
-    return usage('nobody can enrol before there is an approval policy', `run: ecdsa-mpc approvals setup ${name} …`);
+    return usage(
+      'nobody can enrol before there is an approval policy',
+      `run: ecdsa-mpc approvals setup ${name} …`,
+    );
   const begun = enrolments.find(({ person }) => person === name);
   if (begun !== undefined)
     return usage(
@@ -105,7 +112,9 @@ function notEnrolled(name: string, { hash, enrolments }: Known, isKnown: boolean
       `let ${name} confirm the passkey at the console of another party`,
     );
   return usage(
-    isKnown ? `${name} is in the approval policy already, and has no new passkey` : `${show(name)} has not enrolled`,
+    isKnown
+      ? `${name} is in the approval policy already, and has no new passkey`
+      : `${show(name)} has not enrolled`,
     'let the person make a passkey at one console, and confirm it at another; `ecdsa-mpc console` prints a link',
   );
 }
@@ -122,7 +131,11 @@ export const addParty = (
     const usual = parties.includes(name) ? usualConsole(parties, name).origin : undefined;
     const origin = given ?? consoles.get(name) ?? told ?? usual;
     if (origin !== undefined) return edits.addParty(text, { name, console: origin }, 'draft');
-    throw new MpcError('USAGE', `the console of ${show(name)} is not known: the party is not in the cluster file`, {
-      hint: 'name the address that browsers show, for example --console http://localhost:9004',
-    });
+    throw new MpcError(
+      'USAGE',
+      `the console of ${show(name)} is not known: the party is not in the cluster file`,
+      {
+        hint: 'name the address that browsers show, for example --console http://localhost:9004',
+      },
+    );
   });

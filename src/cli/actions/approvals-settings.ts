@@ -27,7 +27,9 @@ export async function requireConsole(options: SharedOptions, context: CommandCon
   if ((await askDaemon('offered-approvals', { peer: self }, options, context)).console !== undefined) return;
   const { cluster, settings } = readFiles(options, self);
   const { address } = usualConsole(partiesOf(cluster), self);
-  const file = settings.console ? 'the settings' : writeSetting(options, 'console', { address, signIn: true });
+  const file = settings.console
+    ? 'the settings'
+    : writeSetting(options, 'console', { address, signIn: true });
   throw new MpcError('USAGE', `the daemon of ${self} serves no console, where people could enrol`, {
     hint: `a console is in ${file} now: restart the daemon, and run this command again`,
   });
@@ -47,7 +49,11 @@ export async function letPolicyDecide(options: SharedOptions, context: CommandCo
   } catch (error) {
     why = asMpcError(error).message;
   }
-  throw new MpcError('CONFIG', `the approval policy is installed at ${self}, and does not decide yet: ${why}`, {
-    hint: 'write "approval": "policy" into the settings of the daemon, and reload it',
-  });
+  throw new MpcError(
+    'CONFIG',
+    `the approval policy is installed at ${self}, and does not decide yet: ${why}`,
+    {
+      hint: 'write "approval": "policy" into the settings of the daemon, and reload it',
+    },
+  );
 }

@@ -44,8 +44,11 @@ export interface SetupOptions extends SharedOptions {
 
 const PAUSE_MILLIS = 300;
 
-export const setup = (names: readonly string[], options: SetupOptions, context: CommandContext): Promise<void> =>
-  new Setup([...new Set(names)], options, context).run();
+export const setup = (
+  names: readonly string[],
+  options: SetupOptions,
+  context: CommandContext,
+): Promise<void> => new Setup([...new Set(names)], options, context).run();
 
 class Setup {
   readonly #self: PartyName;
@@ -66,7 +69,8 @@ class Setup {
     const policy = known.people.length > 0 ? await this.#keep(known) : await this.#adopt(known);
     await letPolicyDecide(options, context);
     const { hash } = policy;
-    if (options.json) printJson({ event: 'approvals-installed', party: this.#self, hash, previous: known.hash });
+    if (options.json)
+      printJson({ event: 'approvals-installed', party: this.#self, hash, previous: known.hash });
     else this.#tell(`✓ The approval policy ${hash.slice(0, 16)} decides at ${this.#self}`);
   }
 
@@ -89,7 +93,8 @@ class Setup {
     const draft = file === undefined ? undefined : soundFile(file);
     const isAuthor = names.length > 0 || options.file !== undefined || (draft?.people.size ?? 0) > 0;
     if (isAuthor) this.#checkNames(draft ?? parseAcceptedPolicy(newDraft(options, known), APPROVALS_FILE));
-    if (file !== undefined) this.#tell(`${isAuthor ? 'taking' : 'not taking'} the draft ${displayPath(file)}`);
+    if (file !== undefined)
+      this.#tell(`${isAuthor ? 'taking' : 'not taking'} the draft ${displayPath(file)}`);
     if (known.hash === undefined) await requireConsole(options, this.context);
     const policy = isAuthor ? await this.#write(draft) : await this.#awaitOffer();
     try {
@@ -114,9 +119,13 @@ class Setup {
       });
     const group = this.options.group?.find((name) => !groups.has(name));
     if (group !== undefined)
-      throw new MpcError('USAGE', `the draft has no group ${show(group)}`, { hint: 'name a group of --file' });
+      throw new MpcError('USAGE', `the draft has no group ${show(group)}`, {
+        hint: 'name a group of --file',
+      });
     const { size } = new Set([...people.keys(), ...this.names]);
-    const counts = rules.filter(({ operation }) => operation === 'approvals').map(({ approvals }) => approvals);
+    const counts = rules
+      .filter(({ operation }) => operation === 'approvals')
+      .map(({ approvals }) => approvals);
     const needed = counts.length === 0 ? 1 : Math.min(...counts);
     if (size < needed)
       throw new MpcError('USAGE', `the rules need ${needed} people, and there would be ${size}`, {
@@ -143,12 +152,15 @@ class Setup {
     let text = setAt(draft?.text ?? newDraft(options, known), ['previous'], known.hash);
     // The passkeys were made for this domain, and these consoles.
     text = setAt(text, ['rpId'], known.rpId);
-    for (const [party, origin] of Object.entries(known.consoles)) text = setAt(text, ['consoles', party], origin);
+    for (const [party, origin] of Object.entries(known.consoles))
+      text = setAt(text, ['consoles', party], origin);
     for (const { person, passkey } of enrolled)
       text = addPerson(text, { name: person, passkeys: [passkey], groups }, 'draft');
     const { fit, doubts } = sortOffers([{ peer: this.#self, text }], known.enrolments);
     if (fit[0] !== undefined) return fit[0];
-    throw new MpcError('USAGE', doubts.join(), { hint: 'remove the person from the draft, and name the person here' });
+    throw new MpcError('USAGE', doubts.join(), {
+      hint: 'remove the person from the draft, and name the person here',
+    });
   }
 
   /** The policy that a peer offers. */
@@ -166,9 +178,13 @@ class Setup {
       const wanted = fit.find(({ hash }) => hash === this.options.hash);
       if (wanted !== undefined || fit.length === 1) return wanted ?? fit[0];
       if (fit.length === 0) return this.#tellOnce('waiting for the operator who names the people');
-      throw new MpcError('DISAGREEMENT', `peers offer different policies: ${fit.map(({ hash }) => hash).join(', ')}`, {
-        hint: 'ask the other operators which is meant, and add --hash HASH',
-      });
+      throw new MpcError(
+        'DISAGREEMENT',
+        `peers offer different policies: ${fit.map(({ hash }) => hash).join(', ')}`,
+        {
+          hint: 'ask the other operators which is meant, and add --hash HASH',
+        },
+      );
     });
   }
 
@@ -199,12 +215,17 @@ class Setup {
 
   /** Installs the policy under which people enrol, unless a peer is further, or has not named its console. */
   async #openEnrolment({ consoles, peers }: Known): Promise<boolean> {
-    const missing = partiesOf(loadCluster(this.options.config)).filter((party) => consoles[party] === undefined);
+    const missing = partiesOf(loadCluster(this.options.config)).filter(
+      (party) => consoles[party] === undefined,
+    );
     if (missing.length > 0) {
       this.#tellOnce(`waiting for ${missing.join(', ')}: not connected, or without a console`);
       return false;
     }
-    const { text, hash } = readApprovalPolicy(enrolmentDraft(new Map(Object.entries(consoles))), 'the consoles');
+    const { text, hash } = readApprovalPolicy(
+      enrolmentDraft(new Map(Object.entries(consoles))),
+      'the consoles',
+    );
     if (peers.some((peer) => (peer.hash ?? hash) !== hash)) return false;
     await this.#ask('install-approvals', { text });
     return true;
@@ -222,9 +243,13 @@ class Setup {
     this.#tell(`  ${policy.hash}`);
     if (options.hash === policy.hash) return;
     if (options.hash !== undefined)
-      throw new MpcError('DISAGREEMENT', `the approval policy has the hash ${policy.hash}, and --hash names another`, {
-        hint: 'nothing was installed; find out why the two differ',
-      });
+      throw new MpcError(
+        'DISAGREEMENT',
+        `the approval policy has the hash ${policy.hash}, and --hash names another`,
+        {
+          hint: 'nothing was installed; find out why the two differ',
+        },
+      );
     using answers = new Answers(this.context.signal);
     const answer = await answers.ask(`Let this policy decide at ${this.#self}? Type yes or no: `);
     if (answer?.toLowerCase() !== 'yes')
@@ -260,10 +285,24 @@ class Setup {
 }
 
 /** What the rules do not say by themselves: whom and what they mean. */
-function* listsOf({ consoles, lists, names, tokens, chains, contracts, wallets }: ApprovalPolicy): Generator<string> {
+function* listsOf({
+  consoles,
+  lists,
+  names,
+  tokens,
+  chains,
+  contracts,
+  wallets,
+}: ApprovalPolicy): Generator<string> {
   for (const [party, origin] of consoles) yield `console of ${party}: ${origin}`;
   for (const [list, items] of lists)
-    for (const item of items) yield `in @${list}: ${visible(item)} ${names.get(plainAddress(item) ?? '') ?? ''}`.trimEnd();
-  for (const [what, entries] of Object.entries({ token: tokens, chain: chains, contract: contracts, wallet: wallets }))
+    for (const item of items)
+      yield `in @${list}: ${visible(item)} ${names.get(plainAddress(item) ?? '') ?? ''}`.trimEnd();
+  for (const [what, entries] of Object.entries({
+    token: tokens,
+    chain: chains,
+    contract: contracts,
+    wallet: wallets,
+  }))
     for (const entry of entries) yield `${what}: ${asciiJson(entry)}`;
 }

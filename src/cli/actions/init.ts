@@ -52,18 +52,21 @@ export async function init(options: InitOptions, context: CommandContext): Promi
   if (!hasCertificate && !exists(party.keyPath)) await makeKey(cluster, party, made);
   await withStore(options, { self, create: true, ...context }, async () => {});
   files.push(folder);
-  makeSettings(folder, cluster, self, made);
+  // The daemon reads the file of --settings, and none in the state folder.
+  if (options.settings === undefined) makeSettings(folder, cluster, self, made);
   if (options.json) return printJson({ event: 'init', party: self, files });
   tell('next:');
   const next = [
     ...(hasCertificate
       ? []
       : [
+          ['certs ca', 'once for the cluster, on the machine that keeps the key of the CA'],
           ['certs sign certs/*.csr', "where the CA's key is, with the requests of all parties"],
           [`certs install ${self}.bundle`, 'here, with the bundle that `certs sign` has made'],
         ]),
     [`serve --self ${self}`, 'the daemon'],
     [`console --self ${self}`, 'for a link to its web page'],
+    [`approvals setup --self ${self}`, 'to let people approve with passkeys'],
   ];
   const width = Math.max(...next.map(([command = '']) => command.length));
   for (const [command = '', what] of next) tell(`  ecdsa-mpc ${command.padEnd(width)}   ${what}`);

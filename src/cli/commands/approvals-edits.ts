@@ -50,7 +50,10 @@ const editing = (name: string, summary: string, description: string): Command =>
   withAskingOptions(new Command(name))
     .summary(summary)
     .description(`${description} ${HOW}`)
-    .option('--file <file>', 'write the change into this draft, and propose nothing: for several changes at once')
+    .option(
+      '--file <file>',
+      'write the change into this draft, and propose nothing: for several changes at once',
+    )
     .option('--dry-run', 'show the change, and do nothing');
 
 export function setupCommand(context: CommandContext): Command {
@@ -67,7 +70,11 @@ export function setupCommand(context: CommandContext): Command {
     .option('--file <file>', 'a draft with your own rules, as `approvals init` writes it')
     .addOption(groupOption())
     .addOption(passkeyOption())
-    .option('--hash <hash>', 'agree to the policy with this hash, and to no other, without a question', hexOption(64))
+    .option(
+      '--hash <hash>',
+      'agree to the policy with this hash, and to no other, without a question',
+      hexOption(64),
+    )
     .action(async (people: string[], own, self: Command) => {
       const names = [...people.flatMap(wordsIn), ...(own.people ?? [])];
       await (await import('../actions/approvals-setup.js')).setup(names, self.optsWithGlobals(), context);
@@ -91,7 +98,11 @@ function peopleCommands(context: CommandContext): Command[] {
     .argument('[name]', 'the name under which the person has enrolled')
     .addOption(nameFlag())
     .addOption(groupOption())
-    .option('--asks <parties>', 'parties that the person operates, and whose requests the person cannot approve', listOption)
+    .option(
+      '--asks <parties>',
+      'parties that the person operates, and whose requests the person cannot approve',
+      listOption,
+    )
     .addOption(passkeyOption())
     .action(async (name: string | undefined, own, self: Command) =>
       (await actions()).addPerson(either(name, own.name, 'the name'), self.optsWithGlobals(), context),
@@ -104,13 +115,21 @@ function peopleCommands(context: CommandContext): Command[] {
     .argument('[name]', "the person's name")
     .addOption(nameFlag())
     .action(async (name: string | undefined, own, self: Command) =>
-      (await actions()).removePerson({ name: either(name, own.name, 'the name') }, self.optsWithGlobals(), context),
+      (await actions()).removePerson(
+        { name: either(name, own.name, 'the name') },
+        self.optsWithGlobals(),
+        context,
+      ),
     );
   return [add, remove];
 }
 
 function payeeCommands(context: CommandContext): Command[] {
-  const add = editing('add-payee', 'add an address to a list of payees', 'Add an address to a list of payees.')
+  const add = editing(
+    'add-payee',
+    'add an address to a list of payees',
+    'Add an address to a list of payees.',
+  )
     .argument('[address]', 'an address of Ethereum or Bitcoin')
     .argument('[name]', 'what approvers read beside the address')
     .addOption(new Option('--address <address>').hideHelp())
@@ -153,7 +172,11 @@ function tokenCommands(context: CommandContext): Command[] {
     .action(async (symbol: string, { chain, address, decimals }, self: Command) =>
       (await actions()).addToken({ chain, address, symbol, decimals }, self.optsWithGlobals(), context),
     );
-  const remove = editing('remove-token', 'remove a token that no rule names', 'Remove a token that no rule names.')
+  const remove = editing(
+    'remove-token',
+    'remove a token that no rule names',
+    'Remove a token that no rule names.',
+  )
     .argument('<token>', 'its symbol or address')
     .option('--chain <id>', 'the id of the chain; needed where several have the token', numberOption)
     .action(async (name: string, { chain }, self: Command) =>
@@ -182,7 +205,11 @@ function partyCommands(context: CommandContext): Command[] {
     .argument('[name]', "the party's name")
     .addOption(nameFlag())
     .action(async (name: string | undefined, own, self: Command) =>
-      (await actions()).removeParty({ name: either(name, own.name, 'the name') }, self.optsWithGlobals(), context),
+      (await actions()).removeParty(
+        { name: either(name, own.name, 'the name') },
+        self.optsWithGlobals(),
+        context,
+      ),
     );
   return [add, remove];
 }

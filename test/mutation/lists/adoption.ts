@@ -5,7 +5,11 @@ const VOUCHING = { file: 'approvals/adoption', test: 'approvals/adoption', named
 
 export const mutants: readonly Mutant[] = [
   { name: 'one party vouches for an offered policy', edits: [['.length >= 2', '.length >= 1']], ...VOUCHING },
-  { name: 'a passkey that one party has seen is adopted', edits: [['confirmedAt.length > 0', 'true']], ...VOUCHING },
+  {
+    name: 'a passkey that one party has seen is adopted',
+    edits: [['confirmedAt.length > 0', 'true']],
+    ...VOUCHING,
+  },
   {
     name: 'all passkeys under one name are adopted',
     file: 'approvals/adoption',

@@ -7,8 +7,11 @@ import { join } from 'node:path';
 import { REPOSITORY } from '../processes/command.js';
 import { NPM_ENVIRONMENT } from './npm.js';
 
-/** `.` has Foundry and solc, `hardhat` has Hardhat 2 and 3, `contracts` has the contracts of Uniswap, Safe and others. */
-type Folder = '.' | 'contracts' | 'hardhat';
+/**
+ * `.` has Foundry and solc, `hardhat` has Hardhat 2 and 3, `contracts` has the contracts of Uniswap, Safe and others,
+ * and `kubernetes` has the types of its API.
+ */
+type Folder = '.' | 'contracts' | 'hardhat' | 'kubernetes';
 
 const ready = new Set<Folder>();
 

@@ -21,7 +21,9 @@ const containerSchema = z.object({
   args: words.default([]),
   workingDir: z.string(),
   env: z.array(z.strictObject({ name: z.string(), value: z.string() })),
-  volumeMounts: z.array(z.strictObject({ name: z.string(), mountPath: z.string(), readOnly: z.boolean().optional() })),
+  volumeMounts: z.array(
+    z.strictObject({ name: z.string(), mountPath: z.string(), readOnly: z.boolean().optional() }),
+  ),
   // All containers are confined like this.
   securityContext: z.strictObject({
     allowPrivilegeEscalation: z.literal(false),
@@ -30,7 +32,10 @@ const containerSchema = z.object({
   }),
   ...{ startupProbe: probe, livenessProbe: probe, readinessProbe: probe },
 });
-const source = z.object({ name: z.string(), items: z.array(z.object({ key: z.string(), path: z.string() })).optional() });
+const source = z.object({
+  name: z.string(),
+  items: z.array(z.object({ key: z.string(), path: z.string() })).optional(),
+});
 const podSchema = z.object({
   hostAliases: z.array(z.object({ ip: z.string(), hostnames: words })),
   securityContext: z.object({ runAsUser: z.int(), runAsGroup: z.int(), fsGroup: z.int() }),
@@ -48,13 +53,15 @@ const podSchema = z.object({
 });
 
 const ofKind = (wanted: string) => MANIFESTS.find(({ kind }) => kind === wanted);
-const pod = z.object({ spec: z.object({ template: z.object({ spec: podSchema }) }) }).parse(ofKind('StatefulSet')).spec
-  .template.spec;
+const pod = z
+  .object({ spec: z.object({ template: z.object({ spec: podSchema }) }) })
+  .parse(ofKind('StatefulSet')).spec.template.spec;
 const settings = z
   .object({ metadata: z.object({ name: z.string() }), data: z.record(z.string(), z.string()) })
   .parse(ofKind('ConfigMap'));
 
-const quoted = (...all: readonly string[]): string => all.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ');
+const quoted = (...all: readonly string[]): string =>
+  all.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ');
 
 const { runAsUser, runAsGroup, fsGroup } = pod.securityContext;
 const { defaultMode, sources } = pod.volumes[0].projected;
@@ -66,7 +73,8 @@ function functionsOf(container: z.output<typeof containerSchema>): string {
   const enter = [
     'hostname alice-0; mount --bind /run/pod/hosts /etc/hosts',
     ...volumeMounts.map(
-      (each) => `mkdir -p ${each.mountPath}; mount --bind ${each.readOnly ? '-o ro' : ''} /run/pod/${each.name} ${each.mountPath}`,
+      (each) =>
+        `mkdir -p ${each.mountPath}; mount --bind ${each.readOnly ? '-o ro' : ''} /run/pod/${each.name} ${each.mountPath}`,
     ),
     'mount -o remount,bind,ro /; mount -o remount,bind,ro /run',
     `exec ${confined} "$@"`,
@@ -125,7 +133,9 @@ kubectl() {
     'apply -f')
       folder=/run/pod/configmap-${settings.metadata.name}
       mkdir -p $folder
-      ${Object.entries(settings.data).map(([name, text]) => `printf %s ${quoted(text)} >$folder/${name}`).join('\n')}
+      ${Object.entries(settings.data)
+        .map(([name, text]) => `printf %s ${quoted(text)} >$folder/${name}`)
+        .join('\n')}
       project; open_to_group; start_prepare ;;
     'exec alice-0') in_$4 "\${@:6}" ;;
     'exec -i') shift 2; kubectl exec "$@" ;;
