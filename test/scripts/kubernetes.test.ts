@@ -40,18 +40,11 @@ test('the manifests have no unknown field, lack none, and have values of the rig
   assert.equal(faultsOf(), '');
   for (const { kind, apiVersion } of MANIFESTS)
     assert.equal(apiVersion, VERSIONS[kind as keyof typeof VERSIONS]);
-  assert.match(
-    faultsOf((json) => json.replace('"fsGroup"', '"fsGrup"')),
-    /fsGrup.* does not exist/,
+  const faults = faultsOf((json) =>
+    json.replace('"fsGroup"', '"fsGrup"').replace('"replicas":1', '"replicas":"1"').replace('"name":"daemon",', ''),
   );
-  assert.match(
-    faultsOf((json) => json.replace('"replicas":1', '"replicas":"1"')),
-    /not assignable/,
-  );
-  assert.match(
-    faultsOf((json) => json.replace('"name":"daemon",', '')),
-    /'name' is missing/,
-  );
+  for (const fault of [/fsGrup.* does not exist/, /not assignable to type 'number'/, /'name'+ is missing/])
+    assert.match(faults, fault);
 });
 
 test('the pod waits to be told that it is new, serves, reloads, and comes back after a kill', {
@@ -66,7 +59,7 @@ test('the pod waits to be told that it is new, serves, reloads, and comes back a
     printf '127.0.0.1 localhost\\n127.0.0.5 mpc-a.example.org\\n' >/etc/hosts
     ${POD_FUNCTIONS}
     trap 'cat /run/pod/log' EXIT
-    wait_for() { for _ in $(seq 600); do if "$@" >/dev/null 2>&1; then return; fi; sleep 0.2; done; "$@"; exit 1; }
+    wait_for() { for _ in $(seq 600); do if "$@" >/dev/null 2>&1; then return; fi; kill -0 $CONTAINER; sleep 0.2; done; "$@"; exit 1; }
     mkdir /srv/parties; cd /srv/parties
     export ECDSA_MPC_PASSPHRASE_FILE=$PWD/passphrase
     ecdsa-mpc init --self alice --passphrase-file passphrase --parties alice=mpc-a.example.org:8001,bob=127.0.0.6:8002
