@@ -3,6 +3,7 @@
  * layout, and compare its versions line by line. All functions take valid JSON in which no object has a name twice.
  */
 import { invariant } from '../core/errors.js';
+import { jsonOf } from '../core/json.js';
 import { asciiOnly } from '../core/untrusted.js';
 
 /** Names of members and places of items, from the top of the text. */
@@ -30,7 +31,7 @@ function childrenOf(text: string, start: number): Place[] {
       if (token !== ',') break;
       from = value = -1;
     } else if (depth === 0 && token === ':') {
-      name = JSON.parse(text.slice(from, end)) as string;
+      name = String(jsonOf(text.slice(from, end), 'a name', 'CONFIG'));
       value = -1;
     } else {
       if (from < 0) from = index;
@@ -60,7 +61,7 @@ const indentAt = (text: string, at: number): string =>
 const stepOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ?? '';
 
 /** JSON in ASCII, on one line unless there is a `step`. */
-const jsonOf = (value: unknown, step = '', indent = ''): string =>
+const textOf = (value: unknown, step = '', indent = ''): string =>
   JSON.stringify(value, null, step)
     .replace(/[^\t\n]+/g, asciiOnly)
     .replaceAll('\n', `\n${indent}`);
@@ -71,23 +72,23 @@ function withLast(text: string, { start, end }: Place, label: string, value: unk
   const step = stepOf(text);
   if (last === undefined) {
     const outer = indentAt(text, start);
-    const item = label + jsonOf(value, step, outer + step);
+    const item = label + textOf(value, step, outer + step);
     return spliced(text, start + 1, end - 1, step === '' ? item : `\n${outer}${step}${item}\n${outer}`);
   }
   const space = text.slice(text.slice(0, last.from).trimEnd().length, last.from);
   const isLong = space.includes('\n') && JSON.stringify(value).length > 100;
-  const item = jsonOf(value, isLong ? step : '', indentAt(text, last.from));
+  const item = textOf(value, isLong ? step : '', indentAt(text, last.from));
   return spliced(text, last.end, last.end, `,${space || (step && ' ')}${label}${item}`);
 }
 
 /** Puts `value` at `path`. Objects on the way are made as needed. */
 export function setAt(text: string, path: Path, value: unknown): string {
   const place = placeOf(text, path);
-  if (place !== undefined) return spliced(text, place.start, place.end, jsonOf(value));
+  if (place !== undefined) return spliced(text, place.start, place.end, textOf(value));
   const [above, name] = [path.slice(0, -1), String(path.at(-1))];
   const parent = placeOf(text, above);
   if (parent === undefined) return setAt(text, above, { [name]: value });
-  return withLast(text, parent, `${jsonOf(name)}: `, value);
+  return withLast(text, parent, `${textOf(name)}: `, value);
 }
 
 /** Adds `value` to the end of the array at `path`, which is made as needed. */

@@ -44,6 +44,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   approve: OF_DAEMON,
   reject: OF_DAEMON,
   approvals: [...OF_DAEMON, ...TIMES],
+  'approvals setup': [...OF_DAEMON, '--timeout'],
   'approvals init': OF_DAEMON,
   'approvals check': OF_CLUSTER,
   'approvals show': OF_DAEMON,

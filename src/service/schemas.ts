@@ -15,8 +15,8 @@ import { newClient } from './clients/clients-file.js';
 import { FREEZE_COMMANDS, frozenDescription } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
 import { requestIdField as id, LASTING_COMMANDS } from './lasting-schemas.js';
-import { WAITING_COMMANDS } from './waiting-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
+import { WAITING_COMMANDS } from './waiting-schemas.js';
 
 export type { DescribedSignature } from '../crypto/signatures/described.js';
 export type { OperationResult } from './operation-result.js';

@@ -113,20 +113,13 @@ test('docs/getting-started.md leads from nothing to a signature, and the program
     const settings = join(folderOf(party), 'state', party, 'settings.json');
     const text = readFileSync(settings, 'utf8').replace(/127\.0\.0\.1:\d+/, `127.0.0.1:${9431 + index}`);
     writeFileSync(settings, text);
-    const daemon = start(
-      party,
-      `exec ecdsa-mpc serve --self ${party} --passphrase-file passphrase`,
-      OPEN_TRANSFERS,
-    );
+    const daemon = start(party, 'exec ecdsa-mpc serve --passphrase-file passphrase', OPEN_TRANSFERS);
     daemon.stdout?.resume();
     daemons.push(daemon);
   }
   for (const party of PARTIES)
     await until(async () => (await statusOf(party))?.links.every(({ up }) => up), `links of ${party}`);
-  assert.equal(
-    (await run(alice, `ecdsa-mpc status --self ${alice}`)).match(/ is up/g)?.length,
-    others.length,
-  );
+  assert.equal((await run(alice, 'ecdsa-mpc status')).match(/ is up/g)?.length, others.length);
 
   /** One party asks, and others approve as the page says. */
   const ask = async (question: string, approve: string, approvers: readonly string[]): Promise<string[]> => {
@@ -135,13 +128,13 @@ test('docs/getting-started.md leads from nothing to a signature, and the program
     for (const party of approvers) {
       await until(async () => (await statusOf(party))?.waitingHere, `a request at ${party}`);
       if (question === keygen && party === 'bob')
-        assert.match(await run(party, 'ecdsa-mpc requests --self bob'), /waits for bob/);
-      texts.push(await run(party, approve.replace('bob', party), 'yes\n'));
+        assert.match(await run(party, 'ecdsa-mpc requests'), /waits for bob/);
+      texts.push(await run(party, approve, 'yes\n'));
     }
     return [await answered, ...texts];
   };
   const [keygen = ''] = next('ecdsa-mpc keygen ');
-  const [approve = ''] = next('ecdsa-mpc approve --self bob');
+  const [approve = ''] = next('ecdsa-mpc approve');
   const [made = '', approved = ''] = await ask(keygen, approve, others);
   shows(approved);
   shows(made);

@@ -41,7 +41,10 @@ test('the manifests have no unknown field, lack none, and have values of the rig
   for (const { kind, apiVersion } of MANIFESTS)
     assert.equal(apiVersion, VERSIONS[kind as keyof typeof VERSIONS]);
   const faults = faultsOf((json) =>
-    json.replace('"fsGroup"', '"fsGrup"').replace('"replicas":1', '"replicas":"1"').replace('"name":"daemon",', ''),
+    json
+      .replace('"fsGroup"', '"fsGrup"')
+      .replace('"replicas":1', '"replicas":"1"')
+      .replace('"name":"daemon",', ''),
   );
   for (const fault of [/fsGrup.* does not exist/, /not assignable to type 'number'/, /'name'+ is missing/])
     assert.match(faults, fault);

@@ -62,7 +62,7 @@ export function freezeChallengeFor(
 function policyOf({ file: { policy } }: DaemonContext['policyApprovals']): ApprovalPolicy {
   if (policy !== undefined) return policy;
   throw new MpcError('USAGE', 'there is no approval policy yet', {
-    hint: 'install a policy: ecdsa-mpc approvals install FILE',
+    hint: 'begin with: ecdsa-mpc approvals setup',
   });
 }
 
