@@ -24,8 +24,10 @@ export type Edit<Change> = (text: string, change: Change, base?: Base) => string
 
 const refusal = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
 
-const listing = (what: string, names: Iterable<string>): string =>
-  `the approval policy has ${[...names].length === 0 ? `no ${what}` : `these ${what}: ${[...names].join(', ')}`}`;
+function listing(what: string, names: Iterable<string>): string {
+  const text = [...names].join(', ');
+  return `the approval policy has ${text === '' ? `no ${what}` : `these ${what}: ${text}`}`;
+}
 
 /** An edit that sets `previous`, and checks its result. */
 const edit =

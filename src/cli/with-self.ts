@@ -3,7 +3,11 @@ import type { PartyName } from '../core/errors.js';
 
 const OF_ONE_PARTY = [
   ...['status', 'requests', 'keys', 'keygen', 'refresh', 'reshare', 'serve', 'console', 'clients', 'history'],
-  ...['approvals (?:show|install|explain)', 'audit show', 'backup (?:create|recover)'],
+  ...[
+    'approvals (?:show|install|explain|setup|add-person|propose)',
+    'audit show',
+    'backup (?:create|recover)',
+  ],
 ];
 
 /** A command ends at a backquote, at punctuation, or with the text. */

@@ -18,6 +18,7 @@ export class Service implements ServiceParts {
   readonly clients: ServiceParts['clients'];
   readonly status: ServiceParts['status'];
   readonly consoleLink: ServiceParts['consoleLink'];
+  readonly reload: ServiceParts['reload'];
 
   constructor(parts: ServiceParts) {
     this.context = parts.context;
@@ -26,6 +27,7 @@ export class Service implements ServiceParts {
     this.clients = parts.clients;
     this.status = parts.status;
     this.consoleLink = parts.consoleLink;
+    this.reload = parts.reload;
   }
 
   /** Carries out a command, which needs no other party. Throws `USAGE` for a faulty order, and what the command throws. */

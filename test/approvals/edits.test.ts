@@ -90,7 +90,10 @@ test('no removal leaves a rule impossible, or the policy locked', () => {
   const people = { ann: person(), bea: { ...person(), asks: 'alice' }, cleo: person() };
   assert.throws(remove({ from: 'alice' }, { people }), /"pay" needs 2 people, and 1 could approve/);
   assert.deepEqual(read(remove({ approvals: 1, of: ['ann', 'bea'] })()).rules[0]?.of, ['bea']);
-  assert.throws(() => edits.removePerson(two, { name: 'zoe' }), /no person "zoe"/);
+  assert.throws(() => edits.removePerson(two, { name: 'zoe' }), {
+    message: 'there is no person "zoe"',
+    hint: 'the approval policy has these people: ann, bea',
+  });
   const rules = [
     { name: 'usdc', operation: 'sign', chain: 1, asset: 'USDC', approvals: 2 },
     { name: 'vault', operation: 'sign', allow: ['calls'], contract: OTHER, approvals: 2 },

@@ -65,6 +65,8 @@ const statusOf = (party: string) =>
 const lasting = (text: string): string =>
   here(text)
     .replace('Type yes or no: yes\n', 'Type yes or no: ')
+    // How often a command says so depends on how long the others take.
+    .replace(/^.* Waiting for .*\n/gm, '')
     .replace(/\d{4}-\d\d-\d\d(T[\d:.]+Z)?/g, 'DATE')
     .replace(/[0-9a-f]{12,}/g, 'HEX')
     .trimEnd();
