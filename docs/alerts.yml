@@ -38,6 +38,10 @@ groups:
       - alert: SharesWithoutBackup
         expr: sum without (state) (ecdsa_mpc_keys) > ecdsa_mpc_keys_backed_up
         for: 1d
+      # The shares are older than `refreshEvery` allows. `ecdsa-mpc status` says why.
+      - alert: SharesTooOld
+        expr: ecdsa_mpc_key_share_age_seconds > ignoring (key) group_left () (ecdsa_mpc_refresh_every_seconds > 0)
+        for: 1d
       # Prometheus must keep its data for longer than 90 days: --storage.tsdb.retention.time=100d.
       - alert: RefreshOverdue
         expr: ecdsa_mpc_key_epoch == ecdsa_mpc_key_epoch offset 90d

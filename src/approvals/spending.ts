@@ -23,7 +23,7 @@ const DAY_MILLIS = 24 * 60 * 60 * 1000;
 /** Amounts of so many milliseconds are one entry, which counts until all of it is 24 hours old. */
 const SLOT_MILLIS = 10 * 60 * 1000;
 
-const entrySchema = z.strictObject({
+export const entrySchema = z.strictObject({
   /** The title of the rule. */
   rule: z.string(),
   /** See `Account`. Entries from version 1 have neither. */
@@ -33,7 +33,7 @@ const entrySchema = z.strictObject({
   until: z.int(),
   amount: z.string().regex(/^\d+(\.\d+)?$/),
 });
-type Entry = Readonly<z.output<typeof entrySchema>>;
+export type Entry = Readonly<z.output<typeof entrySchema>>;
 
 /** What one request has added to an entry. */
 const additionSchema = entrySchema.extend({ id: z.string() });
@@ -148,6 +148,9 @@ export class Spending {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
   #entries: readonly Entry[];
   readonly #unrecorded = new Set<Addition>();
+  /** After the loss of the state folder: what peers have told, and until when all limits count as used up. */
+  #inherited: readonly Entry[] = [];
+  #unknownUntil = 0;
 
   /**
    * Throws `FILE` when the file in the state folder cannot be read. `isUnsigned` tells whether the audit log has a request open
@@ -166,7 +169,29 @@ export class Spending {
 
   /** What counts for `rule` of the 24 hours before `now`, as a decimal number. */
   spent(policy: ApprovalPolicy, rule: string, now: Date, sum: SumName = 'amount'): string {
-    return spentIn(this.#since(now), policy, rule, sum);
+    if (now.getTime() < this.#unknownUntil) {
+      const limit = policy.rules.find(({ name }) => name === rule)?.[sum === 'fee' ? 'feesPerDay' : 'perDay'];
+      if (limit !== undefined) return limit;
+    }
+    return spentIn([...this.#since(now), ...this.#since(now, this.#inherited)], policy, rule, sum);
+  }
+
+  /** Counts `entries` beside this party's own. Until the time `unknownUntil` every limit counts as used up. */
+  inherit(entries: readonly Entry[], unknownUntil: number): void {
+    this.#inherited = entries;
+    this.#unknownUntil = unknownUntil;
+  }
+
+  /** This party's own entries that count, for a peer. If there are more than `most`, those of a rule become one. */
+  recent(now: Date, most: number): readonly Entry[] {
+    const entries = this.#since(now);
+    if (entries.length <= most) return entries;
+    const until = now.getTime();
+    const merged = entries.reduce<readonly Entry[]>(
+      (all, each) => changed(all, { ...each, until, id: '' }, 1n),
+      [],
+    );
+    return merged.slice(0, most);
   }
 
   /** Whether the limits of their rules allow all of these amounts together. */
@@ -220,8 +245,8 @@ export class Spending {
   }
 
   /** Entries of the future count, too: the clock may have been set back. */
-  #since(now: Date): readonly Entry[] {
-    return this.#entries.filter(({ until }) => until > now.getTime() - DAY_MILLIS);
+  #since(now: Date, entries = this.#entries): readonly Entry[] {
+    return entries.filter(({ until }) => until > now.getTime() - DAY_MILLIS);
   }
 }
 

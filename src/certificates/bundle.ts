@@ -91,6 +91,16 @@ export function makeBundles(cluster: ClusterConfig, folder = '.'): MadeBundles {
 /** Whether the file holds a bundle, and not a certificate. */
 export const isBundle = (file: string): boolean => readText(file).trimStart().startsWith('{');
 
+/** Throws `CERTIFICATE` unless the cluster file in the bundle has this SHA-256. */
+export function checkBundle(file: string, clusterHash: string): void {
+  const shown = displayPath(resolve(file));
+  const found = sha256(parseFields(bundleSchema, parseJson(readText(file), shown), shown, words).cluster);
+  if (found === clusterHash.toLowerCase()) return;
+  throw new MpcError('CERTIFICATE', `the line Cluster of ${shown} is ${found}, and not the one given`, {
+    hint: 'nothing was installed; give all 64 digits that `certs sign` has shown, or get the bundle again',
+  });
+}
+
 export interface InstalledBundle extends InstalledCertificate {
   /** SHA-256 of the cluster file, hex, which all parties compare. */
   readonly clusterHash: string;

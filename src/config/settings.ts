@@ -349,6 +349,14 @@ export const settingsSchema = (folder: string) =>
         'the only recovery key to which the daemon backs up shares. With `folder`, each refresh backs up the new share ' +
           'before storing it, also if another party asked for the refresh; a failed backup ends the refresh',
       ),
+    refreshEvery: millisField(
+      (text) => ((parsePeriod(text) ?? 0) >= 1_000 ? parsePeriod(text) : undefined),
+      `write for example "30d" or "12h", from "1s" to "${MAX_PERIOD_DAYS}d"`,
+    )
+      .optional()
+      .describe(
+        'the daemon asks for a refresh of all keys whose shares are older, such as `"30d"`; see docs/backups.md. Set `backup.folder` at every party',
+      ),
     monitor: z
       .preprocess((value) => (typeof value === 'string' ? { address: value } : value), monitorSchema(folder))
       .optional()
@@ -416,7 +424,7 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
     size: (field) => ({ what: `${field} is empty`, hint: 'name one' }),
     documentation: 'docs/reference.md',
   };
-  const { requestTimeout, keepResults, keepMessages, stopTimeout, ...fields } = parseFields<
+  const { requestTimeout, keepResults, keepMessages, stopTimeout, refreshEvery, ...fields } = parseFields<
     z.output<typeof schema>
   >(schema, json, shown, words);
   if (fields.approval.by === 'command') checkNamedProgram(fields.approval, `${shown}: approval.command`);
@@ -428,6 +436,7 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
     keepResultsMillis: keepResults,
     keepMessagesMillis: keepMessages,
     stopTimeoutMillis: stopTimeout,
+    ...(refreshEvery === undefined ? {} : { refreshEveryMillis: refreshEvery }),
     control: fields.control ?? resolve(stateFolder, CONTROL_SOCKET),
   } as const;
 }

@@ -38,3 +38,9 @@ export function formatDuration(millis: number): string {
   const rest = seconds % 60;
   return `${Math.floor(seconds / 60)}m${rest === 0 ? '' : `${rest}s`}`;
 }
+
+/** A period for people: whole days or hours where it has such, as in `30d`. */
+export function formatPeriod(millis: number): string {
+  if (millis % DAY_MILLIS === 0) return `${millis / DAY_MILLIS}d`;
+  return millis % UNIT_MILLIS.h === 0 ? `${millis / UNIT_MILLIS.h}h` : formatDuration(millis);
+}

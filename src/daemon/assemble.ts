@@ -66,6 +66,7 @@ export interface Assembled {
 export function assemble(parts: DaemonParts): Assembled {
   const { self, store, settings, peers, audit, recorder, signal, clock, random } = parts;
   let assembled: Assembled | undefined;
+  store.clock = clock;
   // The output of a daemon is a log, too: it has notes only where the audit log has them.
   const emit: DaemonContext['emit'] = (event) =>
     parts.emit(

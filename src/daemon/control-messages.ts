@@ -13,7 +13,7 @@ import { memoized } from '../core/memoized.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { MAX_TOLD } from '../party/freezes/freezes.js';
-import { keyIdField, partiesField } from '../party/operations/fields.js';
+import { keyIdField, keyNameField, partiesField } from '../party/operations/fields.js';
 import { sign } from '../party/operations/sign.js';
 import { operationOf, type Request, requestSchema } from '../party/operations/table.js';
 import { MAX_PRESIGNATURES } from '../protocol/presign.js';
@@ -23,6 +23,7 @@ import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
 import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
 import { request as recorded } from '../storage/audit/fields.js';
+import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
 import { BusyError } from './requests/key-lock.js';
 import { END_STATES } from './requests/states.js';
 
@@ -204,6 +205,8 @@ export const CONTROL_SCHEMAS = {
         z.strictObject({
           key: keyIdField,
           held: z.strictObject({ oldest: epochField, newest: epochField }).nullable(),
+          /** For a receiver that has no share, and so no name. */
+          name: keyNameField.exactOptional(),
         }),
       )
       .max(MAX_EPOCHS),
@@ -231,6 +234,7 @@ export const CONTROL_SCHEMAS = {
   }),
   /** The sender has lifted the freeze of a person, by this request and with these approvals. */
   unfrozen: liftingSchema,
+  ...RECOVERY_SCHEMAS,
   /** Make presignatures now, for the sender to use. */
   presign: z.strictObject({
     id,

@@ -18,6 +18,7 @@ import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
 import { Epochs } from './keys/epochs.js';
 import { FreezeExchange } from './keys/freeze-exchange.js';
+import { Recovery } from './keys/recovery.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import { Initiator } from './requests/initiator.js';
 import { LastingRequests } from './requests/lasting/lasting-requests.js';
@@ -46,6 +47,7 @@ export class Daemon implements Disposable {
   readonly confirmations: Confirmations;
   readonly deletions: Deletions;
   readonly freezes: FreezeExchange;
+  readonly recovery: Recovery;
   readonly #options: DaemonOptions;
   readonly #refiller: PoolRefiller;
 
@@ -61,6 +63,7 @@ export class Daemon implements Disposable {
     this.lasting = new LastingRequests(context, this);
     this.coverage = new BackupCoverage(context);
     this.freezes = new FreezeExchange(context);
+    this.recovery = new Recovery(context);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
     this.participant = new Participant(context, { approval, failed, fatal: options.fatal });
     const { initiator, participant } = this;
@@ -125,13 +128,16 @@ export class Daemon implements Disposable {
     this.confirmations.changed(keyId);
     this.deletions.changed(keyId);
     this.freezes.changed(keyId);
+    this.recovery.changed(keyId);
   }
 
   /** The link to `peer` is up. */
   linkUp(peer: PartyName): void {
-    // First: the greeting may bring the suspension or the removal of a person who has frozen a key before.
-    this.freezes.linkUp(peer);
-    this.exchange.linkUp(peer);
+    this.recovery.linkUp(peer, () => {
+      // First: the greeting may bring the suspension or the removal of a person who has frozen a key before.
+      this.freezes.linkUp(peer);
+      this.exchange.linkUp(peer);
+    });
     this.coverage.linkUp(peer);
     this.epochs.linkUp(peer);
     this.confirmations.linkUp(peer);
@@ -245,6 +251,12 @@ export class Daemon implements Disposable {
         return this.coverage.told(from, body);
       case 'epochs':
         return this.epochs.told(from, body);
+      case 'recovering':
+        return this.recovery.asked(from, body);
+      case 'terms-held':
+        return this.recovery.told(from, body);
+      case 'remembered':
+        return this.recovery.remembered(from, body);
       case 'begin':
         // This party may be just about to finish its parts of the presignatures that the message names.
         if (!this.#options.context.pool.holds(from, body.presignatures))

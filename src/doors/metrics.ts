@@ -140,6 +140,17 @@ export class Metrics {
           set(backedUp === undefined ? 0 : seconds(backedUp), { key: keyId });
       },
     );
+    gauge(
+      'key_share_age_seconds',
+      'Time since the shares of a key were made, by a refresh, a resharing or with the key',
+      ['key'],
+      ({ allKeys }, set) => {
+        for (const { keyId, ageSeconds } of allKeys) set(ageSeconds, { key: keyId });
+      },
+    );
+    gauge('refresh_every_seconds', 'The setting refreshEvery; 0 for none', [], ({ refresh }, set) =>
+      set(refresh?.everySeconds ?? 0, {}),
+    );
     gauge('audit_records', 'Records in the audit log', [], ({ audit }, set) => set(audit.n, {}));
   }
 
@@ -169,7 +180,7 @@ export class Metrics {
 
 /** A status, and what it does not tell of thousands of keys. */
 export interface Measured extends Status {
-  readonly allKeys: readonly KeyState[];
+  readonly allKeys: readonly (KeyState & { readonly ageSeconds: number })[];
   /** How many keys cannot be read. */
   readonly damaged: number;
   /** How many keys are frozen at this party. */

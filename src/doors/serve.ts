@@ -12,10 +12,13 @@ import { printable } from '../core/untrusted.js';
 import { cutOff } from '../daemon/assemble.js';
 import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
 import { checkKeys } from '../daemon/keys/check-keys.js';
+import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
+import { sharesSince } from '../party/share-age.js';
 import { Clients } from '../service/clients/clients.js';
 import { describeStatus, stateOfKey } from '../service/describe.js';
+import { scheduleOf } from '../service/scheduled-refresh.js';
 import type { Status } from '../service/schemas.js';
 import { Service } from '../service/service.js';
 import { AuditLog } from '../storage/audit/log.js';
@@ -110,7 +113,8 @@ class Server implements ServiceControl {
   readonly #metrics = new Metrics(() => this.#measure());
   readonly #since = systemClock.now();
   #clients: Clients | undefined;
-  #reloaded = Promise.resolve();
+  #schedule: RefreshSchedule | undefined;
+  #reloaded: Promise<unknown> = Promise.resolve();
 
   constructor(options: ServeOptions, parts: Pick<HostOptions, 'audit' | 'journal' | 'party' | 'end'>) {
     this.#options = options;
@@ -140,6 +144,9 @@ class Server implements ServiceControl {
     const { daemon, context } = this.#host;
     const doorContext = this.#doorContext();
     postEnds(doorContext.service, logger);
+    this.#schedule = scheduleOf(doorContext.service, (reason) =>
+      logger.warn({ reason }, 'refresh by schedule'),
+    );
     await daemon.lasting.resume(doorContext.service.clients);
     for await (const door of openDoors(settings, doorContext)) this.#doors.push(door);
     this.#party.prepareSetups(1);
@@ -155,11 +162,13 @@ class Server implements ServiceControl {
       api: api?.address,
       console: settings.console?.origin,
     });
+    this.#schedule.start();
     void checkKeys(context, ({ message, hint }) =>
       logger.warn({ reason: `${message}: ${hint}` }, 'a key cannot be used'),
     );
     await either(signal, context.signal);
     context.emit({ event: 'stopping', party: self, operations: context.running.list().length });
+    this.#schedule[Symbol.dispose]();
     daemon.stop();
     await daemon.settled(AbortSignal.timeout(this.#host.settings.stopTimeoutMillis)).catch(() => {});
     // A failure to record in the meantime is an error of the whole daemon.
@@ -183,6 +192,7 @@ class Server implements ServiceControl {
   /** Ends the requests that are left, and has their ends recorded before the log is closed. */
   async close(): Promise<void> {
     const { daemon, context, renewal } = this.#host;
+    this.#schedule?.[Symbol.dispose]();
     await daemon.settled(AbortSignal.timeout(ABORTED_MILLIS)).catch(() => {});
     // The last answers leave when their records are on the disk.
     await context.synced().catch(() => {});
@@ -230,6 +240,7 @@ class Server implements ServiceControl {
     const changes = this.#doors.map((door) => door.reread?.());
     await this.#host.reload(cluster, settings);
     for (const putInForce of changes) putInForce?.();
+    this.#schedule?.start();
   }
 
   #tellReloaded(error?: MpcError): void {
@@ -248,12 +259,16 @@ class Server implements ServiceControl {
       version: this.#options.version,
       since: this.#since,
       approval: settings.approval.by,
+      schedule: this.#schedule,
     });
   }
 
   #measure(): Measured {
     const { store } = this.#options;
-    const allKeys = store.list().map(stateOfKey);
+    const allKeys = store.list().map((key) => ({
+      ...stateOfKey(key),
+      ageSeconds: Math.max(0, (systemClock.now().getTime() - sharesSince(store, key).getTime()) / 1000),
+    }));
     const frozen = allKeys.filter(({ keyId }) => freezesOf(store).isFrozen(keyId)).length;
     return { ...this.#status(), allKeys, damaged: store.faults.length, frozen };
   }

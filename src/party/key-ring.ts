@@ -37,6 +37,7 @@ import type {
   StoredKey,
 } from '../storage/keystore/keystore.js';
 import type { KeyTerms } from '../storage/keystore/terms.js';
+import { lossesOf } from './backups/losses.js';
 import { ShareEraser } from './erasure.js';
 import type { EventSink, PartyEvent } from './events.js';
 import { Freezer } from './freezes/freezer.js';
@@ -137,7 +138,8 @@ export class KeyRing {
     this.#log.sync();
   }
 
-  changeTerms(keyId: Uint8Array, terms: KeyTerms): void {
+  /** `parties`: the holders on whose word a recovered key gets these terms. */
+  changeTerms(keyId: Uint8Array, terms: KeyTerms, parties?: readonly PartyName[]): void {
     const { name, kinds, state, deletedAt } = terms;
     const former = this.stored(keyId).terms.name;
     this.#log.record({
@@ -148,9 +150,11 @@ export class KeyRing {
       kinds: [...kinds],
       state,
       deletedAt: deletedAt ?? undefined,
+      parties: parties && [...parties],
     });
     this.#log.sync();
     this.store.changeTerms(keyId, terms);
+    lossesOf(this.store).settle(printId(keyId));
     this.#changed(keyId);
   }
 

@@ -13,7 +13,9 @@ import { describeMessage, graveIn } from '../daemon/approvals/approval-request.j
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
+import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
 import type { PeerFacts } from '../network/tls-transport.js';
+import { lossesOf } from '../party/backups/losses.js';
 import type { MadeBackupFile } from '../party/backups/stored-backup.js';
 import { checkComplete, storedName } from '../party/choose-key.js';
 import { isForBitcoin, networkOfSharing } from '../party/key-network.js';
@@ -22,6 +24,7 @@ import type { Outcome } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import { rootKeyOf } from '../party/root-key.js';
+import { sharesSince } from '../party/share-age.js';
 import { factsOf } from '../party/sharing-facts.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import type { Keystore, ListedKey, ListedSharing, StoredKey } from '../storage/keystore/keystore.js';
@@ -134,7 +137,12 @@ export function describeKey(key: StoredKey): KeyDescription {
 
 function describeWithFreezes(store: Keystore, key: StoredKey): KeyDescription {
   const frozen = describeFrozen(store, key);
-  return frozen === undefined ? describeKey(key) : { ...describeKey(key), frozen };
+  const described = {
+    ...describeKey(key),
+    sharesSince: sharesSince(store, key).toISOString(),
+    awaitsTerms: lossesOf(store).lacksTerms(printId(key.keyId)) || undefined,
+  };
+  return frozen === undefined ? described : { ...described, frozen };
 }
 
 /** The most errors of damaged keys that are listed. Their number is in the metrics. */
@@ -261,12 +269,23 @@ export interface StatusSources {
   readonly version: string;
   readonly since: Date;
   readonly approval: string;
+  readonly schedule?: Pick<RefreshSchedule, 'status'> | undefined;
 }
 
-export function describeStatus({ context, daemon, party, version, since, approval }: StatusSources): Status {
+export function describeStatus({
+  context,
+  daemon,
+  party,
+  version,
+  since,
+  approval,
+  schedule,
+}: StatusSources): Status {
   const { self, cluster, store, audit, running, pool, settings, locks } = context;
   const { n, hash } = audit.head;
   const listed = store.list();
+  const stale = daemon.epochs.stale(Number.POSITIVE_INFINITY);
+  const recovery = daemon.recovery.problems();
   return {
     event: 'status',
     party: self,
@@ -296,7 +315,10 @@ export function describeStatus({ context, daemon, party, version, since, approva
       store,
       listed.filter(({ terms }) => terms.state !== 'archived'),
     ),
-    staleShares: describeStale(daemon),
+    staleShares: stale.length > 0 ? stale.slice(0, MAX_STALE) : undefined,
+    moreStaleShares: stale.length > MAX_STALE ? stale.length - MAX_STALE : undefined,
+    recovery: recovery.length > 0 ? recovery : undefined,
+    refresh: schedule?.status(),
     backups: describeBackups(daemon.coverage.missing(listed), listed.length),
     presignatures: pool
       .levels(settings.presignatures)
@@ -306,7 +328,7 @@ export function describeStatus({ context, daemon, party, version, since, approva
 }
 
 /** The most stale shares that are named. */
-const MAX_STALE = 10;
+const MAX_STALE = 100;
 
 /** The stale shares of the keys whose ids `isWanted` accepts. */
 export function describeStale(

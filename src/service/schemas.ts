@@ -16,6 +16,7 @@ import { FREEZE_COMMANDS, frozenDescription } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
 import { requestIdField as id, LASTING_COMMANDS } from './lasting-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
+import { sharesStatus } from './share-schemas.js';
 import { WAITING_COMMANDS } from './waiting-schemas.js';
 
 export type { DescribedSignature } from '../crypto/signatures/described.js';
@@ -52,6 +53,10 @@ const keyDescription = z.strictObject({
   /** The state of this party's share. `pending`: made, and not known to be stored by all; `recovered`: from a backup, and not refreshed since. */
   share: z.enum(['complete', 'pending', 'recovered']),
   parties,
+  /** When the shares were made: by the last refresh or resharing, or with the key. */
+  sharesSince: time.optional(),
+  /** The key was recovered, and its name and kinds have not come back. */
+  awaitsTerms: z.literal(true).optional(),
   /** Whether the private key has existed in one piece: whoever has a copy signs alone. */
   onceWhole: z.boolean(),
   /** When the newest backup was made that opens to the share in force. Missing: there is none, as far as is known here. */
@@ -193,19 +198,7 @@ const status = z.strictObject({
   requests: z.int(),
   waitingHere: z.int(),
   ...keyList,
-  /** The first parties that cannot sign with a key, as the parties report their epochs. Missing when there are none. */
-  staleShares: z
-    .array(
-      z.strictObject({
-        key: z.string(),
-        party,
-        /** The epoch of the party's newest share. Missing when the party has none. */
-        epoch: z.int().optional(),
-        message: z.string(),
-        hint: z.string(),
-      }),
-    )
-    .optional(),
+  ...sharesStatus,
   /** The backups, as the parties report them. */
   backups: z.strictObject({
     keys: z.int(),

@@ -136,7 +136,7 @@ test('what is not JSON, or no object, is told of', () => {
   refused(
     { approve: 'auto' },
     'approve is not a known field',
-    /approval, approveAlso, notify, requestTimeout, keepResults, .*backup, monitor/,
+    /approval, approveAlso, notify, requestTimeout, keepResults, .*backup, refreshEvery, monitor/,
   );
 });
 
@@ -365,4 +365,10 @@ test('a place for backups, relative to the file, whose key nobody else can chang
   refused({ backup: { folder: 'backups' } }, 'backup.to is missing', /./);
   refused({ backup: { ...backup, key: 'x' } }, 'backup.key is not a known field', /to, folder/);
   refused({ backup: 'recovery.pub.pem' }, 'backup is "recovery.pub.pem"', /./);
+});
+
+test('refreshEvery takes days, which no timer could, and short periods', () => {
+  assert.equal(load({ refreshEvery: '30d' }).refreshEveryMillis, 2_592_000_000);
+  assert.equal(load({ refreshEvery: '5s' }).refreshEveryMillis, 5_000);
+  for (const refreshEvery of ['0d', '10ms', 'monthly']) refused({ refreshEvery }, 'refreshEvery', /"30d"/);
 });

@@ -2,11 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Measured, Metrics } from '#src/doors/metrics.js';
-import type { KeyState } from '#src/service/describe.js';
 
 const KEY = 'ab'.repeat(16);
-const KEYS: readonly KeyState[] = [
-  { keyId: KEY, share: 'complete', epoch: 7, backedUp: '2030-01-02T00:00:00.000Z' },
+const KEYS: Measured['allKeys'] = [
+  { keyId: KEY, share: 'complete', epoch: 7, ageSeconds: 90, backedUp: '2030-01-02T00:00:00.000Z' },
 ];
 const STATUS: Measured = {
   event: 'status',
@@ -72,6 +71,8 @@ const TYPES = {
   keys_frozen: 'gauge',
   key_epoch: 'gauge',
   key_backup_timestamp_seconds: 'gauge',
+  key_share_age_seconds: 'gauge',
+  refresh_every_seconds: 'gauge',
   audit_records: 'gauge',
 };
 const GAUGES = [
@@ -94,6 +95,8 @@ const GAUGES = [
   'keys_frozen 1',
   `key_epoch{key="${KEY}"} 7`,
   `key_backup_timestamp_seconds{key="${KEY}"} 1893542400`,
+  `key_share_age_seconds{key="${KEY}"} 90`,
+  'refresh_every_seconds 0',
   'audit_records 42',
 ];
 

@@ -1,28 +1,160 @@
-/** `ecdsa-mpc backup create`: backs up the share of a stored key. */
+/** `ecdsa-mpc backup create`: backs up the share of a stored key, or of all keys. */
+import { dirname, join, resolve } from 'node:path';
+import type { BackupPlace } from '../../config/settings.js';
+import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
+import { terminalSafe } from '../../core/untrusted.js';
+import { readRecipientText } from '../../party/backups/recipient-text.js';
+import { fingerprint } from '../../protocol/backup/recipient.js';
+import { recipientFromText } from '../../protocol/backup/trustees-file.js';
+import type { KeyDescription } from '../../service/schemas.js';
+import { checkWritable, displayPath, exists, makeFolder } from '../../storage/files/files.js';
+import { keyLabel } from '../brief.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+import { readFiles } from '../party-files.js';
+import type { PartyKeys } from '../party-keys.js';
+import { printJson, printLine, tellResult } from '../ui.js';
+import { readBackup } from './backup-files.js';
 import { backupPlace } from './backup-place.js';
 
 interface CreateOptions extends SharedOptions {
   readonly key?: string;
-  readonly to: string;
-  readonly out: string;
+  readonly all?: boolean;
+  readonly to?: string;
+  readonly out?: string;
+  readonly folder?: string;
 }
+
+/** Where backups go: the recovery key as orders have it, its fingerprint, and an absolute path. */
+interface Place {
+  readonly to: string;
+  readonly recipient: string;
+  readonly folder: string;
+}
+
+/** Errors of these codes concern one key, and do not stop the others. */
+const OF_ONE_KEY: ReadonlySet<ErrorCode> = new Set(['FILE', 'BACKUP', 'USAGE']);
 
 export async function create(options: CreateOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
-    const { key, to, out } = options;
-    const order = { key, backup: backupPlace(to, out) };
-    const result = await withDaemonOrStore({ self, options, context, emit }, (party) =>
-      party.run('backup', order),
-    );
-    tellResult(
-      result,
-      [`  Backup${options.verbose ? ` of epoch ${result.epoch}` : ''} written to ${out}`],
-      options,
-    );
+    const { key, all, out } = options;
+    const settings = (): BackupPlace | undefined => readFiles(options, self).settings.backup;
+    const to = options.to ?? settings()?.to ?? missing('--to', 'backup.to');
+    if (!all && out !== undefined) {
+      const order = { key, backup: backupPlace(to, out) };
+      const result = await withDaemonOrStore({ self, options, context, emit }, (party) =>
+        party.run('backup', order),
+      );
+      return tellResult(
+        result,
+        [`  Backup${options.verbose ? ` of epoch ${result.epoch}` : ''} written to ${out}`],
+        options,
+      );
+    }
+    const folder = resolve(options.folder ?? out ?? settings()?.folder ?? missing('--out', 'backup.folder'));
+    const text = readRecipientText(to);
+    const place = { to: text, recipient: fingerprint(recipientFromText(text)), folder };
+    makeFolder(folder);
+    checkWritable(folder);
+    await withDaemonOrStore({ self, options, context, emit: () => {} }, async (party) => {
+      const only = all ? undefined : (await party.findKey(key, undefined)).keyId;
+      await backUpAll(party, self, place, only, options);
+    });
   });
+}
+
+function missing(flag: string, setting: string): never {
+  throw new MpcError('USAGE', `${flag} is missing, and the settings have no \`${setting}\``, {
+    hint: 'give --to and --out, or write "backup": {"to": "FILE", "folder": "FOLDER"} into settings.json',
+  });
+}
+
+/** Backs up all keys, or the one with the id `only`. Throws `BACKUP` if keys are left. */
+async function backUpAll(
+  party: PartyKeys,
+  self: PartyName,
+  place: Place,
+  only: string | undefined,
+  { json }: SharedOptions,
+): Promise<void> {
+  const listed = await listKeys(party);
+  const keys = listed.keys.filter(({ keyId }) => only === undefined || keyId === only);
+  const left: { keyId?: string; name?: string | undefined; reason: string }[] =
+    only === undefined ? listed.damaged.map((reason) => ({ reason })) : [];
+  const [made, present]: [string[], string[]] = [[], []];
+  const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
+  for (const { reason } of left) say(`✗ ${reason}`);
+  for (const [at, key] of keys.entries()) {
+    const { keyId, name } = key;
+    const step = `${at + 1}/${keys.length} ${keyLabel(key)}`;
+    if (hasBackup(key, place)) {
+      present.push(keyId);
+      say(`✓ ${step}: has its backup already`);
+      continue;
+    }
+    try {
+      const file = freeFile(self, key, place);
+      const result = await party.run('backup', { key: keyId, backup: { to: place.to, file } });
+      made.push(keyId);
+      if (json) printJson({ ...result, event: 'key-backed-up', done: at + 1, total: keys.length });
+      say(`✓ ${step}: ${displayPath(file)}`);
+    } catch (error) {
+      if (!(error instanceof MpcError && OF_ONE_KEY.has(error.code))) throw error;
+      const reason = error.hint === undefined ? error.message : `${error.message}: ${error.hint}`;
+      left.push({ keyId, name, reason });
+      say(`✗ ${step}: ${reason}`);
+    }
+  }
+  const { folder } = place;
+  const total = made.length + present.length + left.length;
+  if (json)
+    printJson({ event: 'result', party: self, command: 'backup create', folder, made, present, left });
+  say(
+    `${total - left.length} of ${total} ${total === 1 ? 'key has' : 'keys have'} a verified backup in ${displayPath(folder)}; ${made.length} made now`,
+  );
+  if (left.length === 0) return;
+  const names = left
+    .slice(0, 20)
+    .map(({ keyId, name }) => (keyId ? keyLabel({ keyId, name }) : 'a damaged key'));
+  throw new MpcError(
+    'BACKUP',
+    `no backup was made of ${names.join(', ')}${left.length > 20 ? ', and more' : ''}`,
+    {
+      hint: 'remove the causes above, and repeat the command: it makes only the backups that are missing',
+    },
+  );
+}
+
+async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; damaged: readonly string[] }> {
+  const keys: KeyDescription[] = [];
+  for (;;) {
+    const page = await party.run('keys', { after: keys.at(-1)?.keyId });
+    keys.push(...page.keys);
+    if (page.moreKeys === undefined) return { keys, damaged: page.damagedKeys ?? [] };
+  }
+}
+
+/** Whether the folder has a whole backup of the share in force, to this recovery key. */
+const hasBackup = ({ keyId, epoch, backups }: KeyDescription, { recipient, folder }: Place): boolean =>
+  backups.some((each) => {
+    if (each.void || each.epoch !== epoch || each.recipient !== recipient || dirname(each.file) !== folder)
+      return false;
+    try {
+      const { subject } = readBackup(each.file);
+      return subject.label === each.label && Buffer.from(subject.keyId).toString('hex') === keyId;
+    } catch (error) {
+      if (error instanceof MpcError) return false;
+      throw error;
+    }
+  });
+
+/** A name like those that a daemon gives. No file is ever replaced. */
+function freeFile(self: PartyName, { keyId, epoch }: KeyDescription, { recipient, folder }: Place): string {
+  const stem = join(folder, `${self}-${keyId.slice(0, 8)}-epoch-${epoch}-to-${recipient.slice(0, 8)}`);
+  for (let count = 1; ; count++) {
+    const file = `${stem}${count === 1 ? '' : `-${count}`}.backup`;
+    if (!exists(file)) return file;
+  }
 }

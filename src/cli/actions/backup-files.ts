@@ -1,6 +1,7 @@
 /** What the commands on backup files have in common. */
 
 import { spawnSync } from 'node:child_process';
+import { statSync } from 'node:fs';
 import { MpcError } from '../../core/errors.js';
 import { type Backup, parseBackup } from '../../protocol/backup/backup-file.js';
 import {
@@ -12,6 +13,29 @@ import {
 import { readBytes, readText } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
+
+export interface OpenOptions extends SharedOptions {
+  readonly recoveryKey: string;
+  readonly decryptWith?: string;
+  readonly request: string;
+  readonly shareOf?: string;
+}
+
+export interface RecoverOptions extends SharedOptions {
+  readonly recoveryKey?: string;
+  readonly decryptWith?: string;
+  readonly check?: boolean;
+  readonly trust?: readonly string[];
+  readonly out?: string;
+}
+
+export function isFolder(path: string): boolean {
+  try {
+    return statSync(path).isDirectory();
+  } catch {
+    return false;
+  }
+}
 
 /** Reads a backup file. Nothing in it is proved yet. */
 export function readBackup(file: string): Backup {

@@ -3,6 +3,7 @@
 import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
+import { checkOwner } from '../../party/backups/stored-backup.js';
 import {
   answerRequest,
   areEnough,
@@ -16,18 +17,14 @@ import {
 } from '../../protocol/backup/opening.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { Answers } from '../answers.js';
-import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
-import { readBackup, readRecoveryKey } from './backup-files.js';
-
-interface OpenOptions extends SharedOptions {
-  readonly recoveryKey: string;
-  readonly decryptWith?: string;
-  readonly request: string;
-}
+import { isFolder, type OpenOptions, readBackup, readRecoveryKey } from './backup-files.js';
+import { answerFolder } from './backup-trustees.js';
 
 export async function answer(file: string, options: OpenOptions, signal: AbortSignal): Promise<void> {
+  if (isFolder(file)) return await answerFolder(file, options, signal);
   const backup = readBackup(file);
+  if (options.shareOf !== undefined) checkOwner(backup.subject, options.shareOf);
   if (!isTrusteeBackup(backup))
     throw new MpcError('USAGE', 'this backup has no trustees, but one recovery key', {
       hint: 'open the backup with `ecdsa-mpc backup recover --recovery-key`',

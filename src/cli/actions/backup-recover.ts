@@ -9,21 +9,20 @@ import { isTrusteeBackup } from '../../protocol/backup/opening.js';
 import { printId } from '../../protocol/key-share.js';
 import { displayPath, SECRET, writeNewFile } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
-import type { CommandContext, SharedOptions } from '../options.js';
+import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { withStore } from '../store.js';
-import { printOutcome, readBackup, readRecoveryKey } from './backup-files.js';
+import { isFolder, printOutcome, type RecoverOptions, readBackup, readRecoveryKey } from './backup-files.js';
 import { openWithTrustees } from './backup-open.js';
-
-interface RecoverOptions extends SharedOptions {
-  readonly recoveryKey?: string;
-  readonly decryptWith?: string;
-  readonly check?: boolean;
-  readonly out?: string;
-}
+import { recoverFolder } from './backup-recover-all.js';
 
 export async function recover(file: string, options: RecoverOptions, context: CommandContext): Promise<void> {
+  if (isFolder(file)) return await recoverFolder(file, options, context);
   const { check, out } = options;
+  if (options.trust !== undefined)
+    throw new MpcError('USAGE', '--trust is for a folder of backups', {
+      hint: 'name the folder of this file',
+    });
   if (check && out !== undefined)
     throw new MpcError('USAGE', '--check writes nothing, and --out does', {
       hint: 'leave out one of the two options',

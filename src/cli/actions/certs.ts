@@ -1,8 +1,18 @@
 /** `ecdsa-mpc certs`: makes, signs, installs and checks the TLS certificates of the cluster. */
 
-import { installBundle, isBundle, makeBundles } from '../../certificates/bundle.js';
+import {
+  checkBundle,
+  type InstalledBundle,
+  installBundle,
+  isBundle,
+  makeBundles,
+} from '../../certificates/bundle.js';
 import { readCertificate } from '../../certificates/files.js';
-import { checkOwnCertificate, installCertificate } from '../../certificates/install.js';
+import {
+  checkOwnCertificate,
+  type InstalledCertificate,
+  installCertificate,
+} from '../../certificates/install.js';
 import { makeRequest, signRequests } from '../../certificates/requests.js';
 import { type CertificateFile, makeAuthorityAlone, makeCertificates } from '../../certificates/trial-ca.js';
 import { loadCluster } from '../../config/cluster.js';
@@ -111,18 +121,44 @@ export async function sign(files: readonly string[], options: SignOptions): Prom
     );
 }
 
-export async function install(file: string, options: SharedOptions): Promise<void> {
+interface InstallOptions extends SharedOptions {
+  readonly cluster?: string;
+  readonly reload?: boolean;
+}
+
+export async function install(file: string, options: InstallOptions): Promise<void> {
+  if (options.cluster !== undefined) checkBundle(file, options.cluster);
+  const party = installFile(file, options);
+  if (!options.reload) return;
+  const { findDaemon } = await import('../daemon.js');
+  const { runCommand } = await import('../../doors/control/client.js');
+  const socket = await findDaemon(options, party);
+  const result = socket === undefined ? undefined : await runCommand({ socket }, 'reload', {});
+  if (!options.json)
+    printLine(result ? `the daemon of ${party} has read its files` : `no daemon of ${party} is up`);
+  else if (result) printJson(result);
+}
+
+/** Returns the party whose certificate it is. */
+function installFile(file: string, options: SharedOptions): PartyName {
   // A bundle says whose it is.
   const named = options.isSelfImplied ? undefined : options.self;
   const bundle = isBundle(file) ? installBundle(options.config, file, named) : undefined;
   const installed =
     bundle ?? installCertificate(loadCluster(options.config), partyOf(options, `install ${file}`), file);
-  if (options.json) return printJson({ event: 'certs-install', ...installed });
+  if (options.json) printJson({ event: 'certs-install', ...installed });
+  else printInstalled(installed, bundle);
+  return installed.party;
+}
+
+function printInstalled(installed: InstalledCertificate, bundle: InstalledBundle | undefined): void {
   for (const kept of installed.kept)
     printLine(`earlier file kept as ${displayPath(kept)}: delete it once the new file works`);
   printLine(`installed ${displayPath(installed.certificate)}, ${until(installed.validTo)}`);
-  if (bundle !== undefined)
-    return printLine(`${fingerprintLine('Cluster', bundle.clusterHash)}, which every party compares`);
+  if (bundle !== undefined) {
+    printLine(`${fingerprintLine('Cluster', bundle.clusterHash)}, which every party compares`);
+    return;
+  }
   printLine(fingerprintLine('Certificate', installed.fingerprint));
   printLine(`${fingerprintLine('CA', installed.caFingerprint)}, which every party compares`);
 }

@@ -11,8 +11,13 @@ import { withStore } from '../store.js';
 import { isRead } from '../ui.js';
 import { programVersion } from '../version.js';
 
-export async function serve(options: SharedOptions, context: CommandContext): Promise<void> {
+interface ServeOptions extends SharedOptions {
+  readonly bundle?: string;
+}
+
+export async function serve(options: ServeOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
+  if (options.bundle !== undefined) await (await import('./certs.js')).install(options.bundle, options);
   await asParty(self, options, async (emit, nameKeys) => {
     const read = () => readFiles(options, self);
     // The files are checked before the user is asked for a passphrase.

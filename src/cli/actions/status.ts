@@ -10,6 +10,7 @@ import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { briefStatus } from '../status-brief.js';
+import { shareLines } from '../status-shares.js';
 import { printJson, printLine } from '../ui.js';
 import { withSelf } from '../with-self.js';
 
@@ -46,7 +47,7 @@ const date = (iso: string): string => iso.slice(0, 10);
 
 function statusLines(event: Status): string[] {
   const { party, version, since, certificateExpires, approval, links, operations, presignatures } = event;
-  const { keys, moreKeys, damagedKeys = [], staleShares = [] } = event;
+  const { keys, moreKeys, damagedKeys = [] } = event;
   return [
     field('Party', `${party}, version ${version}, up since ${since}`),
     field('Address', event.address),
@@ -78,7 +79,7 @@ function statusLines(event: Status): string[] {
     ),
     ...(moreKeys === undefined ? [] : [field('Keys', `${moreKeys} more: see \`ecdsa-mpc keys\``)]),
     ...damagedKeys.map((fault) => field('Damaged', fault)),
-    ...staleShares.map(({ message, hint }) => field('Stale share', `${message}: ${hint}`)),
+    ...shareLines(event).map(([name, text]) => field(name, text)),
     ...(event.backups.keys === 0 ? [] : [field('Backups', backupsText(event.backups))]),
     ...presignatures.map(({ key, quorum, ready, wanted }) =>
       field('Presignatures', `${ready} of ${wanted}, key ${key}, quorum ${quorum.join(' + ')}`),

@@ -2,7 +2,7 @@
 
 import { Command, Option } from 'commander';
 import { addExamples } from '../help.js';
-import { type CommandContext, keyOption } from '../options.js';
+import { type CommandContext, keyOption, namesOption } from '../options.js';
 
 export function backupCommand(context: CommandContext): Command {
   return new Command('backup')
@@ -48,24 +48,39 @@ function keygenCommand({ signal }: CommandContext): Command {
 
 function createCommand(context: CommandContext): Command {
   const command = new Command('create')
-    .summary('back up the share of a stored key')
+    .summary('back up the share of a stored key, or of all keys')
     .description(
       'Encrypt the share of a stored key to a public recovery key, or to trustees, verify the backup, and ' +
-        'write it. The next refresh makes the backup void.',
+        'write it. The next refresh makes the backup void. With --all every key gets a file in one folder, ' +
+        'unless its backup is there already.',
     )
     .addOption(keyOption())
-    .requiredOption('--to <file>', 'PEM public recovery key, or JSON list of trustees')
-    .requiredOption('--out <file>', 'where to write the backup; a file that does not exist yet')
+    .addOption(new Option('--all', 'back up all keys').conflicts('key'))
+    .option(
+      '--to <file>',
+      'PEM public recovery key, or JSON list of trustees; by default backup.to of the settings',
+    )
+    .option(
+      '--out <file>',
+      'where to write the backup; a file that does not exist yet, or with --all a folder',
+    )
+    .addOption(
+      new Option(
+        '--folder <folder>',
+        'where to write the backups; by default backup.folder of the settings',
+      ).conflicts('out'),
+    )
     .action(async (_options, self: Command) =>
       (await import('../actions/backup-create.js')).create(self.optsWithGlobals(), context),
     );
   return addExamples(
     command,
     `  $ ecdsa-mpc backup create --self alice --to recovery-alice.pub.pem --out alice.backup
-  [alice] ✓ Key backed up with PVE (rsa-oaep)
+  [alice] ✓ Backup made and verified
+  [alice]   Backup written to alice.backup
+  $ ecdsa-mpc backup create --all
   …
-  [alice] ✓ PVE backup verified successfully
-  [alice]   Backup of epoch 0 written to alice.backup`,
+  50 of 50 keys have a verified backup in backups; 50 made now`,
   );
 }
 
@@ -118,17 +133,23 @@ function verifyCommand(): Command {
 
 function recoverCommand(context: CommandContext): Command {
   const command = new Command('recover')
-    .summary('open a backup with its recovery key, and store the share')
+    .summary('open a backup, or a folder of them, and store the shares')
     .description(
       'Open a backup with the private recovery key, check the share, and store the share in the state folder ' +
         'of --self, which is made if there is none. The share is never shown. With --check nothing is written. ' +
         'With --out the share is written as 64 hex digits to a new file that only its owner can read, and not ' +
         'stored. If the backup has trustees, the command shows what they have to do, and asks for their ' +
-        'answers.',
+        'answers. Of a folder, the command recovers all keys of --self, and names the files that are left. On a ' +
+        'machine without a TLS key it then makes one, and the request for a certificate.',
     )
-    .argument('<file>', 'backup file')
+    .argument('<file>', 'backup file, or a folder of backups')
     .option('--recovery-key <file>', 'PEM private recovery key, without passphrase; not for trustees')
     .addOption(decryptWithOption())
+    .option(
+      '--trust <parties>',
+      'with a folder: take names, kinds and sums on the word of these peers alone',
+      namesOption,
+    )
     .option('--check', 'only say whether the backup opens')
     .option('--out <file>', 'write the share to this file instead')
     .action(async (file: string, _options, self: Command) =>
@@ -141,7 +162,10 @@ function recoverCommand(context: CommandContext): Command {
   …
   ✓ The backup opens to alice's share of the key 04abc123… (epoch 1)
     stored in state/alice; next, refresh the key: ecdsa-mpc refresh --key 1f6c7d0a
-  $ ecdsa-mpc backup recover alice.backup --recovery-key recovery-alice.key.pem --check`,
+  $ ecdsa-mpc backup recover alice.backup --recovery-key recovery-alice.key.pem --check
+  $ ecdsa-mpc backup recover backups --recovery-key recovery-alice.key.pem --self alice
+  …
+  Recovered 50 of 50 keys of alice into state/alice`,
   );
 }
 
@@ -153,7 +177,8 @@ function openCommand({ signal }: CommandContext): Command {
         'That machine runs `backup recover`, and shows the request. You see which share the backup holds, and ' +
         'confirm. Your answer is encrypted: only that machine can read it.',
     )
-    .argument('<file>', 'backup file')
+    .argument('<file>', 'backup file, or a folder of backups')
+    .option('--share-of <name>', 'the party whose backups you open, where the folder has those of several')
     .requiredOption('--recovery-key <file>', 'your PEM private recovery key, without passphrase')
     .addOption(decryptWithOption())
     .requiredOption('--request <hex>', 'the request that the recovering machine shows')

@@ -154,6 +154,8 @@ function installCommand(): Command {
         'Compare the last line with the other parties, over another channel. A certificate alone needs --self.',
     )
     .argument('<file>', 'bundle or certificate')
+    .option('--cluster <sha256>', 'install the bundle only if its line Cluster is this one')
+    .option('--reload', 'then have the daemon of this party read its files, if it is up')
     .action(async (file: string, _options, self: Command) =>
       (await actions()).install(file, self.optsWithGlobals()),
     );

@@ -22,6 +22,7 @@ export function serveCommand(context: CommandContext): Command {
         '`refresh`, `keygen`, `keys` and `status` of this party use its daemon. SIGTERM or Ctrl-C ends the ' +
         'daemon when running operations have ended; a second signal ends the daemon at once.',
     )
+    .option('--bundle <file>', 'first install this bundle, as `certs install` does')
     .action(async (_options, self: Command) =>
       (await import('../actions/serve.js')).serve(self.optsWithGlobals(), context),
     );

@@ -79,6 +79,11 @@ export class PolicyApprovals {
     return this.isInForce && policy !== undefined ? catalogIn(policy) : undefined;
   }
 
+  /** The sums, for a recovery. */
+  get spending(): Pick<Spending, 'spent' | 'inherit' | 'recent'> {
+    return this.#spending;
+  }
+
   /** What its lists call addresses. */
   get names(): ApprovalPolicy['names'] | undefined {
     return this.isInForce ? this.file.policy?.names : undefined;
@@ -113,6 +118,15 @@ export class PolicyApprovals {
       this.changed();
       this.review();
     }
+  }
+
+  /** Suspends the people whom this party had suspended before it lost its state folder. The approval policy may come later. */
+  suspendAgain(people: readonly string[]): void {
+    const lacking = new Set(people.filter((person) => !this.people.suspendedHere.includes(person)));
+    for (const person of lacking) this.people.suspend(person, true, []);
+    if (lacking.size === 0) return;
+    this.#rounds.begin();
+    this.changed();
   }
 
   /** Takes the list of whom `peer` suspends; see {@link People.follow}. */

@@ -4,11 +4,10 @@
  */
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { isSatisfied } from '../../crypto/access/policy.js';
+import { isSatisfied, MAX_PARTIES } from '../../crypto/access/policy.js';
 import { inForce, isPending } from '../../party/key-ring.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import { nameOf } from '../../storage/keystore/terms.js';
 import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
 
@@ -18,12 +17,13 @@ type Told = ControlBody<'epochs'>['keys'][number];
 type Held = Told['held'];
 
 /** So many claims of a peer are kept that are about keys which this party lacks. */
-const MAX_UNKNOWN = 10;
+const MAX_UNKNOWN = 1_000;
 
 /** A party that cannot sign with a key. */
 export interface StaleShare {
   /** The key id, hex. */
   readonly key: string;
+  readonly name?: string | undefined;
   readonly party: PartyName;
   /** The epoch of the party's newest share. Missing when the party has none. */
   readonly epoch?: number | undefined;
@@ -35,6 +35,8 @@ export class Epochs {
   readonly #context: EpochsContext;
   /** By peer and key id in hex: the claims that did not fit this party's shares when they came. */
   readonly #claims = new Map<PartyName, Map<string, Held>>();
+  /** By peer and key id in hex: its names of the keys in those claims. */
+  readonly #names = new Map<PartyName, Map<string, string>>();
   /** By key id in hex: what the holders were told of a key that has changed. */
   readonly #announced = new Map<string, string>();
 
@@ -55,6 +57,7 @@ export class Epochs {
 
   lost(peer: PartyName): void {
     this.#claims.delete(peer);
+    this.#names.delete(peer);
   }
 
   /** This party may have another share of the key: tells the other holders. */
@@ -75,12 +78,16 @@ export class Epochs {
     const claims = this.#claims.get(peer) ?? new Map<string, Held>();
     this.#claims.set(peer, claims);
     const answers: Told[] = [];
-    for (const { key: keyId, held } of keys) {
+    const names = this.#names.get(peer) ?? new Map<string, string>();
+    this.#names.set(peer, names);
+    for (const { key: keyId, held, name } of keys) {
       const key = this.#listed(keyId);
       const own = heldOf(key);
       claims.delete(printId(keyId));
+      names.delete(printId(keyId));
       if (!isBehind(own, held) && !isBehind(held, own)) continue;
       if (key !== undefined || claims.size < MAX_UNKNOWN) claims.set(printId(keyId), held);
+      if (name !== undefined && claims.has(printId(keyId))) names.set(printId(keyId), name);
       answers.push({ key: keyId, held: own });
     }
     if (!isAnswer && answers.length > 0)
@@ -101,6 +108,7 @@ export class Epochs {
     for (const key of claims?.keys() ?? []) {
       if (this.differs(peer, key)) return true;
       claims?.delete(key);
+      this.#names.get(peer)?.delete(key);
     }
     return false;
   }
@@ -108,7 +116,14 @@ export class Epochs {
   /** The first `most` stale shares of the keys that `isWanted` accepts, this party's own among them. */
   stale(most: number, isWanted: (key: string) => boolean = () => true): StaleShare[] {
     const found: StaleShare[] = [];
-    for (const id of new Set([...this.#claims.values()].flatMap((claims) => [...claims.keys()]))) {
+    const ids = [...new Set([...this.#claims.values()].flatMap((claims) => [...claims.keys()]))];
+    // Keys that a single peer has made up must not hide the others.
+    const weightOf = (id: string): number =>
+      this.#listed(fromHex(id)!)
+        ? MAX_PARTIES
+        : [...this.#claims.values()].filter((each) => each.has(id)).length;
+    const weights = new Map(ids.map((id) => [id, weightOf(id)]));
+    for (const id of ids.toSorted((a, b) => weights.get(b)! - weights.get(a)!)) {
       if (found.length >= most) break;
       if (isWanted(id)) found.push(...this.#staleOf(id));
     }
@@ -139,13 +154,17 @@ export class Epochs {
       const held = byKey.get(id);
       return held === undefined ? [] : [{ peer, held }];
     });
+    const told = new Set(claims.map(({ peer }) => this.#names.get(peer)?.get(id)));
+    const name =
+      key === undefined ? (told.size === 1 ? [...told][0] : undefined) : (key.terms.name ?? undefined);
     const stale = (party: PartyName, held: Held, newer: string): StaleShare => ({
       key: id,
+      name,
       party,
       epoch: held?.newest,
-      message: `${party} has ${held === null ? 'no share' : `a share of epoch ${held.newest}`} of the key ${key === undefined ? id : nameOf(key)}, and ${newer}`,
+      message: `${party} has ${held === null ? 'no share' : `a share of epoch ${held.newest}`} of the key ${name ?? id}, and ${newer}`,
       hint:
-        `recover the newest backup at ${party}, or give ${party} a new share with \`ecdsa-mpc reshare --lost ${party}\`; ` +
+        `recover the newest backups at ${party} with \`ecdsa-mpc backup recover FOLDER\`, or give ${party} new shares with \`ecdsa-mpc reshare --all --lost ${party}\`; ` +
         'delete nothing before that works: perhaps its state folder comes from an old copy',
     });
     const ahead = claims.filter(({ held }) => isBehind(own, held));
@@ -173,7 +192,10 @@ function heldOf(key: ListedKey | undefined): Held {
   return { oldest: Math.min(...epochs), newest: Math.max(...epochs) };
 }
 
-const toldOf = (key: ListedKey): Told => ({ key: key.keyId, held: heldOf(key) });
+function toldOf(key: ListedKey): Told {
+  const told = { key: key.keyId, held: heldOf(key) };
+  return key.terms.name === null ? told : { ...told, name: key.terms.name };
+}
 
 /** Whether all shares of `one` are older than those that `other` has kept. */
 const isBehind = (one: Held, other: Held): boolean => other !== null && (one?.newest ?? -1) < other.oldest;

@@ -17,6 +17,7 @@ import { checkComplete, checkParties } from '../choose-key.js';
 import type { EventSink } from '../events.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
 import type { backupField } from './backup-field.js';
+import { lossesOf } from './losses.js';
 import { BackupMaker, backupText } from './recovery.js';
 
 /** Where a backup goes. */
@@ -84,6 +85,7 @@ export function confirmedOf(key: StoredKey): Sharing {
 
 /**
  * Stores the share `x` that the backup of `subject` was opened to, for use with the parties of the cluster.
+ * With `isHeld` a daemon signs nothing with the key before its terms have come back.
  * Throws `BACKUP` when the backup is another party's or of no use any more, `CONFIG` when it is of other parties.
  */
 export function storeRecovered(
@@ -91,13 +93,19 @@ export function storeRecovered(
   cluster: ClusterConfig,
   subject: BackupSubject,
   x: Secret,
+  isHeld = false,
 ): void {
   checkOwner(subject, keystore.party);
   const sharing = sharingOf(subject, cluster);
   checkUseful(keystore, sharing);
   checkSameNetwork(keystore, sharing);
   using share = makeKeyShare(sharing, keystore.party, x.clone());
+  lossesOf(keystore).note(printId(sharing.keyId), isHeld, keystore.clock.now());
   keystore.addSharing(share, 'backup');
+  // The label tells when the backup was made, and the share is no younger.
+  const seconds = /^backup-.+-(\d{10})$/.exec(subject.label)?.[1];
+  if (seconds !== undefined)
+    keystore.backdateSharing(sharing.keyId, sharing.shid, new Date(1000 * Number(seconds)).toISOString());
 }
 
 /** Throws `BACKUP` when the backup is of the share of somebody else. */

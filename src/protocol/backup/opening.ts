@@ -106,9 +106,15 @@ export class Opening implements Disposable {
   }
 
   static async start(backup: TrusteeBackup): Promise<Opening> {
+    return (await Opening.startAll([backup]))[0]!;
+  }
+
+  /** Openings with one request. Each answer is bound to its own backup. */
+  static async startAll(backups: readonly TrusteeBackup[]): Promise<Opening[]> {
     const { privatePem } = await generateRecipientKey('p256');
     using pem = privatePem;
-    return new Opening(backup, privateKeyFromPem(pem.bytes));
+    const key = privateKeyFromPem(pem.bytes);
+    return backups.map((backup) => new Opening(backup, key));
   }
 
   get request(): OpeningRequest {

@@ -218,6 +218,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     kinds: words,
     state: words.element,
     deletedAt: z.iso.datetime().optional(),
+    /** This party has recovered the key, and takes the word of these holders. */
+    parties: parties.optional(),
   }),
   /** The operator has added a client with these keys and rights, or has removed one. */
   record('client-added', { client, keys: z.array(key), kinds: words, may: words, path: paths.optional() }),

@@ -1,4 +1,5 @@
 /** Reads what is good to know and not worth a failure, while the daemon goes on. Operators move old files away, or close them. */
+import { statSync } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 
 /** Hands each line of a file to `take`. Tells whether the whole file could be read. */
@@ -17,3 +18,12 @@ export const writtenAt = (path: string): Promise<number | undefined> =>
     ({ mtimeMs }) => mtimeMs,
     () => undefined,
   );
+
+/** The same without waiting. */
+export function writtenAtSync(path: string): number | undefined {
+  try {
+    return statSync(path).mtimeMs;
+  } catch {
+    return undefined;
+  }
+}

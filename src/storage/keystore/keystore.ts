@@ -8,6 +8,7 @@
  *     KEY.SHARING.SETUP.setup   a set-up: the zero seeds of its peers in its order of parties, then the multiplication's state
  *     clients                   who may use the daemon over the network: service/clients
  *     freezes                   which keys are frozen: party/freezes
+ *     losses                    what the party has not got back since a recovery: party/backups
  *     journal-N, journal-A-B    what a daemon knows of requests after a restart: storage/journal
  *     lock.N                    which process uses the folder: lock.ts
  *
@@ -16,6 +17,7 @@
  * was erased because a check had failed.
  */
 import { concatBytes, equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
+import { type Clock, systemClock } from '../../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { MAX_PARTIES } from '../../crypto/access/policy.js';
 import type { Confirmation } from '../../protocol/key-share.js';
@@ -91,9 +93,11 @@ const SEED_BYTES = 32;
 const MAX_SETUPS = MAX_PARTIES;
 
 /** The sealed files that belong to no key. */
-type OwnFile = 'clients' | 'freezes';
+type OwnFile = 'clients' | 'freezes' | 'losses';
 
 export class Keystore implements Disposable {
+  /** Dates new sharings. */
+  clock: Pick<Clock, 'now'> = systemClock;
   readonly #files: KeyFiles;
 
   private constructor(
@@ -190,7 +194,8 @@ export class Keystore implements Disposable {
     if (before.sharings.some((each) => equalBytes(each.sharing.shid, shid)))
       throw this.#storedAlready('sharing', shid);
     const setups = setup ? [setup.info] : [];
-    const info: SharingInfo = { sharing, confirmed: false, confirmation: null, origin, setups };
+    const madeAt = this.clock.now().toISOString();
+    const info: SharingInfo = { sharing, confirmed: false, confirmation: null, origin, madeAt, setups };
     using content = setup && this.#setupContent(info, setup);
     const secrets = new Map([[shareFile(keyId, shid), x]]);
     if (setup && content) secrets.set(setupFile(keyId, shid, setup.info.id), content);
@@ -198,6 +203,15 @@ export class Keystore implements Disposable {
     this.#files.add(before, { ...before, sharings: [info, ...before.sharings], successors }, secrets);
     // This party will prove to the others that it holds the share: see that the disk has it.
     this.loadShare(keyId, shid)[Symbol.dispose]();
+  }
+
+  /** Notes that a recovered sharing was made no later than `madeAt`. No error when there is no such sharing. */
+  backdateSharing(keyId: Uint8Array, shid: Uint8Array, madeAt: string): void {
+    const manifest = this.#manifest(keyId);
+    const info = manifest.sharings.find((each) => equalBytes(each.sharing.shid, shid));
+    if (info?.origin !== 'backup' || Date.parse(info.madeAt ?? '') <= Date.parse(madeAt)) return;
+    const sharings = manifest.sharings.map((each) => (each === info ? { ...info, madeAt } : each));
+    this.#files.write({ ...manifest, sharings });
   }
 
   /** The share of a stored sharing, which the caller disposes. */

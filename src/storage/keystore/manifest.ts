@@ -51,6 +51,8 @@ export interface SharingInfo {
   /** The confirmation, to be handed on. Null if version 0.1.0 has seen the proofs, or nobody has. */
   readonly confirmation: Confirmation | null;
   readonly origin: (typeof ORIGINS)[number];
+  /** ISO 8601: when the sharing was made. Missing where version 0.2 has stored it. */
+  readonly madeAt?: string | undefined;
   /** Newest first. */
   readonly setups: readonly SetupInfo[];
 }
@@ -88,7 +90,7 @@ export interface ListedManifest
   readonly sharings: readonly ListedSharing[];
 }
 
-export interface ListedSharing extends Pick<SharingInfo, 'confirmed' | 'origin'> {
+export interface ListedSharing extends Pick<SharingInfo, 'confirmed' | 'origin' | 'madeAt'> {
   readonly sharing: Pick<Sharing, 'shid' | 'epoch' | 'parties'>;
 }
 
@@ -133,7 +135,7 @@ export const isSetupFile = (name: string): boolean => name.endsWith('.setup');
 export const isKeyFile = (name: string): boolean => MANIFEST_FILE.test(name) || SECRET_FILE.test(name);
 
 // Schemas. A new field is a new FILE_VERSION (sealed.ts), and the schema of each released version stays.
-// Version 3 has only gained a field that can be left out, so its schema reads version 2.
+// Version 3 has only gained fields that can be left out, so its schema reads version 2.
 
 const idField = bytesField(32);
 const pointBytes = bytesField(POINT_BYTES);
@@ -187,6 +189,7 @@ const sharingSchema = sharingSchema1.extend({
   origin: z.enum(ORIGINS),
   certificate: confirmationSchema.nullable(),
   history: historySchema.nullable(),
+  madeAt: z.iso.datetime().exactOptional(),
 });
 
 /** The most successors that are kept: the newest. Each is an attempt to change the parties that was cut off. */
@@ -203,13 +206,15 @@ export const manifestSchema = manifestSchema1.extend({
   departure: z.strictObject({ record: recordField, certificate: confirmationSchema }).nullable(),
 });
 
+const dated = (madeAt: string | undefined) => (madeAt === undefined ? {} : { madeAt });
+
 /** The encoding of a manifest in the newest version; throws when it breaks a rule of its schema. */
 export const encodeManifest = (manifest: Manifest): Uint8Array =>
   encodeAs(manifestSchema, {
     curve: manifest.curve.name,
     publicKey: manifest.publicKey.toBytes(),
     terms: { ...manifest.terms, kinds: [...manifest.terms.kinds] },
-    sharings: manifest.sharings.map(({ sharing, confirmed, confirmation, origin, setups }) => ({
+    sharings: manifest.sharings.map(({ sharing, confirmed, confirmation, origin, madeAt, setups }) => ({
       shid: sharing.shid,
       epoch: sharing.epoch,
       parties: [...sharing.parties],
@@ -220,6 +225,7 @@ export const encodeManifest = (manifest: Manifest): Uint8Array =>
       origin,
       setups: setups.map((setup) => ({ ...setup, parties: [...setup.parties] })),
       history: sharing.history ?? null,
+      ...dated(madeAt),
     })),
     successors: manifest.successors.slice(0, MAX_SUCCESSORS),
     departure: manifest.departure && {
@@ -239,10 +245,11 @@ const fieldsOf = (bytes: Uint8Array, version: number): z.output<typeof manifestS
 /** What is listed of the key `keyId`, in a tenth of the time that {@link decodeManifest} takes to check all of it. */
 export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Array): ListedManifest {
   const { curve, terms, sharings, successors, departure, backups, condemned } = fieldsOf(bytes, version);
-  const listed = sharings.map(({ shid, epoch, parties, confirmed, origin }) => ({
+  const listed = sharings.map(({ shid, epoch, parties, confirmed, origin, madeAt }) => ({
     sharing: { shid, epoch, parties },
     confirmed,
     origin,
+    ...dated(madeAt),
   }));
   return {
     keyId,
@@ -317,7 +324,7 @@ function sharingOf(
   for (const setup of setups)
     if (!setup.parties.includes(self) || !setup.parties.every((party) => parties.includes(party)))
       throw new UndecodableError('a set-up of other parties');
-  return { sharing, confirmed, confirmation: certificate, origin, setups };
+  return { sharing, confirmed, confirmation: certificate, origin, ...dated(fields.madeAt), setups };
 }
 
 const isSameSet = (a: readonly string[], b: readonly string[]): boolean =>

@@ -70,11 +70,13 @@ test('one peer that claims a newer share stops no signature, and fills no memory
   const { daemons, sharing } = await shared.make();
   const alice = await daemons.start('alice');
   await daemons.start('charlie');
-  const ids = [sharing.keyId, ...Array.from({ length: 100 }, () => randomBytes(16))];
+  const ids = [sharing.keyId, ...Array.from({ length: 1_100 }, () => randomBytes(16))];
   const keys = ids.map((key) => ({ key, held: { oldest: 9, newest: 9 } }));
-  await alice.daemon.receive('bob', 'epochs', encodeControl('epochs', { isAnswer: true, keys }));
-  assert.equal(staleAt(alice).length, 10);
+  for (const part of [keys.slice(0, 600), keys.slice(600)])
+    await alice.daemon.receive('bob', 'epochs', encodeControl('epochs', { isAnswer: true, keys: part }));
+  assert.equal(alice.daemon.epochs.stale(9_999).length, 1_000);
   assert.match(alice.daemon.epochs.stale(1)[0]!.message, /bob reports epoch 9$/);
+  assert.equal(alice.daemon.epochs.stale(1)[0]!.key, printId(sharing.keyId));
   assert.ok(alice.daemon.epochs.differs('bob', printId(sharing.keyId)));
   assert.equal((await sign(alice)).signatures?.length, 1);
 });

@@ -132,6 +132,15 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   end: { id, state: 'done', code: '', reason: '' },
   ended: { id },
   epochs: { isAnswer: false, keys: [{ key: common.key, held: { oldest: 0, newest: 1 } }] },
+  recovering: { keys: [common.key], folder: true },
+  'terms-held': {
+    keys: [{ key: common.key, held: { terms: DEFAULT_TERMS, shid: id, since: '2030-01-01T00:00:00.000Z' } }],
+  },
+  remembered: {
+    suspended: ['ann'],
+    frozen: [common.key],
+    sums: [{ rule: 'small', until: 1, amount: '0.5' }],
+  },
   'backed-up': { anew: true, shares: [{ key: common.key, shid: id }] },
   unconfirmed: { key: common.key, above: 1 },
   certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },

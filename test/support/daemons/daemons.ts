@@ -75,6 +75,7 @@ export interface DaemonSettings {
   readonly facts?: boolean;
   /** Default: refreshed shares are backed up nowhere. */
   readonly backup?: BackupPlace;
+  readonly refreshEveryMillis?: number;
 }
 
 const silent: TransportLogger = { debug() {}, info() {}, warn() {}, error() {} };
@@ -153,6 +154,7 @@ export class Daemons {
         requestTimeoutMillis,
         keepResultsMillis,
         backup: settings.backup,
+        ...(settings.refreshEveryMillis && { refreshEveryMillis: settings.refreshEveryMillis }),
         audit: { facts },
       },
       operationMillis: 90_000,

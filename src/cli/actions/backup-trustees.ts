@@ -1,0 +1,159 @@
+/**
+ * Trustees open a whole folder of backups in one round: each confirms once, and answers with a line for each backup. A line is the
+ * answer about one backup, after a tag that names the backup.
+ */
+import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { terminalSafe } from '../../core/untrusted.js';
+import { formatPolicy } from '../../crypto/access/policy.js';
+import type { Backup } from '../../protocol/backup/backup-file.js';
+import {
+  answerRequest,
+  areEnough,
+  isTrusteeBackup,
+  Opening,
+  requestFromText,
+  requestToText,
+  type TrusteeBackup,
+  trusteeOf,
+} from '../../protocol/backup/opening.js';
+import { fingerprint } from '../../protocol/backup/recipient.js';
+import { Answers } from '../answers.js';
+import { printJson, printLine } from '../ui.js';
+import { type OpenOptions, readRecoveryKey } from './backup-files.js';
+import { noBackups, readBackupFolder } from './backup-folder.js';
+
+const say = (text: string): boolean => process.stderr.write(`${terminalSafe(text)}\n`);
+
+/** The salt is new in every backup. */
+const tagOf = ({ ciphertext }: Backup): string => toHex(ciphertext.salt).slice(0, 12);
+
+/** `backup open FOLDER`: the answers of one trustee about the backups of one party. */
+export async function answerFolder(folder: string, options: OpenOptions, signal: AbortSignal): Promise<void> {
+  const party = options.shareOf ?? onlyParty(folder);
+  const found = readBackupFolder(folder, party);
+  if (found.keys.length === 0) throw noBackups(folder, party, found);
+  const key = readRecoveryKey(options.recoveryKey, options.decryptWith);
+  const own = fingerprint(key.recipient);
+  const backups = found.keys
+    .flatMap(({ newest, earlier }) => [...newest, ...earlier].map(({ backup }) => backup))
+    .filter(isTrusteeBackup)
+    .filter(({ recipient }) => [...recipient.keys.values()].some((each) => fingerprint(each) === own));
+  const [first] = backups;
+  if (first === undefined)
+    throw new MpcError('BACKUP', `the recovery key is not that of a trustee of any backup of ${party} here`, {
+      hint: '`ecdsa-mpc backup inspect` shows the fingerprint of each trustee',
+    });
+  const request = requestFromText(first, options.request);
+  const trustee = trusteeOf(first, key.recipient);
+  const field = (name: string, value: string): boolean => say(`${`${name}:`.padEnd(12)} ${value}`);
+  field('Party', party);
+  for (const { subject } of backups) field('Key', `${toHex(subject.keyId)}, epoch ${subject.epoch}`);
+  for (const policy of policiesOf(backups)) field('Trustees', policy);
+  field('Your key', `SHA-256 ${own} (${trustee})`);
+  field('Answer to', `SHA-256 ${fingerprint(request.to)}; the recovering machine shows the same`);
+  using answers = new Answers(signal);
+  if ((await answers.ask(`Type "yes" to decrypt your part of ${backups.length} backups: `)) !== 'yes')
+    throw new MpcError('USAGE', 'not confirmed; nothing was decrypted', { hint: 'type yes to help' });
+  const failures: MpcError[] = [];
+  const lines = backups.flatMap((backup) => {
+    try {
+      return [`${tagOf(backup)}:${answerRequest(backup, request, key, randomBytes)}`];
+    } catch (error) {
+      if (!(error instanceof MpcError && error.code === 'BACKUP')) throw error;
+      failures.push(error);
+      say(`key ${toHex(backup.subject.keyId)}: ${error.message}`);
+      return [];
+    }
+  });
+  if (lines.length === 0) throw failures[0];
+  if (options.json) printJson({ trustee, answer: lines.join('\n') });
+  else lines.forEach(printLine);
+}
+
+/** Throws `USAGE` unless all backups in the folder are those of one party. Shares of several could rebuild keys. */
+export function onlyParty(folder: string, flag = '--share-of'): PartyName {
+  const { others } = readBackupFolder(folder, '');
+  if (others.length === 1) return others[0]!;
+  const what = others.length === 0 ? 'no backup that can be read' : `backups of ${others.join(', ')}`;
+  throw new MpcError('USAGE', `the folder holds ${what}`, {
+    hint: `name the folder of one party, or the party with ${flag}`,
+  });
+}
+
+const policiesOf = (backups: readonly TrusteeBackup[]): readonly string[] => [
+  ...new Set(backups.map(({ recipient }) => formatPolicy(recipient.policy))),
+];
+
+/**
+ * Shows what the trustees have to do, and hands each share to `take` as soon as enough have answered. Ends when all backups are open,
+ * and at the end of the input.
+ */
+export async function openAllWithTrustees(
+  folder: string,
+  backups: readonly TrusteeBackup[],
+  answers: Answers,
+  take: (backup: TrusteeBackup, share: Secret) => void,
+): Promise<void> {
+  const byTag = new Map(backups.map((backup) => [tagOf(backup), backup]));
+  const openings = await Opening.startAll([...byTag.values()]);
+  const open = new Map([...byTag].map(([tag, backup], at) => [tag, { backup, opening: openings[at]! }]));
+  const showRequest = (): void => {
+    const { backup, opening } = [...open.values()][0]!;
+    say(
+      `These ${open.size} backups open with ${policiesOf(backups).join(' or ')}. Give each trustee the folder, and have them run:`,
+    );
+    say(
+      `  ecdsa-mpc backup open ${folder} --share-of ${backup.subject.party} --recovery-key YOUR.key.pem --request ${requestToText(opening.request)}`,
+    );
+    say(`Each trustee will see the one-time key SHA-256 ${fingerprint(opening.request.to)}.`);
+    say(
+      'Enter all lines of their answers here. Do not end this program: only this process has the key that decrypts them.',
+    );
+  };
+  const heard = new Set<PartyName>();
+  try {
+    showRequest();
+    // Mail may have made several lines of one answer.
+    let [tag, text] = ['', ''];
+    while (open.size > 0) {
+      const line = await answers.ask(heard.size === 0 ? 'answers: ' : '');
+      if (line === undefined || line === 'done') return;
+      if (line === 'next') {
+        for (const [each, { opening }] of open) if (!opening.nextRow()) open.delete(each);
+        heard.clear();
+        if (open.size > 0) showRequest();
+        continue;
+      }
+      const [, newTag, rest = ''] = /^([0-9a-f]{12}):(.*)$/.exec(line) ?? [];
+      if (newTag !== undefined) [tag, text] = [newTag, rest];
+      else if (/^[0-9a-f]*$/i.test(line)) text = text && `${text} ${line}`;
+      else {
+        say('That line is not an answer to this request. Copy all lines that the trustee was shown.');
+        continue;
+      }
+      // A trustee answers about backups that are not needed, too.
+      const { backup, opening } = open.get(tag) ?? {};
+      if (backup === undefined || opening === undefined || text === '' || opening.isBegun(text)) continue;
+      const trustee = opening.take(text);
+      text = '';
+      if (trustee === undefined)
+        say(`The answer ${tag} is not for this request. Have the trustee run the command above.`);
+      else if (!heard.has(trustee)) say(`✓ ${trustee} has answered`);
+      if (trustee === undefined) continue;
+      heard.add(trustee);
+      if (!areEnough(backup, opening.answered)) continue;
+      using share = opening.open();
+      if (share === undefined)
+        say(
+          `The answers ${tag} give no share. Ask another trustee, type "next" to ask about another row, or "done" to leave it.`,
+        );
+      else {
+        open.delete(tag);
+        take(backup, share);
+      }
+    }
+  } finally {
+    for (const opening of openings) opening[Symbol.dispose]();
+  }
+}

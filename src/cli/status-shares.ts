@@ -1,0 +1,38 @@
+/** The lines of `status` about missing, recovered and old shares, each as a name and a text. */
+import { formatPeriod } from '../core/duration.js';
+import type { Status } from '../service/schemas.js';
+
+type Line = readonly [name: string, text: string];
+type Stale = NonNullable<Status['staleShares']>[number];
+
+export function shareLines({ staleShares = [], moreStaleShares, recovery = [], refresh }: Status): Line[] {
+  const groups = new Map<string, Stale[]>();
+  for (const stale of staleShares) {
+    const group = `${stale.party} ${stale.epoch === undefined}`;
+    groups.set(group, [...(groups.get(group) ?? []), stale]);
+  }
+  return [
+    ...[...groups.values()].map(staleLine),
+    ...(moreStaleShares === undefined ? [] : [['Stale share', `and ${moreStaleShares} more`] as const]),
+    ...recovery.map((text): Line => ['Recovery', text]),
+    ...(refresh === undefined ? [] : [refreshText(refresh), ...refresh.problems]).map(
+      (text): Line => ['Refresh', text],
+    ),
+  ];
+}
+
+/** One line for all missing shares of a party, or for all old ones. */
+function staleLine(group: readonly Stale[]): Line {
+  const { party, epoch, message, hint } = group[0]!;
+  const title = epoch === undefined ? 'No share' : 'Stale share';
+  if (group.length === 1) return [title, `${message}: ${hint}`];
+  const names = group.map(({ key, name = key }) => name).toSorted();
+  const what = epoch === undefined ? 'no share' : 'only old shares';
+  return [title, `${party} has ${what} of ${names.length} keys (${names.join(', ')}): ${hint}`];
+}
+
+function refreshText({ everySeconds, due, next }: NonNullable<Status['refresh']>): string {
+  const every = `every ${formatPeriod(1000 * everySeconds)}`;
+  if (due > 0) return `${every}; the shares of ${due === 1 ? '1 key' : `${due} keys`} are older`;
+  return next === undefined ? every : `${every}; next at ${next}`;
+}

@@ -1,0 +1,153 @@
+/** docs/backups.md with real daemons: refreshes by schedule, and the replacement of a machine. REPLACED_KEYS sets the number of keys. */
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { freePort } from '../network/node.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { command, REPOSITORY, type Running, startCommand, unfolded } from '../support/processes/command.js';
+import { until } from '../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const KEYS = Number(process.env.REPLACED_KEYS ?? 2);
+const folderFor = clusterFolders();
+
+async function prepare(
+  name: string,
+): Promise<{ daemons: DaemonProcesses; settingsOf: (self: string) => object }> {
+  const { cwd } = await folderFor(name, PARTIES, {
+    multiplication: 'ot',
+    policy: { threshold: 2, of: PARTIES },
+  });
+  await command(['backup', 'keygen', '--type=p256', '--out=recovery-alice'], { cwd });
+  mkdirSync(join(cwd, 'backups'));
+  const settingsOf = () => ({
+    approval: 'auto',
+    backup: { to: '../../recovery-alice.pub.pem', folder: '../../backups' },
+  });
+  return { daemons: await DaemonProcesses.prepare(cwd, PARTIES, settingsOf), settingsOf };
+}
+
+test('daemons refresh and back up by schedule after a reload, and tell the age of their shares', async () => {
+  const { daemons, settingsOf } = await prepare('schedule');
+  const monitor = `127.0.0.1:${await freePort()}`;
+  daemons.configure('alice', { ...settingsOf('alice'), monitor });
+  await daemons.startAll();
+  for (const name of ['one', 'two']) await daemons.request('alice', 'keygen', { name });
+  for (const self of PARTIES) {
+    daemons.configure(self, {
+      ...settingsOf(self),
+      refreshEvery: '5s',
+      ...(self === 'alice' && { monitor }),
+    });
+    await daemons.order(self, 'reload', {});
+  }
+  await until(
+    async () => {
+      await daemons.request('bob', 'sign', { key: 'one', items: [{ message: Uint8Array.of(1) }] });
+      return (await daemons.status('charlie')).keys.every(({ epoch }) => epoch >= 2);
+    },
+    'two refreshes of each key',
+    240,
+  );
+  const files = readdirSync(join(daemons.cwd, 'backups'));
+  for (const self of PARTIES)
+    assert.equal(files.filter((file) => file.match(`^${self}-.*-epoch-2-`)).length, 2);
+  assert.match((await daemons.run('alice', 'status')).stdout, /\nRefresh: +every 5/);
+  const metrics = await (await fetch(`http://${monitor}/metrics`)).text();
+  assert.match(metrics, /\necdsa_mpc_key_share_age_seconds\{key="\w{32}"\} \d/);
+  assert.match(metrics, /\necdsa_mpc_refresh_every_seconds 5\n/);
+  for (const { status, stderr } of await daemons.stopAll()) assert.equal(status, 0, stderr);
+  assert.deepEqual((await daemons.verifyLogs()).faults, []);
+});
+
+test('six commands from the page replace a machine', async (context) => {
+  const { daemons } = await prepare('old');
+  const { cwd } = daemons;
+  const ok = async (args: readonly string[], folder = cwd): Promise<string> => {
+    const { status, stdout, stderr } = await command(args, { cwd: folder, env });
+    assert.equal(status, 0, stdout + stderr);
+    return stdout;
+  };
+  const env = { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(cwd, 'passphrase') };
+  // The parties pin each other's certificates, as after `init`.
+  await ok(['certs', 'request', '--self=alice']);
+  await ok(['certs', 'sign', 'certs/alice.csr']);
+  await ok(['certs', 'install', 'alice.bundle']);
+  await daemons.startAll();
+  const names = Array.from({ length: KEYS }, (_, at) => `key-${at}`);
+  for (const name of names) await daemons.request('bob', 'keygen', { name, kinds: ['text'] });
+  assert.match(
+    await ok(['backup', 'create', '--all', '--self=alice']),
+    new RegExp(`${KEYS} of ${KEYS} keys have`),
+  );
+  await daemons.kill('alice');
+
+  // What the page says to bring to the empty machine.
+  const fresh = join(cwd, 'new');
+  mkdirSync(join(fresh, 'state', 'alice'), { recursive: true, mode: 0o700 });
+  for (const path of [
+    'cluster.json',
+    'backups',
+    'recovery-alice.key.pem',
+    'recovery-alice.pub.pem',
+    'state/alice/settings.json',
+  ])
+    cpSync(join(cwd, path), join(fresh, path), { recursive: true });
+  for (const path of ['state/alice', 'certs/alice-key.pem', 'certs/alice.csr'])
+    rmSync(join(cwd, path), { recursive: true });
+
+  const page = readFileSync(join(REPOSITORY, 'docs', 'backups.md'), 'utf8');
+  const section = page.slice(page.indexOf('\n## Recover a lost machine')).split('\n### ')[0]!;
+  const lines = [...section.matchAll(/^ *ecdsa-mpc (.*)$/gm)].map(([, line]) => line!);
+  assert.equal(lines.length, 6);
+  const [recover, sign, atBob, atCharlie, serve, refresh] = lines.map((line) =>
+    line.split(' '),
+  ) as string[][];
+  const began = performance.now();
+  assert.match(await ok(recover!, fresh), new RegExp(`Recovered ${KEYS} of ${KEYS} keys of alice`));
+  cpSync(join(fresh, 'certs/alice.csr'), join(cwd, 'certs/alice.csr'));
+  const hash = /Cluster: +SHA-256 (\w{64})/.exec(await ok(sign!))![1]!;
+  const withHash = (args: readonly string[], value = hash): string[] =>
+    args.map((each) => (each === 'HASH' ? value : each));
+  assert.match(unfolded(await command(withHash(atBob!, '0'.repeat(64)), { cwd })), /and not the one given/);
+  for (const args of [atBob!, atCharlie!]) assert.match(await ok(withHash(args)), /has read its files/);
+  cpSync(join(cwd, 'alice.bundle'), join(fresh, 'alice.bundle'));
+  const alice: Running = startCommand(serve!, { cwd: fresh, env });
+  context.after(() => alice.child.kill('SIGKILL'));
+  await alice.prints(/Serving/);
+  const status = async () => JSON.parse(await ok(['status', '--json'], fresh));
+  await until(async () => (await status()).recovery === undefined, 'names and kinds');
+  const served = performance.now();
+  await ok(refresh!, fresh);
+  context.diagnostic(
+    `${KEYS} keys: ${Math.round(served - began)} ms until alice serves, ${Math.round(performance.now() - served)} ms for the refresh`,
+  );
+
+  const { keys, backups } = await status();
+  const described = keys.map(({ name, kinds, epoch, share }: Record<string, unknown>) =>
+    [name, kinds, epoch, share].join(),
+  );
+  assert.deepEqual(described.toSorted(), names.map((name) => `${name},text,1,complete`).toSorted());
+  assert.equal(backups.complete, KEYS);
+  await ok(['sign', `--key=${names.at(-1)}`, '--message=hello', '--quorum=alice,bob'], fresh);
+
+  // A party that begins with nothing is told which keys it lacks, and so are its peers.
+  await daemons.stop('charlie');
+  for (const file of readdirSync(daemons.stateOf('charlie')).filter((name) => /^[0-9a-f]{32}\./.test(name)))
+    rmSync(join(daemons.stateOf('charlie'), file));
+  await daemons.start('charlie');
+  for (const self of ['bob', 'charlie']) {
+    await until(
+      async () => (await daemons.status(self)).staleShares?.filter(({ name }) => name).length === KEYS,
+      'the names',
+    );
+    assert.match(
+      (await daemons.run(self, 'status')).stdout,
+      new RegExp(`No share: +charlie has no share of ${KEYS} keys \\(key-0, key-1`),
+    );
+  }
+  await daemons.stopAll();
+});
