@@ -6,9 +6,8 @@
  * its own points decode. To add a curve of 256 bits, provide its `Group`, name it in names.ts, and add it to the table at the end.
  *
  * Scalars are BigInts, whose arithmetic is not constant time. Multiplications by long-lived secrets therefore run in
- * OpenSSL, in constant time: multiples of the base point on both curves (37 µs on P-256, 450 µs on secp256k1), and of
- * other points on P-256 (0.3 ms). On secp256k1, BigInt multiplies other points, with blinded scalars (0.7 ms; noble
- * takes 2.4). It also multiplies the base point by secrets that are used in one session only.
+ * OpenSSL, in constant time: multiples of the base point on P-256 and secp256k1, and of other points on P-256. On
+ * secp256k1, secrets that serve one session only are multiplied in floating point, which is faster (secp256k1.ts).
  */
 import { bigintToBytes, type Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
