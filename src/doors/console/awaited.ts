@@ -1,5 +1,6 @@
 /** For which people each request waits at this console. Judging is slow, so an answer is kept until its grounds change. */
 import { setImmediate } from 'node:timers/promises';
+import { asMpcError } from '../../core/errors.js';
 import { isGivenUnder } from '../../daemon/approvals/open-decisions.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { approvalRequest, type ValidRequest } from '../../daemon/requests/validate-request.js';
@@ -36,6 +37,7 @@ export class Awaited {
         turn = clock.millis();
       }
       if (valid === undefined || !policyApprovals.isWaiting(valid.id)) continue;
+      if (!policyApprovals.decides(valid.operation.name)) continue;
       const grounds = `${common} ${policyApprovals.given(valid.id).length}`;
       let answer = this.#answers.get(valid);
       if (answer?.grounds !== grounds || answer.until <= turn) {
@@ -50,8 +52,14 @@ export class Awaited {
   #judge(valid: ValidRequest): ReadonlySet<string> {
     const { self, clock, policyApprovals } = this.#context;
     const { policy } = policyApprovals.file;
-    if (policy === undefined || !policyApprovals.decides(valid.operation.name)) return new Set();
-    const people = new Set(policyApprovals.judge(approvalRequest(valid)).people);
+    if (policy === undefined) return new Set();
+    const people = new Set<string>();
+    try {
+      for (const person of policyApprovals.judge(approvalRequest(valid)).people) people.add(person);
+    } catch (error) {
+      // One damaged key must not hide the requests for other keys.
+      if (asMpcError(error).code === 'BUG') throw error;
+    }
     for (const { approval, console } of policyApprovals.given(valid.id))
       if (console === self && isGivenUnder(policy, approval, clock.now())) people.delete(approval.person);
     return people;

@@ -17,8 +17,8 @@ export const DOCUMENT = `<!doctype html>
 `;
 
 /** Three of four. */
-export const ICON = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16" fill="#2a6a5a">
+export const ICON = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16" fill="#2f8f75">
   <circle cx="4" cy="4" r="3"/><circle cx="12" cy="4" r="3"/><circle cx="4" cy="12" r="3"/>
-  <circle cx="12" cy="12" r="2.5" fill="none" stroke="#2a6a5a"/>
+  <circle cx="12" cy="12" r="2.5" fill="none" stroke="#2f8f75"/>
 </svg>
 `;

@@ -18,9 +18,10 @@ import type { Holder } from './sessions.js';
 /** How long a person has for the passkey. */
 const TICKET_MICROS = 5 * 60_000_000;
 
-const nameSchema = z.strictObject({ person: z.string().trim().toLowerCase().min(1).max(100) });
+const NAME = /^[a-z][a-z0-9-]{0,39}$/;
+const nameSchema = z.strictObject({ person: z.string().trim().toLowerCase() });
 const proofSchema = z.strictObject({
-  person: z.string().max(100),
+  person: z.string().regex(NAME),
   ticket: z.string().regex(/^\d{1,16}\.[\w-]{43}$/),
   credential: z.string(),
   authenticatorData: z.string(),
@@ -65,6 +66,10 @@ export class SignIn {
   /** Throws `USAGE` for an order without a name. */
   challenge(order: unknown): SignInChallenge {
     const { person } = parse(nameSchema, order);
+    if (!NAME.test(person))
+      throw new MpcError('USAGE', 'a name has only the letters a to z, digits and hyphens', {
+        hint: 'type your name as the approval policy has it, such as ann',
+      });
     const policy = this.#context.policy();
     this.#issued = Math.max(this.#issued + 1, this.#micros());
     const ticket = this.#ticket(person, this.#issued);

@@ -101,10 +101,11 @@ main { width: 100%; max-width: 62rem; margin: 0 auto; padding: 2rem 2rem 5rem; }
 .badge.good, .notice.good { background: var(--accent-wash); color: var(--accent); }
 .badge.caution, .notice.caution { background: var(--caution-wash); color: var(--caution); }
 .badge.bad, .notice.bad { background: var(--warning-wash); color: var(--warning); }
+.head .badge.plain { background: var(--line); color: var(--ink); }
 .notice a { color: inherit; }
 /* The gaps are margins, so that a copy has the plain address. */
 .address { font: 0.9em var(--fixed); user-select: all; }
-.address > span:not(:last-of-type) { margin-right: 0.45ch; }
+.address > span:not(:last-of-type) { margin-right: 0.6ch; }
 
 dl { display: grid; grid-template-columns: 9rem minmax(0, 1fr); gap: 0.375rem 1rem; margin: 0.75rem 0; }
 dt { color: var(--quiet); }
@@ -124,6 +125,7 @@ button, .button, input, select, textarea {
   background: var(--paper); color: inherit; font: inherit;
 }
 input, select, textarea { width: 100%; min-width: 0; }
+::placeholder { color: var(--quiet); }
 textarea { padding: 0.5rem 0.75rem; }
 input[type='checkbox'], input[type='radio'] { width: 1.125rem; min-height: 1.125rem; accent-color: var(--accent); }
 button, .button { display: inline-flex; align-items: center; justify-content: center; gap: 0.5rem; padding: 0 1rem; font-weight: 500; text-decoration: none; overflow-wrap: normal; cursor: pointer; }

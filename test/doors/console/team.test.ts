@@ -182,7 +182,7 @@ test('a long history comes in pages', BROWSER, async () => {
   const { page } = ann;
   const ended = Promise.all(Array.from({ length: 27 }, (_, at) => team.sign('text', `${at}`, `bulk ${at}`)));
   await ann.goTo('Requests');
-  await page.getByText('27 requests wait for a decision, 27 for yours.').waitFor();
+  await page.getByText('27 requests wait for you.').waitFor();
   for (const { id } of await team.daemons.requests('alice'))
     await team.daemons.order('alice', 'cancel', { id });
   await ended;

@@ -55,7 +55,9 @@ export const HISTORY: Page<Found | Story> = {
         button('Download CSV', 'csv'),
       ),
       form(visit),
-      data === undefined ? undefined : results(visit, data as Found),
+      data === undefined
+        ? element('p', { class: 'quiet searching' }, 'Searching…')
+        : results(visit, data as Found),
     ];
   },
   actions: {

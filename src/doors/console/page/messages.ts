@@ -37,7 +37,7 @@ function message({ kind, path, fields, message: file }: ShownMessage, isSpelt: b
       element('dt', {}, readable(name, isSpelt)),
       element(
         'dd',
-        { class: name === 'warning' ? 'warning' : undefined },
+        { class: name === 'warning' || name === 'amount' ? name : undefined },
         drawn(fieldSegments(kind, name, value, isSpelt)),
       ),
     ]),

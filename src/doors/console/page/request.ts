@@ -37,7 +37,7 @@ export const heading = (request: Request): Part => [
 
 /** What a request says: what is grave about it, each message as this daemon has read it, and the asker's note. */
 export function content(request: Request, messages: Messages | undefined): Part {
-  const facts = [signers(request), noteFact(request.note)].filter((each) => each !== undefined);
+  const facts = [noteFact(request.note), signers(request)].filter((each) => each !== undefined);
   return [
     graveNotices(request.warnings),
     earlierRejections(request),
@@ -104,7 +104,7 @@ export function standing(request: Request): Part {
           element('strong', {}, rule),
           reasons.length === 0
             ? '.'
-            : `${reasons[0]!.startsWith('waits') ? '' : ':'} ${fewNames(reasons.join('; '))}.`,
+            : `${reasons[0]!.startsWith('waits') ? '' : ':'} ${reasons.map(reasonText).join('; ')}.`,
         ),
       ),
     verdicts.length > 0 && refusing.length === verdicts.length && request.waitingFor.length > 0
@@ -127,9 +127,11 @@ export function standing(request: Request): Part {
   ];
 }
 
-/** A rule that waits names everybody who could approve. Of a large team, the first eight are enough. */
-const fewNames = (reasons: string): string =>
-  reasons.replace(
-    /(waits for \d+ more[^:]*: (?:[a-z0-9-]+, ){7}[a-z0-9-]+)((?:, [a-z0-9-]+){2,})/g,
-    (_, first: string, rest: string) => `${first} and ${rest.split(',').length - 1} others`,
-  );
+/** A rule that waits names everybody who could approve. Of a large team, the first few are enough. */
+function reasonText(reason: string): string {
+  const [, more, all] = /^waits for (\d+) more[^:]*: (.*)$/.exec(reason) ?? [];
+  if (all === undefined) return reason;
+  const names = all.split(', ');
+  const few = names.length > 8 ? [...names.slice(0, 6), `${names.length - 6} others`] : names;
+  return `waits for ${count(Number(more), 'more approval')}: ${Number(more) < names.length ? 'any of ' : ''}${list(few)}`;
+}

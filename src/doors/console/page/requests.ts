@@ -47,7 +47,9 @@ export const REQUESTS: Page<void> = {
 function summary({ person, waiting, waitingForMe }: ConsoleState): string | undefined {
   if (waiting === 0) return undefined;
   const all = `${count(waiting, 'request waits', 'requests wait')} for a decision`;
-  return person === undefined ? `${all}.` : `${all}, ${waitingForMe || 'none'} for yours.`;
+  if (person === undefined) return `${all}.`;
+  if (waitingForMe === waiting) return `${count(waiting, 'request waits', 'requests wait')} for you.`;
+  return `${all}, ${waitingForMe || 'none'} of them for you.`;
 }
 
 function groups(state: ConsoleState): Part {

@@ -91,10 +91,16 @@ const step = (tone: Tone, what: Part, when: string | undefined, reason?: Part): 
 const strong = (text: string): HTMLElement => element('strong', {}, text);
 
 function steps(told: Story): Part {
-  const { since, people, by, rule, rules = rule === undefined ? [] : [rule] } = told;
+  const { since, lot, people, by, rule, rules = rule === undefined ? [] : [rule] } = told;
   const decider = by && `Decided at this party by ${DECIDERS[by] ?? by}`;
   return [
     step('plain', [strong(askerOf(told)), ' asked'], since),
+    lot &&
+      step(
+        'plain',
+        ['Part of ', element('a', { href: addressOf(`history/${lot}`) }, 'a request for all keys')],
+        undefined,
+      ),
     people.map(({ person, decision, time, reason }) =>
       step(
         decision === 'approved' ? 'good' : 'bad',

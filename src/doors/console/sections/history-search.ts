@@ -22,7 +22,7 @@ const ADDRESS = /^(0x[0-9a-f]*|[0-9a-z]{26,})$/i;
 export function entriesOf(
   context: DaemonContext,
   { text = '', payee, ...others }: Search,
-  signal: AbortSignal,
+  signal: AbortSignal | undefined,
   warn: (warning: string) => void = () => {},
 ): AsyncGenerator<Entry> {
   const { clock, store } = context;

@@ -45,8 +45,9 @@ async function story({ service: { context }, params: { id = '' }, user }: Asked)
 }
 
 /** All that a search finds, as `ecdsa-mpc history --csv` writes it. */
-function csv({ service: { context }, order, user, check }: Asked): Download {
-  const entries = entriesOf(context, parse(searchSchema, order), user.signal);
+function csv({ service: { context }, order, check }: Asked): Download {
+  // A window that is closed cancels the stream, which ends the search without an error.
+  const entries = entriesOf(context, parse(searchSchema, order), undefined);
   async function* pieces(): AsyncGenerator<string> {
     let piece = CSV_HEAD;
     for await (const entry of entries) {
@@ -73,6 +74,7 @@ export const HISTORY: Section = {
   style: `
 .filters { display: grid; grid-template-columns: repeat(auto-fill, minmax(max(8.5rem, 30%), 1fr)); gap: 0.625rem; margin-top: 0.25rem; }
 .filters .field { margin: 0; }
+p.searching:has(+ [role='alert']) { display: none; }
 .searching details { margin-top: 0.5rem; }
 .ended td:first-child { width: 55%; overflow-wrap: anywhere; }
 .ended td:first-child a { color: inherit; font-weight: 500; text-decoration: none; }
@@ -92,7 +94,10 @@ export const HISTORY: Section = {
 .steps p { margin: 0; }
 .steps blockquote { margin-top: 0.25rem; }
 @media (max-width: 40rem) {
-  .ended td:first-child { width: auto; margin-bottom: 0.25rem; }
+  .ended tbody tr { display: flex; flex-wrap: wrap; align-items: baseline; gap: 0.25rem 0.75rem; }
+  .ended td { display: block; color: var(--quiet); font-size: 0.8125rem; }
+  .ended td::before { display: none; }
+  .ended td:first-child { width: 100%; color: inherit; font-size: inherit; }
 }
 `,
 };

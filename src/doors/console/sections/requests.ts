@@ -27,7 +27,7 @@ export const REQUESTS: Section = {
 .content section { margin-bottom: 1.25rem; }
 .grave { font-weight: 600; }
 .amount { font-variant-numeric: tabular-nums; }
-dd .amount { font-weight: 600; }
+dd.amount .amount { font-weight: 600; }
 .listed { color: var(--accent); font-weight: 600; }
 .unlisted { color: var(--caution); font-weight: 600; }
 .spelt { padding: 0 0.15em; border-radius: 0.25em; background: var(--caution-wash); color: var(--caution); font: 0.9em var(--fixed); }

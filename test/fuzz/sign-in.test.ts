@@ -1,0 +1,43 @@
+/** Sign-ins at the console as strangers may send them: refused in the ways in which they may be, and never taken. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { systemClock } from '#src/core/clock.js';
+import { SignIn } from '#src/doors/console/sign-in.js';
+import { CONSOLES, PEOPLE, policyFile } from '../support/approvals/approvals.js';
+
+const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'test');
+const signIn = new SignIn({
+  self: 'alice',
+  origin: CONSOLES.alice,
+  clock: systemClock,
+  random: randomBytes,
+  policy: () => policy,
+  isSuspended: () => false,
+});
+const values = fc.oneof(fc.jsonValue(), fc.base64String(), fc.constantFrom('\ud800', 'constructor', ''));
+
+test('any name gets a challenge or a refusal', () => {
+  fc.assert(
+    fc.property(values, (person) => {
+      try {
+        assert.ok(signIn.challenge({ person }).passkeys.length > 0);
+      } catch (error) {
+        assert.equal((error as { code?: string }).code, 'USAGE');
+      }
+    }),
+  );
+});
+
+test('a proof with one spoiled field is refused', () => {
+  const { person, ticket, challenge } = signIn.challenge({ person: 'ann' });
+  const proof = { person, ticket, ...PEOPLE.ann.sign(challenge, { origin: CONSOLES.alice }) };
+  fc.assert(
+    fc.property(fc.constantFrom(...Object.keys(proof)), values, (field, value) =>
+      assert.throws(() => signIn.check({ ...proof, [field]: value }), { code: /^(USAGE|FORBIDDEN)$/ }),
+    ),
+  );
+  assert.equal(signIn.check(proof).person, 'ann');
+});
