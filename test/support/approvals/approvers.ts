@@ -84,6 +84,8 @@ export class Approver {
   /** Decides on the request with this title, at the console that is open. */
   async decide(verb: 'Approve' | 'Reject', title: RegExp, reason?: string): Promise<void> {
     const { page } = this;
+    if (!(await page.getByRole('heading', { name: 'Requests', level: 1 }).isVisible()))
+      await this.goTo('Requests');
     const request = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: title }) });
     await request.getByRole('button', { name: verb }).click();
     const dialogue = page.getByRole('dialog', { name: `${verb} this request?` });
