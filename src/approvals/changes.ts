@@ -21,12 +21,18 @@ const ofItems =
   (before, after) =>
     itemDifferences(plural, itemsOf(before), itemsOf(after));
 
-/** Which rules a group or list concerns. */
-function usedBy(rules: readonly Rule[], isUser: (rule: Rule) => boolean | undefined): string[] {
-  const titles = rules.filter(isUser).map(({ name }) => inQuotes(name));
-  return titles.length === 0
-    ? []
-    : [`this counts for the rule${titles.length === 1 ? '' : 's'} ${some(titles)}`];
+/** Says which rules a group or list concerns. `textsOf` gives the texts of a rule that may name one. */
+function usedBy(
+  rules: readonly Rule[],
+  textsOf: (rule: Rule) => readonly string[],
+): (name: string) => string[] {
+  const users = new Map<string, string[]>();
+  for (const rule of rules)
+    for (const text of new Set(textsOf(rule))) users.set(text, [...(users.get(text) ?? []), rule.name]);
+  return (name) => {
+    const titles = users.get(`@${name}`)?.map(inQuotes);
+    return titles ? [`this counts for the rule${titles.length === 1 ? '' : 's'} ${some(titles)}`] : [];
+  };
 }
 
 /** The lists with the name of each item, as the file has them. */
@@ -88,12 +94,18 @@ const SECTIONS = {
     })),
   ),
   groups: (before, after) =>
-    setDifferences('group', before.groups, after.groups, (name) =>
-      usedBy(after.rules, ({ of }) => of?.includes(`@${name}`)),
+    setDifferences(
+      'group',
+      before.groups,
+      after.groups,
+      usedBy(after.rules, ({ of = [] }) => of),
     ),
   lists: (before, after) =>
-    setDifferences('list', listsIn(before), listsIn(after), (name) =>
-      usedBy(after.rules, (rule) => listedOf(rule).some(([, texts]) => texts.includes(`@${name}`))),
+    setDifferences(
+      'list',
+      listsIn(before),
+      listsIn(after),
+      usedBy(after.rules, (rule) => listedOf(rule).flatMap(([, texts]) => texts)),
     ),
   tokens: ofItems('tokens', (policy) =>
     policy.tokens.map((token) => ({

@@ -104,6 +104,9 @@ async function carryThrough(title: RegExp, isInForce: (text: string) => boolean)
   const read = await ann.page.getByRole('dialog', { name: 'Propose this change?' }).innerText();
   await click('Propose');
   await ben.page.getByText('Proposed by ann at the console of alice').waitFor();
+  const { id } = await daemons.waiting('bob');
+  const printed = (await daemons.run('bob', 'requests', id)).stdout.replaceAll(/\n *> /g, '');
+  assert.match(printed, title);
   for (const person of [ann, ben]) await person.decide('Approve', title);
   for (const self of PARTIES)
     await until(
@@ -181,6 +184,11 @@ test('a person is added with a fingerprint, suspended, and removed', { skip: NO_
     text.includes('cleo'),
   );
   assert.ok(read.includes(fingerprint));
+  await ann.goTo('History');
+  await ann.page.getByRole('link', { name: /dds the person cleo/ }).click();
+  await ann.page.getByText(`passkey with the fingerprint ${fingerprint}`).waitFor();
+  await ann.page.getByText('The new file').click();
+  await ann.page.getByText('"rpId":"localhost"').waitFor();
   await ann.goTo('People and rules');
   await click('Suspend cleo');
   await click('Suspend with passkey');
@@ -205,7 +213,8 @@ test('a key is found by its address, is frozen, and is freed by a proposal', {
   await page.getByText('No key matches.').waitFor();
   await page.getByLabel('Find keys').fill(ethereum!.toLowerCase());
   await page.keyboard.press('Enter');
-  for (const text of [ethereum!, '2 of alice, bob, charlie', 'shares']) await page.getByText(text).waitFor();
+  for (const text of [ethereum!, '2 of alice, bob, charlie', 'less than a day old'])
+    await page.getByText(text).waitFor();
   await click('Freeze treasury');
   await click('Freeze with passkey');
   await page.getByText('nobody can sign').waitFor();

@@ -92,6 +92,11 @@ test('only a person who has signed in and is not suspended can propose, and only
   );
   alice.context.policyApprovals.suspend('cleo', true);
   await assert.rejects(propose('cleo', payee(1)), forbidden(/^cleo is suspended/));
+  alice.context.policyApprovals.suspend('bea', true);
+  await assert.rejects(
+    propose('ann', payee(1)),
+    forbidden(/^no rule lets people approve .* only 1 can be given/),
+  );
   alice.context.policyApprovals.isInForce = false;
   await assert.rejects(propose('ann', payee(1)), forbidden(/does not decide at alice/));
 });

@@ -97,7 +97,7 @@ function parties(status: Status): HTMLElement {
     ],
   });
   return table(
-    ['Party', 'Link', 'Version', 'Certificate until'],
+    ['Party', 'Link', 'Version', 'Certificate ends'],
     [
       row({ peer: party, up: true, version, certificateExpires }, badge('this party')),
       ...links.map((link) =>

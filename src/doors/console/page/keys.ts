@@ -93,16 +93,17 @@ function overview(visit: Visit, data: KeysView | undefined): Part {
 /** So many faults stand open. A replaced party may lack the shares of a hundred keys. */
 const FIRST_FAULTS = 3;
 
-function faultsOf({ damagedKeys = [], staleShares = [] }: Status): Part {
-  const texts = [...damagedKeys, ...staleShares.map(({ message, hint }) => `${message}: ${hint}`)];
-  const notices = texts.map((text) => notice('bad', text));
+function faultsOf(status: Status): Part {
+  const { recovery = [], damagedKeys = [], staleShares = [], moreStaleShares, refresh } = status;
+  const notices = [
+    ...recovery,
+    ...damagedKeys,
+    ...(refresh?.problems ?? []),
+    ...staleShares.map(({ message, hint }) => `${message}: ${hint}`),
+  ].map((text) => notice('bad', text));
   const rest = notices.splice(FIRST_FAULTS);
-  return [
-    notices,
-    rest.length === 0
-      ? undefined
-      : element('details', {}, element('summary', {}, `${rest.length} more`), rest),
-  ];
+  const summary = element('summary', {}, `${rest.length + (moreStaleShares ?? 0)} more`);
+  return [notices, rest.length === 0 ? undefined : element('details', {}, summary, rest)];
 }
 
 function turner({ page, pages, found }: KeysView, find: string): Part {
@@ -120,21 +121,32 @@ function turner({ page, pages, found }: KeysView, find: string): Part {
       );
 }
 
-const badges = ({ frozen, state, deletedAt, share, network = 'mainnet', onceWhole }: ShownKey): Part => [
+const badges = ({
+  frozen,
+  state,
+  deletedAt,
+  share,
+  network = 'mainnet',
+  onceWhole,
+  awaitsTerms,
+}: ShownKey): Part => [
   frozen && badge('frozen', 'bad'),
   state === 'enabled' ? undefined : badge(deletedAt === undefined ? state : 'to be deleted', 'caution'),
   share === 'complete' ? undefined : badge(share, 'caution'),
   network === 'mainnet' ? undefined : badge(`Bitcoin's ${network}`),
   onceWhole ? badge('imported') : undefined,
+  awaitsTerms && badge('waits for its name and kinds', 'caution'),
 ];
 
-/** The addresses on the chains whose messages the key signs. */
+/** The addresses on the chains whose messages the key signs. A bare digest can be of any chain. */
 const ownAddresses = ({ addresses, kinds }: ShownKey): [string, string][] =>
-  Object.entries(addresses).filter(([chain]) => kinds.some((kind) => kind.startsWith(chain)));
+  Object.entries(addresses).filter(([chain]) =>
+    kinds.some((kind) => kind === 'digest' || kind.startsWith(chain)),
+  );
 
-const factsOf = (key: ShownKey, addresses: [string, string][], { noProposals }: KeysView): Part => [
+const factsOf = (key: ShownKey, { noProposals }: KeysView): Part => [
   frozenFacts(key, noProposals === undefined),
-  addresses.map(([chain, text]) => fact(capital(chain), address(text))),
+  ownAddresses(key).map(([chain, text]) => fact(capital(chain), address(text))),
   fact('signs', signs(key)),
   fact('held by', key.holders),
   fact('shares', age(key)),
@@ -154,7 +166,7 @@ const item = (key: ShownKey, { state }: Visit, data: KeysView): HTMLElement =>
       ),
       freezeButton(key, state.approvals, 'plain danger'),
     ),
-    element('dl', {}, factsOf(key, ownAddresses(key), data)),
+    element('dl', {}, factsOf(key, data)),
   );
 
 function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
@@ -176,7 +188,7 @@ function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
       element(
         'dl',
         {},
-        factsOf(key, Object.entries(key.addresses), data),
+        factsOf(key, data),
         unfinished === undefined
           ? undefined
           : fact('refresh', 'was cut off before all parties had confirmed it'),

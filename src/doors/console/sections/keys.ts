@@ -27,7 +27,6 @@ const querySchema = z.strictObject({
 });
 
 export interface ShownKey extends KeyDescription {
-  readonly sharesSince?: string | undefined;
   /** Such as `3 of alice, bob, charlie, dave`. */
   readonly holders: string;
   /** By the name of the chain. A pending key has none: nobody must pay to it. */
@@ -136,6 +135,6 @@ export const KEYS: Section = {
 .turner { display: flex; align-items: center; justify-content: space-between; gap: 1rem; }
 .turner .buttons { margin: 0; }
 .turner a { color: inherit; }
-@media (max-width: 40rem) { .figures { gap: 0.5rem; } .figures > .card { padding: 0.75rem; } }
+@media (max-width: 40rem) { .figures { gap: 0.5rem; } .figures > .card { padding: 0.75rem; } .figure { font-size: 1.125rem; } }
 `,
 };

@@ -10,6 +10,7 @@ import { parseJson } from '../../../config/json-file.js';
 import type { Field } from '../../../content/kind.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
+import { whyNot } from '../../../daemon/approvals/why-not.js';
 import type { DaemonContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
@@ -70,6 +71,18 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
   const known = policy.people.get(person);
   if (known === undefined || policyApprovals.people.suspended.has(person))
     throw forbidden(`${person} is suspended or removed`, askOperator);
+  const judged = policyApprovals.judge({
+    id: '',
+    from: self,
+    operation: 'approvals',
+    summary: '',
+    messages: [],
+  });
+  if (judged.decision !== 'waiting')
+    throw forbidden(
+      `no rule lets people approve a change that ${self} asks for: ${whyNot(judged)}`,
+      'ask an operator',
+    );
   if (known.asks.includes(self)) return { person, policy };
   // The request of another party would count this person's own approval.
   if (known.asks.length > 0)
