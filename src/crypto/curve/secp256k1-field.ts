@@ -8,6 +8,7 @@
  * test/crypto/curve/secp256k1-bounds.test.ts follows the bounds through this code and through the formulas for points. For that test,
  * words only ever meet in sums and products: signs come from {@link lowOf}, {@link carryOf} and the factors n alone.
  */
+import type { Random } from '../../core/bytes.js';
 import { mod } from '../math/modular.js';
 
 export type Element = Float64Array;
@@ -32,6 +33,14 @@ export function setBigint(to: Element, value: bigint): Element {
   for (let k = 0; k < WORDS; k += 1) to[k] = Number((value >> BigInt(24 * k)) & 0xffffffn);
   scale(to, 1, to);
   return to;
+}
+
+/** Sets `to` to a number that is made of 33 random bytes. It is 0 with probability 2^−256. Size 1. */
+export function setRandom(to: Element, random: Random): void {
+  const bytes = random(3 * WORDS);
+  for (let k = 0; k < WORDS; k += 1)
+    to[k] = ((bytes[3 * k]! << 24) | (bytes[3 * k + 1]! << 16) | (bytes[3 * k + 2]! << 8)) >> 8;
+  bytes.fill(0);
 }
 
 /** The number in [0, p), in the time of BigInt. */

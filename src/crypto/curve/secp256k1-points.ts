@@ -1,5 +1,5 @@
 /**
- * Sums of points of secp256k1, by the formulas of Renes, Costello and Batina (ePrint 2015/1060, algorithms 7 and 9). They hold for all
+ * Sums of points of secp256k1, by the formulas of Renes, Costello and Batina (ePrint 2015/1060, algorithms 7 to 9). They hold for all
  * points, including the identity and equal or opposite points, so nothing branches.
  *
  * All coordinates have size 1 (see secp256k1-field.ts). The comments give the sizes of sums, and of what is reduced: at most 10.
@@ -31,7 +31,7 @@ const { X: xx, Y: yy, Z: zz } = blank();
 const { X: xy, Y: yz, Z: xz } = blank();
 const { X: sum, Y: difference, Z: spare } = blank();
 
-/** Wipes what {@link add} and {@link double} have left. */
+/** Wipes what the formulas have left. */
 export function wipeIntermediates(): void {
   for (const each of [xx, yy, zz, xy, yz, xz, sum, difference, spare]) each.fill(0);
 }
@@ -68,6 +68,24 @@ export function add(to: Projective, P: Projective, Q: Projective): void {
   cross(xy, P.X, P.Y, Q.X, Q.Y, xx, yy);
   cross(yz, P.Y, P.Z, Q.Y, Q.Z, yy, zz);
   cross(xz, P.X, P.Z, Q.X, Q.Z, xx, zz);
+  finishSum(to);
+}
+
+/** P + (x, y), which takes a product less. P may be the identity; `to` may be P. */
+export function addAffine(to: Projective, P: Projective, x: Element, y: Element): void {
+  multiply(xx, P.X, x);
+  multiply(yy, P.Y, y);
+  times(zz, 1, P.Z);
+  cross(xy, P.X, P.Y, x, y, xx, yy);
+  multiply(yz, P.Z, y);
+  addTimes(yz, yz, 1, P.Y); // 2
+  multiply(xz, P.Z, x);
+  addTimes(xz, xz, 1, P.X); // 2
+  finishSum(to);
+}
+
+/** The sum of two points, from the products of their coordinates: xx, yy and zz of size 1, and xy, yz and xz of size 3. */
+function finishSum(to: Projective): void {
   scale(xx, 3, xx);
   scale(zz, B3, zz);
   scale(xz, B3, xz);

@@ -13,8 +13,17 @@ import { normalizeZ } from '@noble/curves/abstract/curve.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { bigintToBytes, bytesToBigint, type Random, randomBytes } from '../../core/bytes.js';
 import type { CurveParameters, NoblePoint } from './parameters.js';
-import { bigintOf, type Element, element, multiply, pick, setBigint, times } from './secp256k1-field.js';
-import { add, blank, double, type Projective, wipeIntermediates } from './secp256k1-points.js';
+import {
+  bigintOf,
+  type Element,
+  element,
+  multiply,
+  pick,
+  setBigint,
+  setRandom,
+  times,
+} from './secp256k1-field.js';
+import { add, addAffine, blank, double, type Projective, wipeIntermediates } from './secp256k1-points.js';
 
 const { BASE, ZERO } = secp256k1.Point;
 const { n: q } = secp256k1.Point.CURVE();
@@ -87,15 +96,6 @@ class Windows {
   }
 }
 
-/** The multiples of a point by 0 to 16, coordinate by coordinate. */
-type Table = Readonly<Record<keyof Projective, readonly Element[]>>;
-
-const tableOf = (points: readonly Projective[]): Table => ({
-  X: points.map(({ X }) => X),
-  Y: points.map(({ Y }) => Y),
-  Z: points.map(({ Z }) => Z),
-});
-
 function setPoint(to: Projective, { X, Y, Z }: NoblePoint): Projective {
   setBigint(to.X, X);
   setBigint(to.Y, Y);
@@ -109,28 +109,19 @@ const [sum, entry, factor] = [blank(), blank(), element()];
 /** How a multiplication treats its scalar. */
 interface Way {
   /** Sets the sum to P. */
-  begin(P: Projective): void;
-  /** Adds `digit` times the table's point to the sum. */
-  addEntry(table: Table, digit: number): void;
+  readonly begin: (P: Projective) => void;
+  /** Sets `to` to `from[index]`. */
+  readonly read: (to: Element, from: readonly Element[], index: number) => void;
 }
 
 const SECRET: Way = {
   begin(P) {
-    // The factor is odd and below p, so not 0.
-    setBigint(factor, bytesToBigint(randomBytes(31)) | 1n);
+    setRandom(factor, randomBytes);
     multiply(sum.X, factor, P.X);
     multiply(sum.Y, factor, P.Y);
     multiply(sum.Z, factor, P.Z);
   },
-  addEntry(table, digit) {
-    const minus = digit >> 31;
-    const index = (digit ^ minus) - minus;
-    pick(entry.X, table.X, index);
-    pick(entry.Y, table.Y, index);
-    pick(entry.Z, table.Z, index);
-    times(entry.Y, minus | 1, entry.Y);
-    add(sum, sum, entry);
-  },
+  read: pick,
 };
 
 const PUBLIC: Way = {
@@ -139,12 +130,7 @@ const PUBLIC: Way = {
     sum.Y.set(P.Y);
     sum.Z.set(P.Z);
   },
-  addEntry(table, digit) {
-    if (digit === 0) return;
-    const index = Math.abs(digit);
-    times(entry.Y, Math.sign(digit), table.Y[index]!);
-    add(sum, sum, { X: table.X[index]!, Y: entry.Y, Z: table.Z[index]! });
-  },
+  read: (to, from, index) => times(to, 1, from[index]!),
 };
 
 /** The sum. Wipes all that led to it. */
@@ -157,17 +143,28 @@ function finish(...digits: readonly Int8Array[]): NoblePoint {
 
 const IDENTITY = setPoint(blank(), ZERO);
 
-/** The multiples of the point at hand, and those of λ times that point. */
+/** The multiples of the point at hand by 0 to 16. Those of λ times that point differ only in X. */
 const multiples = [IDENTITY, ...Array.from({ length: HALF_WINDOW }, blank)];
-const table = tableOf(multiples);
-const lambdaTable: Table = { X: multiples.map(element), Y: table.Y, Z: table.Z };
+const [Xs, Ys, Zs] = [multiples.map(({ X }) => X), multiples.map(({ Y }) => Y), multiples.map(({ Z }) => Z)];
+const lambdaXs = multiples.map(element);
 
 function fillTables(P: NoblePoint): void {
   const first = setPoint(multiples[1]!, P);
   for (let k = 2; k <= HALF_WINDOW; k += 1)
     if (k % 2 === 0) double(multiples[k]!, multiples[k / 2]!);
     else add(multiples[k]!, multiples[k - 1]!, first);
-  for (const [k, { X }] of multiples.entries()) multiply(lambdaTable.X[k]!, BETA, X);
+  for (const [k, { X }] of multiples.entries()) multiply(lambdaXs[k]!, BETA, X);
+}
+
+/** Adds `digit` times the point whose multiples have the X-coordinates `ofX`. */
+function addMultiple(ofX: readonly Element[], digit: number, { read }: Way): void {
+  const minus = digit >> 31;
+  const index = (digit ^ minus) - minus;
+  read(entry.X, ofX, index);
+  read(entry.Y, Ys, index);
+  read(entry.Z, Zs, index);
+  times(entry.Y, minus | 1, entry.Y);
+  add(sum, sum, entry);
 }
 
 const [blindedWindows, shortWindows] = [new Windows(HALF_BITS), new Windows(130)];
@@ -183,8 +180,8 @@ function multiple(
   const [digits1, digits2] = [windows.digits(k_1), windows.digits(k_2)];
   way.begin(IDENTITY);
   for (let window = windows.count - 1; window >= 0; window -= 1) {
-    way.addEntry(table, digits1[window]!);
-    way.addEntry(lambdaTable, digits2[window]!);
+    addMultiple(Xs, digits1[window]!, way);
+    addMultiple(lambdaXs, digits2[window]!, way);
     if (window > 0) for (let i = 0; i < WINDOW_BITS; i += 1) double(sum, sum);
   }
   return finish(digits1, digits2);
@@ -193,32 +190,65 @@ function multiple(
 /** For a scalar plus the blind, both below 2^256. */
 const baseWindows = new Windows(257);
 
-/** For each window w, the table of 32^w·G; a random blind b; and −b·G. */
-function makeBase(): { tables: readonly Table[]; blind: bigint; start: Projective } {
+/**
+ * For window w the points (d + 1/2)·32^w·G with d = 0 … 15, and Z = 1. Their opposites serve the digits −1 … −16. So no entry is the
+ * identity, and a multiple is too large by E = Σ 32^w·G/2 unless it starts from −E.
+ */
+interface BaseTable {
+  readonly xs: readonly Element[];
+  readonly ys: readonly Element[];
+}
+
+/** The tables; a random blind b; and the starts −E and −E − b·G. */
+function makeBase(): {
+  tables: readonly BaseTable[];
+  blind: bigint;
+  start: Projective;
+  blindedStart: Projective;
+} {
   const points: NoblePoint[] = [];
-  for (let first = BASE, window = 0; window < baseWindows.count; window += 1) {
-    points.push(first);
-    for (let k = 2; k <= HALF_WINDOW; k += 1) points.push(points.at(-1)!.add(first));
-    first = points.at(-1)!.double();
+  let excess = ZERO;
+  for (
+    let half = multiple(BASE, split((q + 1n) / 2n), shortWindows, PUBLIC), window = 0;
+    window < baseWindows.count;
+    window += 1
+  ) {
+    const whole = half.double();
+    points.push(half);
+    for (let d = 1; d < HALF_WINDOW; d += 1) points.push(points.at(-1)!.add(whole));
+    excess = excess.add(half);
+    half = points.at(-1)!.add(half);
   }
-  const entries = normalizeZ(secp256k1.Point, points).map((P) => setPoint(blank(), P));
-  const tables = Array.from({ length: baseWindows.count }, (_, window) =>
-    tableOf([IDENTITY, ...entries.slice(window * HALF_WINDOW, (window + 1) * HALF_WINDOW)]),
-  );
+  const affine = normalizeZ(secp256k1.Point, points);
+  const tables = Array.from({ length: baseWindows.count }, (_, window) => {
+    const own = affine.slice(window * HALF_WINDOW, (window + 1) * HALF_WINDOW);
+    return {
+      xs: own.map(({ X }) => setBigint(element(), X)),
+      ys: own.map(({ Y }) => setBigint(element(), Y)),
+    };
+  });
   const blind = bytesToBigint(randomBytes(32)) % q;
-  const start = setPoint(blank(), multiple(BASE.negate(), halvesOf(blind), blindedWindows, SECRET));
-  return { tables, blind, start };
+  const ofBlind = multiple(BASE, halvesOf(blind), blindedWindows, SECRET);
+  const start = setPoint(blank(), excess.negate());
+  return { tables, blind, start, blindedStart: setPoint(blank(), excess.add(ofBlind).negate()) };
 }
 
 let base: ReturnType<typeof makeBase> | undefined;
 
-/** k·G = (k + b)·G − b·G. The first call makes the tables. */
+/** k·G; for a secret k as (k + b)·G − b·G. The first call makes the tables. */
 function baseMultiple(k: bigint, way: Way): NoblePoint {
   base ??= makeBase();
-  const { tables, blind, start } = base;
+  const { tables, blind, start, blindedStart } = base;
   const digits = baseWindows.digits(way === SECRET ? k + blind : k);
-  way.begin(way === SECRET ? start : IDENTITY);
-  for (let window = 0; window < tables.length; window += 1) way.addEntry(tables[window]!, digits[window]!);
+  way.begin(way === SECRET ? blindedStart : start);
+  for (let window = 0; window < tables.length; window += 1) {
+    const minus = digits[window]! >> 31;
+    const index = digits[window]! ^ minus;
+    way.read(entry.X, tables[window]!.xs, index);
+    way.read(entry.Y, tables[window]!.ys, index);
+    times(entry.Y, minus | 1, entry.Y);
+    addAffine(sum, sum, entry.X, entry.Y);
+  }
   return finish(digits);
 }
 

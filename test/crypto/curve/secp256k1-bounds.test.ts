@@ -74,10 +74,11 @@ test('scaling up to size 100 gives size 1', () => {
 });
 
 test('the sum and the double of points of size 1 are exact, and have size 1', () => {
-  const [sum, doubled] = [anyPoint(), anyPoint()];
+  const [sum, mixed, doubled] = [anyPoint(), anyPoint(), anyPoint()];
+  points.addAffine(mixed, mixed, ofSize(1), ofSize(1));
   points.add(sum, sum, anyPoint());
   points.double(doubled, doubled);
-  assertSize1(...Object.values(sum), ...Object.values(doubled));
+  assertSize1(...Object.values(sum), ...Object.values(mixed), ...Object.values(doubled));
 });
 
 // The last test: it leaves a sum of products behind.

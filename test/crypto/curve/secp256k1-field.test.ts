@@ -14,9 +14,10 @@ import {
   reduce,
   scale,
   setBigint,
+  setRandom,
   times,
 } from '#src/crypto/curve/secp256k1-field.js';
-import { add, blank, double, type Projective } from '#src/crypto/curve/secp256k1-points.js';
+import { add, addAffine, blank, double, type Projective } from '#src/crypto/curve/secp256k1-points.js';
 import { either } from '../../support/torture.js';
 
 const { BASE, ZERO, Fp } = secp256k1.Point;
@@ -69,6 +70,15 @@ test('numbers go into words and come back modulo p', () => {
     }),
     { numRuns },
   );
+});
+
+test('a random element takes every bit of its bytes, and has size 1', () => {
+  const to = element();
+  const words = [0x7f, 0x80, 0xff].map((byte) => {
+    setRandom(to, (length) => new Uint8Array(length).fill(byte));
+    return [...new Set(to)];
+  });
+  assert.deepEqual(words, [[0x7f7f7f], [0x808080 - 2 ** 24], [-1]]);
 });
 
 test('products equal those of BigInt, up to the bounds', () => {
@@ -167,6 +177,11 @@ test('sums and doubles equal noble’s: of the identity, and of equal, opposite 
           const [a, b, apart] = [projective(A, first), projective(B, second), blank()];
           add(apart, a, b);
           assertPoint(apart, A.add(B));
+          if (!B.is0()) {
+            const mixed = projective(A, first);
+            addAffine(mixed, mixed, setBigint(element(), B.x), setBigint(element(), B.y));
+            assertPoint(mixed, A.add(B));
+          }
           add(a, a, b);
           assertPoint(a, A.add(B));
         }
