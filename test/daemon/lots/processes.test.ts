@@ -105,9 +105,9 @@ test('under an approval policy two people approve once, and a key that fails sto
     consoles: 2,
   }));
   writeFileSync(join(daemons.cwd, 'approvals.json'), policyWith(...rules));
+  await daemons.startAll();
   for (const self of ALL)
     assert.equal((await daemons.run(self, 'approvals', 'install', 'approvals.json')).status, 0);
-  await daemons.startAll();
   const approved = async (...args: string[]) => {
     const running = daemons.run('alice', ...args, '--all', '--json');
     await decideAtProcess(daemons, 'alice', 'ann');
