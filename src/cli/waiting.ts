@@ -73,7 +73,8 @@ export class WaitingTeller {
   async #keepTelling(): Promise<void> {
     const { self, options } = this.#access;
     const { signal } = this.#over;
-    const talk = talkOf(options as SharedOptions & OutputOptions) ?? process.stdout;
+    const usual = 'all' in options ? process.stderr : process.stdout;
+    const talk = talkOf(options as SharedOptions & OutputOptions) ?? usual;
     const begin = `[${self}] `;
     let told = '';
     while (await sleep(PAUSE_MILLIS, true, { signal }).catch(() => false)) {

@@ -15,6 +15,7 @@ import { reshare } from '../../party/operations/reshare.js';
 import type { Request } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
+import { nameOf } from '../../storage/keystore/terms.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
 import { entryOf } from './entry-of.js';
@@ -50,7 +51,9 @@ export async function planLot(
   await linked(planning, keys);
   const planned: PlannedKey[] = [];
   let room = MAX_LOT_BYTES;
-  for (const stored of keys) {
+  // Approvers read the keys in this order.
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  for (const stored of keys.toSorted((one, other) => compare(nameOf(one), nameOf(other)))) {
     // Signing goes on.
     await setImmediate();
     signal.throwIfAborted();

@@ -3,7 +3,7 @@
  * their keys in the order of the ids, so that nobody waits for a party that waits in turn.
  */
 import { z } from 'zod';
-import { fromHex, randomBytes, toHex } from '../../core/bytes.js';
+import { fromHex, randomBytes } from '../../core/bytes.js';
 import { systemClock as clock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { allOf } from '../../crypto/access/policy.js';
@@ -29,12 +29,15 @@ interface Planned {
   readonly whyDone: string | undefined;
 }
 
-/** The keys that a party shares with a peer, by id, and whether it needs a refresh of each. */
-type Offer = ReadonlyMap<string, boolean>;
+/** The keys that a party shares with a peer, by id: whether the party needs a refresh, and the place among all its keys. */
+type Offer = ReadonlyMap<string, { readonly isNeeded: boolean; readonly place: number }>;
 
-/** An offer has 17 bytes for each key: the id, and 1 if its sender needs a refresh. */
-const OFFER_BYTES = 17;
+/** An offer has 19 bytes for each key: the id, 1 if a refresh is needed, and the place. */
+const OFFER_BYTES = 19;
 const MAX_OFFERED = 50_000;
+
+/** The longest time of a timer. */
+const MAX_MILLIS = 2 ** 31 - 1;
 
 const round = directRound({
   step: 'refresh',
@@ -66,15 +69,19 @@ export async function refreshAllOnce(order: LotOrder, options: OneShotOptions): 
   try {
     await withParty(options, async (party) => {
       party.prepareSetups(1);
-      const offers = await compareKeys(party, self, planned);
+      const offers = await compareKeys(party, options, planned);
       const agreed = planned.filter((each) => isAgreed(each, offers, tally));
-      const places = placesOf(planned, offers);
-      let last = -1;
+      const reached = new Map<PartyName, number>();
       for (const { key, request, participants } of agreed) {
-        // The peers may have other keys to do before this one.
-        const place = places.get(key.keyId)!;
-        const timeoutMillis = Math.min((place - last) * options.timeoutMillis, 2 ** 31 - 1);
-        last = place;
+        // A peer may have keys to do before this one that this party does not hold.
+        const turns = participants.parties.map((peer) => {
+          const offer = offers.get(peer);
+          const place = offer instanceof MpcError ? 0 : (offer?.get(key.keyId)?.place ?? 0);
+          const before = reached.get(peer) ?? -1;
+          reached.set(peer, place);
+          return place - before;
+        });
+        const timeoutMillis = Math.min(Math.max(1, ...turns) * options.timeoutMillis, MAX_MILLIS);
         try {
           checkLinks(party, self, participants.parties);
           const context = { name: `${ONE_SHOT} ${key.keyId}`, emit() {}, clock, keys: ring, backupTarget };
@@ -102,41 +109,54 @@ export async function refreshAllOnce(order: LotOrder, options: OneShotOptions): 
 /** What each peer offers, or why nothing is known of it. Throws `UNREACHABLE` when no peer comes. */
 async function compareKeys(
   party: Party,
-  self: PartyName,
+  options: OneShotOptions,
   planned: readonly Planned[],
 ): Promise<ReadonlyMap<PartyName, Offer | MpcError>> {
   const holders = new Set(planned.flatMap(({ participants }) => participants.parties));
-  const peers = [...holders].filter((name) => name !== self);
+  const peers = [...holders].filter((name) => name !== options.self);
   await party.connect(peers).catch((cause: unknown) => {
     if (asMpcError(cause).code !== 'UNREACHABLE' || !peers.some((peer) => party.peerFacts(peer).up))
       throw cause;
   });
-  const offers = peers.map(async (peer) => {
-    const shared = planned.filter(({ participants }) => participants.parties.includes(peer));
-    return [peer, await exchange(party, self, peer, shared).catch(asMpcError)] as const;
-  });
+  const offers = peers.map(
+    async (peer) => [peer, await exchange(party, options, peer, planned).catch(asMpcError)] as const,
+  );
   return new Map(await Promise.all(offers));
 }
 
 async function exchange(
   party: Party,
-  self: PartyName,
+  { self, timeoutMillis, connectTimeoutMillis }: OneShotOptions,
   peer: PartyName,
-  shared: readonly Planned[],
+  planned: readonly Planned[],
 ): Promise<Offer> {
   checkLinks(party, self, [peer]);
   const parties = [self, peer].toSorted();
   const plan = { id: `${ONE_SHOT} ${listOf(parties)}`, operation: 'refresh-all', parties, rounds: [round] };
-  const own = fromHex(
-    shared.map(({ key, whyDone }) => `${key.keyId}0${Number(whyDone === undefined)}`).join(''),
-  )!;
-  const told = await party.during({ curve: curveByName('P-256'), policy: allOf(parties) }, (session) =>
-    openSession({ ...session, progress() {} }, plan, (run) =>
-      run.exchange(round, toEach([peer], own), [peer]),
-    ),
+  const own = planned.flatMap(({ key, participants, whyDone }, place) =>
+    participants.parties.includes(peer)
+      ? [
+          Buffer.concat([
+            fromHex(key.keyId)!,
+            Uint8Array.of(Number(whyDone === undefined), place >> 8, place),
+          ]),
+        ]
+      : [],
   );
-  const entries = toHex(told.get(peer)!).match(/.{34}/g) ?? [];
-  return new Map(entries.map((entry) => [entry.slice(0, 32), entry.endsWith('1')]));
+  const sent = toEach([peer], new Uint8Array(Buffer.concat(own)));
+  const told = await party.during(
+    { curve: curveByName('P-256'), policy: allOf(parties) },
+    (session) => openSession({ ...session, progress() {} }, plan, (run) => run.exchange(round, sent, [peer])),
+    // The peer may still be waiting for a third party.
+    { timeoutMillis: Math.min(timeoutMillis + connectTimeoutMillis, MAX_MILLIS) },
+  );
+  const bytes = Buffer.from(told.get(peer)!);
+  return new Map(
+    Array.from({ length: bytes.length / OFFER_BYTES }, (_, n) => {
+      const entry = bytes.subarray(n * OFFER_BYTES);
+      return [entry.toString('hex', 0, 16), { isNeeded: entry[16] === 1, place: entry.readUInt16BE(17) }];
+    }),
+  );
 }
 
 /** Whether all holders offer the key, and one needs its refresh. Tells the tally either way. */
@@ -154,23 +174,11 @@ function isAgreed(
       else tally.leave(key, offer instanceof MpcError ? offer : notOffered(peer));
       return false;
     }
-    isNeeded ||= offer.get(key.keyId)!;
+    isNeeded ||= offer.get(key.keyId)!.isNeeded;
   }
   if (isNeeded) tally.waits(key);
   else tally.skip(key, whyDone!);
   return isNeeded;
-}
-
-/** The place of each key among all that this party knows of. */
-function placesOf(
-  planned: readonly Planned[],
-  offers: ReadonlyMap<PartyName, Offer | MpcError>,
-): ReadonlyMap<string, number> {
-  const offered = [...offers.values()].flatMap((offer) =>
-    offer instanceof MpcError ? [] : [...offer.keys()],
-  );
-  const ids = new Set([...planned.map(({ key }) => key.keyId), ...offered]);
-  return new Map([...ids].toSorted().map((id, place) => [id, place]));
 }
 
 function checkLinks(party: Party, self: PartyName, parties: readonly PartyName[]): void {

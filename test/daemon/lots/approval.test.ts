@@ -12,9 +12,12 @@ import { decodeControl, encodeControl } from '#src/daemon/control-messages.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { MAX_LOT_KEYS } from '#src/party/lots/entry.js';
 import { treeOf } from '#src/party/operations/lot.js';
+import { printId } from '#src/protocol/key-share.js';
+import { encodeFrame } from '#src/protocol/session/frames.js';
 import { isInLot } from '#src/storage/audit/lot-tree.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { Ends } from '#src/storage/history/ends.js';
+import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
 import { approveAt, decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { REQUESTS } from '../../support/daemons/control-messages.js';
 import { type DaemonSettings, failure, hasRequests, nobody } from '../../support/daemons/daemons.js';
@@ -68,7 +71,7 @@ test('each operator decides once, and sees the keys with their holders before an
       messages[0]!.summary,
       /1 key held by 2 of alice, bob, charlie, then by 2 of alice, bob, dave/,
     );
-    assert.match(messages[0]!.summary, /then by 3 of alice, bob, dave.*Keys: (one, two|two, one)$/);
+    assert.match(messages[0]!.summary, /then by 3 of alice, bob, dave.*Keys: one, two$/);
     assert.ok(messages[0]!.fields.some(({ value }) => value.startsWith('dave SHA256:')));
   }
   assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
@@ -241,6 +244,27 @@ test('a peer that is lost leaves the key without waiting, and the next run does 
   const { done, skipped } = await orderLot(alice, 'refresh-all');
   assert.deepEqual([done, skipped, epochsAt(alice)], [1, 1, { one: 1, two: 1 }]);
   assert.equal((await orderLot(alice, 'refresh-all')).done, 2);
+});
+
+test('a lot carries freezes along, and other keys sign while it works on one', async () => {
+  const free = ['reshare', 'sign'].map((name) => ({ name, operation: name, approvals: 0 }));
+  const holders = await start({ policy: policyWith({ ...free[0] }, { ...free[1], kind: 'bytes' }, CHANGES) });
+  const alice = holders.at('alice');
+  const two = printId(alice.keystore.find('two')[0]!.keyId);
+  alice.daemon.freezes.give(freezeAt(alice, 'ann', two));
+  const held: (() => void)[] = [];
+  holders.rule = (from, to, frame) => {
+    if (from !== 'dave' || frame.kind !== 'round') return undefined;
+    held.push(() => holders.daemons.deliver(from, to, encodeFrame(frame)));
+    return [];
+  };
+  const done = orderLot(alice, 'reshare-all', { add: ['dave'], except: ['one'] });
+  await until(() => held.length > 0, 'the work on the key');
+  await holders.assertSigns();
+  holders.rule = () => undefined;
+  for (const deliver of held) deliver();
+  await done;
+  assert.deepEqual([epochsAt(holders.at('dave')), isFrozen(holders.at('dave'), two)], [{ two: 1 }, true]);
 });
 
 test('the largest lot fits into a message, and each of its requests has a proof', () => {

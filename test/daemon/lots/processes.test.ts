@@ -79,6 +79,7 @@ test('a new machine gets all its keys by one command, and one approval of each o
   assert.equal(status, 0, stderr);
   assert.match(stdout, new RegExp(`✓ ${MANY + 1} keys reshared, 1 skipped\n$`));
   assert.match(stderr, /\d+\/\d+ ✓ cold/);
+  assert.doesNotMatch(stdout, /Waiting|Request/);
   await daemons.atRest();
   const { small, ...others } = await epochsAt('alice');
   assert.deepEqual([small, await epochsAt('dave')], [1, others]);
