@@ -113,7 +113,7 @@ test('docs/approvals.md leads three people to a signature in five commands', {
   assert.match(await approved(sign, /sign|text/i), /Signature: 30/);
   assert.equal(typed.length, 5);
 
-  assert.match(await approved(next('add-payee'), /policy/i), /Acme Ltd.*policy is in force/s);
+  assert.match(await approved(next('add-payee'), /Acme Ltd|0x7099/), /Acme Ltd.*policy is in force/s);
   assert.deepEqual(faults, []);
   await daemons.stopAll();
   assert.deepEqual((await daemons.verifyLogs()).faults, []);

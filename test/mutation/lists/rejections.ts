@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a rejection that was lost is not sent again',
     file: 'daemon/approvals/exchange',
     edits: [
-      ['this.rejections.sendAgain(peer); for', 'for'],
+      ['this.rejections.sendAgain(peer); this.#tell', 'this.#tell'],
       ['if (isNews) this.rejections.sendAgain(peer);', ''],
     ],
     test: 'daemon/approvals/rejections',
