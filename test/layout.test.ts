@@ -114,6 +114,9 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
   [
     'JSON that may have a field twice',
     /JSON\.parse\(|\.json\(\)/,
+    // One reads what the page has written. The other cuts an ABI out of a file, and people read what the daemon makes of it.
+    'doors/console/page/people.ts',
+    'doors/console/page/proposals.ts',
     // These look for such fields, or read a text that has been looked through.
     'core/json.ts',
     'config/json-file.ts',

@@ -135,7 +135,7 @@ export function describeKey(key: StoredKey): KeyDescription {
   };
 }
 
-function describeWithFreezes(store: Keystore, key: StoredKey): KeyDescription {
+export function describeWithFreezes(store: Keystore, key: StoredKey): KeyDescription {
   const frozen = describeFrozen(store, key);
   const described = {
     ...describeKey(key),

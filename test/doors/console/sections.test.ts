@@ -218,6 +218,7 @@ test('each of more than a hundred keys is on a page, is found, and can be frozen
   const keys = pages.flatMap((page) => page.keys);
   assert.equal(new Set(keys.map(({ keyId }) => keyId)).size, 106);
   assert.deepEqual([keys[10]!.name, keys[105]!.holders], ['key-10', '2 of alice, bob, charlie']);
+  assert.ok(keys.every(({ sharesSince }) => sharesSince !== undefined));
   assert.equal((await list({ find: 'KEY-10' })).found, 6);
   const last = printId(alice.keystore.list().at(-1)!.keyId);
   assert.equal((await list({ find: last.slice(0, 8) })).keys[0]!.keyId, last);

@@ -10,8 +10,7 @@ import { freezesOf } from '../../../party/freezes/freezes.js';
 import { networkOfSharing } from '../../../party/key-network.js';
 import { inForce, isPending } from '../../../party/key-ring.js';
 import { printId } from '../../../protocol/key-share.js';
-import { describeKey } from '../../../service/describe.js';
-import { describeFrozen } from '../../../service/describe-frozen.js';
+import { describeWithFreezes } from '../../../service/describe.js';
 import { parse } from '../../../service/parse.js';
 import type { KeyDescription } from '../../../service/schemas.js';
 import type { Service } from '../../../service/service.js';
@@ -66,7 +65,7 @@ async function show({ context: { store }, daemon }: Service, key: ListedKey): Pr
   const addresses = await addressesIn(store, key);
   const stored = store.key(key.keyId);
   if (stored === undefined) return [];
-  const described = { ...describeKey(stored), frozen: describeFrozen(store, stored) };
+  const described = describeWithFreezes(store, stored);
   const withoutBackup = daemon.coverage.missing([stored])[0]?.parties ?? [];
   return [{ ...described, holders: policyWords(described.policy), addresses, withoutBackup }];
 }
