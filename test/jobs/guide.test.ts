@@ -33,7 +33,7 @@ test('docs/treasury.md leads from nothing to a swap and a payment of a Safe', {
       // A console shows a request a moment before its party has judged it.
       const request = page
         .getByRole('listitem')
-        .filter({ hasText: new RegExp(`${words}.*Possible by`, 's') });
+        .filter({ hasText: new RegExp(`${words}.*more approvals`, 's') });
       await Promise.race([request.waitFor(), sent.then(assert.fail)]);
       assertShows(await request.innerText(), shown);
     }

@@ -78,6 +78,7 @@ export async function enrol(shell: Shell, commands: string, faults: string[]): P
     await person.open(bob);
     await person.confirmPasskey();
   }
+  await bea.goTo('Requests');
   await ann.open((await links())[0]!);
   return [ann, bea];
 }
