@@ -518,10 +518,9 @@ test('an earlier certificate is set aside, and nothing else is ever replaced', a
   assert.equal(kept, file(cluster, 'alice-cert-until-20270102T030405Z.pem'));
   assert.deepEqual(readFileSync(kept), first);
   assert.ok(!readFileSync(file(cluster, 'alice-cert.pem')).equals(first));
-  await refuses(cluster, () => signRequest(cluster, request, { days: 30 }, now), {
-    code: 'FILE',
-    message: /alice-cert-until-20270102T030405Z\.pem exists already/,
-  });
+  const again = await signRequest(cluster, request, { days: 825 }, now);
+  assert.equal(again.kept, file(cluster, 'alice-cert-until-20270102T030405Z-2.pem'), 'in the same second');
+  assert.deepEqual(readFileSync(kept), first);
   for (const taken of [file(cluster, 'rootCA-key.pem'), cluster.path, request])
     await refuses(cluster, () => signRequest(cluster, request, { out: taken }, now), {
       code: 'FILE',

@@ -42,6 +42,18 @@ test('without a file everything is refused; the first one is installed at each p
   assert.equal((await daemons.request('alice', 'keygen', {})).epoch, 0);
 });
 
+test('a waiting `sign` names the people, and how many of them are still needed', async () => {
+  const signing = daemons.command('alice', 'sign', '--message', 'who', '--quorum', 'alice,bob');
+  await signing.prints(/Waiting for people: ".*" waits for 2 more.*: ann, bea, cleo\n/);
+  const short = /Request (\w{16}) /.exec(signing.stdout())![1]!;
+  assert.match((await daemons.run('bob', 'approvals', 'explain', short)).stdout, /^waiting\n/);
+  await decide('alice', 'ann');
+  await signing.prints(/waits for 1 more.*: bea, cleo; waits for an approval at another console/);
+  await decide('bob', 'bea');
+  assert.equal((await signing.ended).status, 0);
+  await daemons.atRest();
+});
+
 test('two people have a message signed, and then another file put in force', async () => {
   const message = 'first of March';
   const items = [{ message: new TextEncoder().encode(message) }];
