@@ -15,6 +15,8 @@ export function briefStatus(status: Status, lines: readonly string[]): string[] 
     ['Presignatures', presignatureLines(status)],
     ['Audit log', []],
   ]);
+  if (status.backups.missing.length > FEW_MISSING)
+    instead.set('Backups', [field('Backups', backupsText(status.backups))]);
   const names = new Map(status.keys.map(({ keyId, name }) => [keyId, name]));
   return lines.flatMap((line) => {
     const name = line.slice(0, line.indexOf(':'));
@@ -28,6 +30,14 @@ export function briefStatus(status: Status, lines: readonly string[]): string[] 
 function linkText({ peer, up, version, problem }: Status['links'][number], own: string): string {
   if (!up) return `${peer} is down: ${problem ?? 'no connection yet'}`;
   return `${peer} is up${version === own ? '' : version === undefined ? ', no daemon' : `, version ${version}`}`;
+}
+
+/** So many keys without all backups are named. */
+const FEW_MISSING = 3;
+
+function backupsText({ keys, complete, missing }: Status['backups']): string {
+  const parties = [...new Set(missing.flatMap((each) => each.parties))].join(', ');
+  return `${keys - complete} of ${keys} keys lack a verified backup, for example at ${parties}`;
 }
 
 /** Of many keys, the count and the first unusual ones. */

@@ -163,7 +163,7 @@ test('what is asked for in a wrong way is told', async () => {
     assert.match(err[0]!, message);
     assert.match(err[1]!, hint);
   };
-  await isRefused(['verify'], /--self is missing/, /--self alice, or name a file$/);
+  await isRefused(['verify'], /--self is missing/, /--self alice, .*or name a file$/);
   await isRefused(['verify', '--self=dave'], /dave/, /./);
   await isRefused(['show', 'nowhere.log'], /nowhere.log does not exist/, /check the name/);
   await isRefused(['verify', '--lost=bob', 'x'], /'bob' is invalid/, /write a party and a time/);

@@ -77,8 +77,8 @@ test('bash completes commands, options, choices and files', {
 
 test('zsh does, with the script in fpath or sourced', { skip: lacks('zsh') }, async () => {
   const script = await scriptOf('zsh', '_ecdsa-mpc');
-  typeInto('zsh -fi', `fpath=(${folder} $fpath); autoload compinit; compinit -uD`);
-  typeInto('zsh -fi', `autoload compinit; compinit -uD; source ${script}`);
+  typeInto('zsh -fi', `fpath=(${folder} $fpath); autoload compinit; compinit -u -D`);
+  typeInto('zsh -fi', `autoload compinit; compinit -u -D; source ${script}`);
 });
 
 test('fish does', { skip: lacks('fish') }, async () => {

@@ -49,7 +49,7 @@ test('a waiting `sign` names the people, and how many of them are still needed',
   assert.match((await daemons.run('bob', 'approvals', 'explain', short)).stdout, /^waiting\n/);
   await decide('alice', 'ann');
   await signing.prints(/waits for 1 more.*: bea, cleo; waits for an approval at another console/);
-  await decide('bob', 'bea');
+  await decide('bob', 'cleo');
   assert.equal((await signing.ended).status, 0);
   await daemons.atRest();
 });
