@@ -193,7 +193,7 @@ test('export asks the trustees of a backup, and takes the recovery keys of the o
 test('recovery ends with an error when too few trustees answer', async () => {
   const { status, stderr } = await command(['backup', 'recover', 'alice.backup', '--check'], { cwd });
   assert.equal(status, 5);
-  assert.match(stderr, /too few trustees have answered: nobody, of Threshold\(2, /);
+  assert.match(stderr, /too few trustees have answered: nobody, of 2 of /);
 });
 
 test('a recovery key beside trustees is a mistake that is told', async () => {

@@ -168,7 +168,7 @@ test('keys: what is stored, for people and for programs; the public key as PEM',
       },
     ],
   });
-  const { stdout } = await run('bob', 'keys');
+  const { stdout } = await run('bob', 'keys', '--verbose');
   assert.match(stdout, new RegExp(`^Key ID: +${keyId}\nPublic key: +${publicKey}\nCurve: +P-256\n`));
   assert.match(
     stdout,
@@ -242,7 +242,7 @@ test('an order that cannot be carried out fails before any connection', async ()
   const sign = (...args: string[]) => run('alice', 'sign', '--message=x', ...args);
   await fails(sign('--key=abcdef0123'), 2, /there is no key "abcdef0123"/, keys);
   await fails(sign('--key=xyz1'), 2, /there is no key "xyz1"/, keys);
-  await fails(sign('--quorum=alice'), 2, /alice cannot sign under the policy Threshold\(2, /, /--quorum/);
+  await fails(sign('--quorum=alice'), 2, /alice cannot sign under the policy 2 of alice, /, /--quorum/);
   await fails(sign('--receiver=charlie'), 2, /charlie does not sign/, /member of the quorum/);
   await fails(sign('--out=sig.der'), 2, /sig\.der exists already/, /another file/);
   await fails(sign('--out=nowhere/sig.der'), 2, /nowhere does not exist/, /./);
@@ -334,7 +334,7 @@ test('backup create: a verified backup of the share in force, which the list nam
     stdout,
     /^✓ The backup opens to alice's share .*\(epoch 0\)\n {2}checked against: public key\n$/,
   );
-  assert.match((await run('alice', 'keys')).stdout, /\nBackup: +first\.backup \(epoch 0, made 20[^;]+Z\)\n$/);
+  assert.match((await run('alice', 'keys')).stdout, /\nBackup: +first\.backup \(made 20[\d-]+\)\n$/);
   await fails(run('alice', ...args), 2, /first\.backup exists already/, /another file/);
 });
 
@@ -342,7 +342,14 @@ test('backup create: for trustees, whose keys are named beside the list', async 
   assert.equal((await run('alice', 'backup', 'keygen', '--type=p256', '--out=other')).status, 0);
   const keys = { ann: 'safe.pub.pem', ben: 'other.pub.pem' };
   writeFileSync(path('trustees.json'), JSON.stringify({ policy: { and: ['ann', 'ben'] }, keys }));
-  const made = await run('alice', 'backup', 'create', '--to=trustees.json', '--out=trustees.backup');
+  const made = await run(
+    'alice',
+    'backup',
+    'create',
+    '--to=trustees.json',
+    '--out=trustees.backup',
+    '--verbose',
+  );
   assert.equal(made.status, 0, made.stderr);
   assert.match(made.stdout, /Key backed up with PVE \(trustees\)/);
   const { stdout } = await run('bob', 'backup', 'verify', 'trustees.backup', '--public-key=public.pem');

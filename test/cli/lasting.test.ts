@@ -244,5 +244,5 @@ test('a refusal has the exit status of sign, and lists filter by state and key',
 test('a refresh that is fetched later says that backups are void', async () => {
   const id = await detached('refresh', '--key=notes');
   await decide(id, 'approve');
-  assert.match((await alice('requests', id, '--wait')).stdout, /Epoch: 1\n.*Every earlier backup is void/);
+  assert.match((await alice('requests', id, '--wait')).stdout, /Key ID: \w+\n.*Every earlier backup is void/);
 });

@@ -30,6 +30,7 @@ test('help loads nothing but the command line', async () => {
     'core/saved-text',
     'core/similar',
     'core/untrusted',
+    'crypto/access/policy-words',
     'crypto/curve/names',
   ]);
 });

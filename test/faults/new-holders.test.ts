@@ -68,7 +68,7 @@ test('3 of 4 become 2 of 3, with one old party dead and two new ones, and pay fr
     ...['reshare', '--key=treasury', `--policy=${JSON.stringify(NEW)}`],
   );
   assert.equal(reshared.status, 0, reshared.stderr);
-  assert.match(reshared.stdout, /is held by alice, erin, frank now \(epoch 1\)/);
+  assert.match(reshared.stdout, /is held by alice, erin, frank now\n/);
   const running = ALL.filter((self) => self !== 'dave');
   await until(async () => (await holders(daemons, running)).join() === NEW.of.join(), 'three holders');
   await assertPays(daemons, 'erin', address);

@@ -268,7 +268,7 @@ test('an approver at the command line sees the name of the key', async () => {
   const { requests } = JSON.parse((await daemons.run('bob', 'requests', '--json')).stdout);
   assert.equal(requests[0].keyName, 'release');
   for (const args of [['requests'], ['requests', id], ['approve', id]])
-    assert.match((await daemons.run('bob', ...args)).stdout, /^ {2}name of the key: release$/m);
+    assert.match((await daemons.run('bob', ...args)).stdout, / with the key release$/m);
   await succeeds(signing);
 });
 
