@@ -115,7 +115,7 @@ test('six commands from the page replace a machine', async (context) => {
   assert.match(unfolded(await command(withHash(atBob!, '0'.repeat(64)), { cwd })), /and not the one given/);
   for (const args of [atBob!, atCharlie!]) assert.match(await ok(withHash(args)), /has read its files/);
   cpSync(join(cwd, 'alice.bundle'), join(fresh, 'alice.bundle'));
-  const alice: Running = startCommand(serve!, { cwd: fresh, env });
+  const alice: Running = startCommand(serve!, { cwd: fresh, env, storedPrimes: true });
   context.after(() => alice.child.kill('SIGKILL'));
   await alice.prints(/Serving/);
   const status = async () => JSON.parse(await ok(['status', '--json'], fresh));

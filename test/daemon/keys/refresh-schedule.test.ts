@@ -30,7 +30,7 @@ const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 async function start(scheduled: readonly PartyName[], approval: Approval = always) {
   const { daemons, sharing } = await shared.make();
   const time = new TestClock();
-  const state = { jump: 0, asked: 0, warnings: [] as string[] };
+  const state = { jump: 0, asked: 0, open: 0, warnings: [] as string[] };
   const clock: Clock = {
     now: () => new Date(time.now().getTime() + state.jump),
     millis: () => time.millis(),
@@ -51,7 +51,15 @@ async function start(scheduled: readonly PartyName[], approval: Approval = alway
     const order = service.ask.bind(service);
     service.ask = (...asked) => {
       state.asked += 1;
-      return order(...asked);
+      state.open += 1;
+      const made = order(...asked);
+      void made
+        .then(({ outcome }) => outcome)
+        .catch(() => {})
+        .finally(() => {
+          state.open -= 1;
+        });
+      return made;
     };
     schedules.set(
       self,
@@ -66,6 +74,11 @@ async function start(scheduled: readonly PartyName[], approval: Approval = alway
     for (const step of [millis, 3_000, 3_000]) {
       time.pass(step);
       await settled();
+      // A turn is long enough for a request to arrive, however busy this machine is.
+      await until(
+        () => state.open === 0 || daemons.at('bob').daemon.participant.list().length > 0,
+        'the request',
+      );
       if (approval === always)
         await until(
           () =>
