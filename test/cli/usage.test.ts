@@ -100,7 +100,7 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   ['backup recover nothing.hex --check', 'nothing.hex does not exist', /check the name/],
   ['backup recover nothing.hex --recovery-key k', '--self is missing', /--check/],
   ['backup recover x --recovery-key k --check --out y', '--check writes nothing, and --out does', /leave/],
-  ['backup create --self alice --out x', "required option '--to <file>' not specified", /--help/],
+  ['backup export x', "required option '--out <file>' not specified", /--help/],
   ['keygen', '--self is missing', /--self alice/],
   ['keys', '--self is missing', /--self alice/],
   [
