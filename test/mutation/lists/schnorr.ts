@@ -1,0 +1,111 @@
+/** Schnorr signatures: the group of Ed25519, FROST, and what these keys refuse. */
+import type { Mutant } from '../mutant.js';
+
+const session = { file: 'protocol/sign-schnorr', test: 'protocol/sign-schnorr' };
+const vectors = { file: 'crypto/schnorr/frost', test: 'crypto/schnorr/frost', named: 'RFC 9591' };
+const group = { file: 'crypto/curve/ed25519', test: 'crypto/curve/ed25519' };
+const life = { test: 'cli/ed25519' };
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a point outside the subgroup decodes',
+    ...group,
+    edits: [['|| !point.isTorsionFree()', '']],
+    named: 'no point outside the subgroup',
+  },
+  {
+    name: 'the identity decodes',
+    ...group,
+    edits: [['|| point.is0()', '']],
+    named: 'no point outside the subgroup',
+  },
+  {
+    name: 'a point has any prefix',
+    ...group,
+    edits: [['bytes[0] !== ED25519_PREFIX ||', '']],
+    named: 'has no other prefix',
+  },
+  { name: 'ρ without the key', ...vectors, edits: [['concatBytes(element(K), ', 'concatBytes(']] },
+  { name: 'ρ without the message', ...vectors, edits: [["toBytes('msg', M), ", '']] },
+  { name: 'ρ without the nonce points', ...vectors, edits: [[", toBytes('com', L)", '']] },
+  {
+    name: 'a nonce without the share',
+    ...vectors,
+    edits: [['concatBytes(fresh, share)', 'concatBytes(fresh)']],
+  },
+  {
+    name: 'a nonce without fresh bytes',
+    ...session,
+    edits: [['[run.sid, run.random(32)]', '[run.sid]']],
+    named: 'no nonce serves twice',
+  },
+  {
+    name: 'the echo of the nonces is not compared',
+    ...session,
+    edits: [['run.checkEcho(rounds.nonces,', 'void (rounds.nonces,']],
+    named: 'other nonce points for one signer',
+  },
+  {
+    name: '`ready` leaves before the share is stored',
+    ...session,
+    edits: [['(await storing)', 'true']],
+    named: 'stored shares finish a session',
+  },
+  {
+    name: 'the signatures are not verified',
+    ...session,
+    edits: [['if (items.every(', 'if (true || items.every(']],
+    named: 'a wrong share of any signature',
+  },
+  {
+    name: 'only the first signature is verified',
+    ...session,
+    edits: [['if (items.every(', 'if (items.slice(0, 1).every(']],
+    named: 'a wrong share of any signature',
+  },
+  {
+    name: 'a wrong share names nobody',
+    ...session,
+    edits: [["await run.check('partial signature',", "void ('partial signature',"]],
+    named: 'a wrong share of any signature',
+  },
+  {
+    name: 'the digest is not in the descriptor of FROST',
+    ...session,
+    edits: [['[`digest ${b + 1}`, toHex(digest)],', '']],
+    named: 'signers with other messages',
+  },
+  {
+    name: 'the key is not in the descriptor of FROST',
+    ...session,
+    edits: [['[`public key ${b + 1}`, toHex(K.toBytes())],', '']],
+    named: 'signers with other messages',
+  },
+  {
+    name: 'stored shares of two sessions meet',
+    ...session,
+    edits: [['toHex(name)]', "'']"]],
+    named: 'stored shares of two sessions',
+  },
+  {
+    name: 'Ed25519 signs what is as long as a hash',
+    ...life,
+    file: 'content/content',
+    edits: [['[32, 64].includes(message.length)', 'false']],
+    named: 'the forms of ECDSA',
+  },
+  {
+    name: 'a kind that names no curves is for all',
+    ...life,
+    file: 'content/content',
+    edits: [['curves = ECDSA_CURVES', "curves = [...ECDSA_CURVES, 'Ed25519']"]],
+    named: 'the forms of ECDSA',
+  },
+  {
+    name: 'a key pair of Solana is not compared with its public key',
+    ...life,
+    file: 'cli/private-key-file',
+    edits: [['equalBytes(publicKey, pair.bytes.subarray(32))', 'true']],
+    named: 'keys of OpenSSL, OpenSSH and Solana',
+  },
+];
