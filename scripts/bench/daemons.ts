@@ -3,6 +3,7 @@
  * each signature. The daemons have the settings that `init` writes, but approve by themselves, or by an approval policy. Linux only: their
  * CPU, memory and open files are read from /proc.
  */
+import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -13,7 +14,7 @@ import { freePorts } from '#src/network/free-ports.js';
 import { type Running, start } from '#test/support/processes/command.js';
 import type { MultiplicationName } from '#test/support/protocol/protocols.js';
 import { clusterFileOf, delayLinks, launcherOf, makeCluster } from './cluster.js';
-import { cpuOfProcess, middle, QUICK, ROOT } from './measure.js';
+import { cpuOfMainThread, cpuOfProcess, middle, QUICK, ROOT } from './measure.js';
 
 /** The longest wait for a full pool of presignatures. */
 const REFILL_MILLIS = 20_000;
@@ -47,6 +48,11 @@ export interface Load {
   readonly time: number;
   /** CPU of all daemons for one signature, milliseconds. */
   readonly cpu: number;
+}
+
+export interface SteadyLoad extends Load {
+  /** The largest part of `cpu` that one main thread has taken. */
+  readonly mainThread: number;
 }
 
 /** Milliseconds. CPU is that of all daemons. */
@@ -94,6 +100,8 @@ export class Daemons implements AsyncDisposable {
   readonly #links: AsyncDisposable;
   /** The id of the key that signs. */
   #key: unknown;
+  /** The parties whose daemons the clients ask for signatures. */
+  askers: readonly string[] = ['alice'];
 
   private constructor(cwd: string, daemons: readonly Running[], links: AsyncDisposable) {
     this.#links = links;
@@ -165,7 +173,8 @@ export class Daemons implements AsyncDisposable {
   async refilled(): Promise<void> {
     const end = performance.now() + REFILL_MILLIS;
     while (performance.now() < end) {
-      const pools = (await this.ask({ do: 'status' })).presignatures as readonly Pool[];
+      const states = await Promise.all(this.askers.map((party) => this.ask({ do: 'status' }, party)));
+      const pools = states.flatMap(({ presignatures }) => presignatures as readonly Pool[]);
       if (pools.every(({ ready, wanted }) => ready >= wanted)) return;
       await pause(100);
     }
@@ -174,6 +183,17 @@ export class Daemons implements AsyncDisposable {
   /** CPU of all daemons so far, milliseconds. */
   get cpu(): number {
     return this.#daemons.reduce((sum, { child }) => sum + cpuOfProcess(child.pid!), 0);
+  }
+
+  /** CPU of each daemon's main thread so far, milliseconds. */
+  get mainThreads(): number[] {
+    return this.#daemons.map(({ child }) => cpuOfMainThread(child.pid!));
+  }
+
+  /** Lets all daemons run on these cores only, such as `0,1`. */
+  pin(cores: string): void {
+    for (const { child } of this.#daemons)
+      execFileSync('taskset', ['-a', '-p', '-c', cores, String(child.pid)]);
   }
 
   /** Resident memory of each daemon, MB, and its open files. */
@@ -213,9 +233,9 @@ export class Daemons implements AsyncDisposable {
    * A load that the pool does not flatter. Speed and time are those of `millis` after the beginning. CPU counts from a full pool to a
    * full pool, so that each signature pays for its presignature.
    */
-  async steady(millis: number, atATime: number): Promise<Load> {
+  async steady(millis: number, atATime: number): Promise<SteadyLoad> {
     await this.refilled();
-    const [from, cpu] = [performance.now() + LEAD_MILLIS, this.cpu];
+    const [from, cpu, mainThreads] = [performance.now() + LEAD_MILLIS, this.cpu, this.mainThreads];
     const spans = await this.#request(atATime, () => performance.now() < from + millis);
     await this.refilled();
     // Answers come in heaps. A request counts with the part of its time that lies within the measurement.
@@ -226,6 +246,7 @@ export class Daemons implements AsyncDisposable {
     return {
       perSecond: (1000 * signed) / millis,
       time: medianTime(spans.filter(([, ended]) => ended > from)),
+      mainThread: Math.max(...this.mainThreads.map((each, i) => each - mainThreads[i]!)) / spans.length,
       cpu: (this.cpu - cpu) / spans.length,
     };
   }
@@ -244,15 +265,18 @@ export class Daemons implements AsyncDisposable {
   async #request(atATime: number, goesOn: () => boolean): Promise<Span[]> {
     const spans: Span[] = [];
     const refusals: unknown[] = [];
-    const client = async (): Promise<void> => {
+    const client = async (_: unknown, index: number): Promise<void> => {
       while (goesOn()) {
         const began = performance.now();
         try {
-          await this.ask({
-            do: 'sign',
-            key: this.#key,
-            items: [{ message: Buffer.from(randomBytes(MESSAGE_BYTES)).toString('base64') }],
-          });
+          await this.ask(
+            {
+              do: 'sign',
+              key: this.#key,
+              items: [{ message: Buffer.from(randomBytes(MESSAGE_BYTES)).toString('base64') }],
+            },
+            this.askers[index % this.askers.length],
+          );
           spans.push([began, performance.now()]);
         } catch (error) {
           refusals.push(error);

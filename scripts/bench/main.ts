@@ -4,6 +4,7 @@ import { benchCommands } from './commands.js';
 import { benchGrowth } from './growth.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
+import { benchScaling } from './scaling.js';
 import { benchDefaults, benchLeaks, benchService } from './service.js';
 import { benchWaiting } from './waiting.js';
 
@@ -12,6 +13,7 @@ type Benches = Readonly<Record<string, () => Promise<void>>>;
 const TABLES: Benches = {
   defaults: benchDefaults,
   service: benchService,
+  scaling: benchScaling,
   waiting: benchWaiting,
   growth: benchGrowth,
   keys: benchKeys,

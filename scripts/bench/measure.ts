@@ -23,8 +23,13 @@ export function cpuMillis(run: () => unknown, times: number): number {
 }
 
 /** CPU of all threads of a process so far, milliseconds. Linux only. */
-export function cpuOfProcess(pid: number): number {
-  const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
+export const cpuOfProcess = (pid: number): number => cpuIn(`/proc/${pid}/stat`);
+
+/** The same for its main thread alone. */
+export const cpuOfMainThread = (pid: number): number => cpuIn(`/proc/${pid}/task/${pid}/stat`);
+
+function cpuIn(path: string): number {
+  const text = readFileSync(path, 'utf8');
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return 10 * (Number(fields[11]) + Number(fields[12]));
 }

@@ -77,7 +77,6 @@ const SERVICES: readonly Setting[] = [
   WALLET,
   { ...WALLET, delay: FAR },
   OF_THREE,
-  { ...OF_THREE, delay: FAR },
   { ...OF_FOUR, curve: 'secp256k1' },
 ];
 
