@@ -1,7 +1,7 @@
 /** Everyday commands at real daemons: short output, `--verbose`, for whom a request waits, and short ids. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { FEW_KEYS } from '#src/cli/keys-table.js';
+import { FEW_KEYS, keysTable } from '#src/cli/keys-table.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
@@ -89,16 +89,16 @@ test('waiting for a request that was rejected ends with its status', async () =>
   assert.equal((await daemons.run('alice', 'requests', id.slice(0, 16), '--wait')).status, status);
 });
 
-test('digits that several ids begin with are refused with these ids', async () => {
+test('--request shows all requests whose ids begin with its digits', async () => {
   await approved('sign --message one');
   const ids = new Set(
     daemons.records('alice').flatMap((record) => (record.event === 'requested' ? [record.id] : [])),
   );
   const { status, stdout, stderr } = await daemons.run('alice', 'audit', 'show', '--request=');
-  assert.deepEqual([status, stdout], [2, '']);
+  assert.equal(status, 0, stderr);
   assert.ok(
-    [...ids].slice(0, 3).every((id) => stderr.includes(id)),
-    stderr,
+    [...ids].slice(0, 3).every((id) => stdout.includes(id.slice(0, 8))),
+    stdout,
   );
 });
 
@@ -144,7 +144,7 @@ test('the list of clients says that a client may sign every kind of the keys tha
   );
 });
 
-test('many keys take a line each in `keys`, and one line together in `status`', async () => {
+test('many keys keep their lines for scripts, take a line each in the table for terminals, and one line together in `status`', async () => {
   for (let at = 1; at <= FEW_KEYS; at++) {
     await Promise.all([
       daemons.request('alice', 'keygen', { name: `key-${at}` }),
@@ -153,8 +153,9 @@ test('many keys take a line each in `keys`, and one line together in `status`', 
     await daemons.atRest();
   }
   await printed('alice', 'keys freeze key-7');
-  const lines = (await printed('alice', 'keys')).trimEnd().split('\n');
-  assert.equal(lines.length, FEW_KEYS + 3);
+  assert.equal((await printed('alice', 'keys')).match(/Key ID: +[0-9a-f]{32}\n/g)?.length, FEW_KEYS + 1);
+  const lines = keysTable((await daemons.order('alice', 'keys', {})).keys);
+  assert.equal(lines.length, FEW_KEYS + 2);
   assert.match(lines[7]!, /^key-7 +[0-9a-f]{32} +P-256 +bytes +3 of alice, bob, charlie +frozen, no backup$/);
   assert.match(await printed('alice', 'status'), /\nKeys: +11: .*\nKey: +key-7, .*; frozen\nFrozen: +key-7/);
 });

@@ -139,18 +139,21 @@ export async function show(
   options: ShowOptions,
   { signal }: CommandContext,
 ): Promise<void> {
-  const named = options.request ?? files.find((file) => /^[0-9a-f]{4,64}$/i.test(file) && !exists(file));
+  const { request, json } = options;
+  const named = files.find((file) => /^[0-9a-f]{4,64}$/i.test(file) && !exists(file));
   const paths = logFiles(
-    files.filter((file) => file !== named || options.request !== undefined),
+    files.filter((file) => file !== named),
     options,
   );
-  const print = (record: AuditRecord): void => (options.json ? printJson(record) : printLine(lineOf(record)));
+  const print = (record: AuditRecord): void => {
+    if (isOf(record, request)) json ? printJson(record) : printLine(lineOf(record));
+  };
   if (named === undefined) return await eachRecord(paths, signal, print);
   // The records wait until it is certain that they are of one request.
   const [records, ids] = [[] as AuditRecord[], new Set<string>()];
   try {
     await eachRecord(paths, signal, (record) => {
-      if (!('id' in record && record.id.startsWith(named.toLowerCase()))) return;
+      if (!('id' in record && isOf(record, named))) return;
       if (ids.size < MAX_CANDIDATES && ids.add(record.id).size === 1) records.push(record);
     });
   } finally {
@@ -160,6 +163,9 @@ export async function show(
 }
 
 const MAX_CANDIDATES = 10;
+
+const isOf = (record: AuditRecord, request: string | undefined): boolean =>
+  request === undefined || ('id' in record && record.id.startsWith(request.toLowerCase()));
 
 /** Throws `FILE` at the first faulty line. */
 async function eachRecord(

@@ -48,7 +48,8 @@ async function printAll(
   const { damagedKeys = [] } = list;
   const listed: ListedKey[] = [];
   const wanted = keys.filter(({ state }) => all || state !== 'archived');
-  const isTable = !json && !verbose && wanted.length > FEW_KEYS;
+  // Scripts read the lines with key id and public key, however many keys there are.
+  const isTable = process.stdout.isTTY && !json && !verbose && wanted.length > FEW_KEYS;
   for (const key of wanted) listed.push(isTable ? key : await withWallet(key, party));
   if (json) return printJson({ event: 'keys', party: self, keys: listed, damagedKeys: list.damagedKeys });
   if (keys.length + damagedKeys.length === 0)
