@@ -370,5 +370,6 @@ test('a place for backups, relative to the file, whose key nobody else can chang
 test('refreshEvery takes days, which no timer could, and short periods', () => {
   assert.equal(load({ refreshEvery: '30d' }).refreshEveryMillis, 2_592_000_000);
   assert.equal(load({ refreshEvery: '5s' }).refreshEveryMillis, 5_000);
-  for (const refreshEvery of ['0d', '10ms', 'monthly']) refused({ refreshEvery }, 'refreshEvery', /"30d"/);
+  for (const refreshEvery of ['0d', '10ms', 'monthly'])
+    refused({ refreshEvery }, `refreshEvery "${refreshEvery}" is not a duration`, /"30d"/);
 });
