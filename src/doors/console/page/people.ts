@@ -38,6 +38,8 @@ export const PEOPLE: Page<PeopleView> = {
         ),
       ];
     const buttons = proposing(noProposals === undefined);
+    // A long list of people would push the rules far down.
+    const isLarge = policy.people.length > 8;
     const why =
       noProposals === undefined || !isInForce || policy.people.length === 0
         ? undefined
@@ -45,9 +47,10 @@ export const PEOPLE: Page<PeopleView> = {
     return [
       head(TITLE, agreement(state)),
       element('div', { id: 'notices' }, notices(state, isInForce, policy), why),
+      isLarge ? rules(policy, state.status.party) : undefined,
       titled('People', buttons.add('Add a person', 'add-person'), people(policy, visit, buttons)),
       enrolments(state, noProposals === undefined),
-      rules(policy, state.status.party),
+      isLarge ? undefined : rules(policy, state.status.party),
       lists(policy, buttons, opened),
       tokens(policy, buttons),
       contracts(policy, buttons),
