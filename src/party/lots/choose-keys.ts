@@ -13,6 +13,7 @@ import { checkChanges, lostBy, policyAfter } from '../operations/holder-changes.
 import type { LotOrder } from '../operations/lot.js';
 import type { BackupInputs, KeyHolder } from '../operations/operation.js';
 import { knownOf, outsidersOf } from '../operations/reshare.js';
+import { unlessDamaged } from './entry.js';
 import { lotKeyOf, type Tally } from './tally.js';
 import { UnfinishedLot } from './unfinished.js';
 
@@ -51,7 +52,7 @@ export function chooseKeys(order: LotOrder, party: KeyHolder, now: Date, tally: 
     if (only?.has(id) === false) continue;
     if (except.has(id)) tally.skip(lotKeyOf(listed), 'named by --except');
     else if (listed.terms.state === 'pending-deletion') tally.skip(lotKeyOf(listed), 'to be deleted');
-    else keys.push(store.key(listed.keyId)!);
+    else keys.push(...unlessDamaged(store, listed.keyId, (fault) => tally.leave(lotKeyOf(listed), fault)));
   }
   if (only === undefined) for (const fault of store.faults) tally.leave({}, fault);
   const isNoted = only === undefined && !changesHolders(order);

@@ -6,10 +6,11 @@ import { z } from 'zod';
 import { countOf, type Field } from '../../content/kind.js';
 import { equalBytes } from '../../core/bytes.js';
 import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
+import { MpcError } from '../../core/errors.js';
 import { formatPolicy, type Policy } from '../../crypto/access/policy.js';
 import { printId } from '../../protocol/key-share.js';
 import { decodedField, epochField, policyField } from '../../protocol/stored-sharing.js';
-import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { keyIdField, keyNameField, partiesField } from '../operations/fields.js';
 import { holderRows, outsidersOf, resharingFields } from '../operations/reshare.js';
 
@@ -39,6 +40,21 @@ export const entryField = decodedField((bytes) => decodeAs(entrySchema, bytes, 3
 export const isSameEntry = (one: LotEntry, other: LotEntry): boolean =>
   equalBytes(entryBytes(one), entryBytes(other));
 
+/** The stored key, if it can be read. A damaged key must not stop the others. */
+export function unlessDamaged(
+  store: Keystore,
+  keyId: Uint8Array,
+  damaged?: (fault: MpcError) => void,
+): StoredKey[] {
+  try {
+    return [store.key(keyId) ?? []].flat();
+  } catch (error) {
+    if (!(error instanceof MpcError && error.code === 'FILE')) throw error;
+    damaged?.(error);
+    return [];
+  }
+}
+
 const nameIn = ({ name, key }: LotEntry): string => name ?? printId(key);
 
 /** Such as `2 of alice, bob, charlie`. A policy with groups is written as its formula. */
@@ -59,8 +75,7 @@ function groupsOf(entries: readonly LotEntry[], store: Keystore): readonly Group
   const groups = new Map<string, Group>();
   for (const entry of entries) {
     const { key, before, parties, resharing } = entry;
-    // Unlike `key`, `list` does not throw for a damaged key.
-    const stored = resharing !== null && store.list([key]).length > 0 ? store.key(key) : undefined;
+    const [stored] = resharing === null ? [] : unlessDamaged(store, key);
     const rows =
       resharing === null
         ? [{ name: 'held by', value: formatPolicy(before) }]
