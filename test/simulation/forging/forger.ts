@@ -2,8 +2,11 @@
  * Changes and makes up messages by walking their schemas, so a new field or message is covered by itself. The forger works on
  * plain data, as it is on the wire. It also walks into byte strings that encode data, such as the record of a sharing.
  */
+
 import type { z } from 'zod';
 import { encode, type Plain } from '#src/core/codec.js';
+import { entryBytes } from '#src/party/lots/entry.js';
+import { REQUESTS } from '../../support/daemons/control-messages.js';
 import type { Dice } from '../world.js';
 import { encodedIn, type Fields, isFields, type Seen } from './seen.js';
 
@@ -28,6 +31,10 @@ const HEX = [16, 32].map((bytes) => 'ab'.repeat(bytes));
 const TEXTS = ['', 'a', 'mallory', 'AQID', ...HEX, `bytes ${HEX[1]} 8`, 'x'.repeat(40), '\u001b[2J\n', '{}'];
 const BYTES = [0, 16, 32, 33, 65].flatMap((length) =>
   [0, 0xff].map((byte) => new Uint8Array(length).fill(byte)),
+);
+/** No history has an honest lot, from which the forger could take an entry. */
+const ENTRIES = [...REQUESTS['refresh-all'].entries, ...REQUESTS['reshare-all'].entries].map((entry) =>
+  entryBytes({ ...entry, id: new Uint8Array(32), key: new Uint8Array(16) }),
 );
 const MAX_UINT32 = 0xffffffff;
 /** The program lets epochs and numbers run up to 1000 ahead. */
@@ -148,8 +155,8 @@ export class Forger {
       const made = this.#make(schema, name);
       if (fits(schema, made)) return made;
     }
-    const found = [...this.#seen.named(name), ...TEXTS, ...BYTES, ...this.#seen.like('')].find((each) =>
-      fits(schema, each),
+    const found = [...this.#seen.named(name), ...TEXTS, ...BYTES, ...ENTRIES, ...this.#seen.like('')].find(
+      (each) => fits(schema, each),
     );
     if (found === undefined) throw new Error(`the forger has no value for the field ${name}`);
     return found;
