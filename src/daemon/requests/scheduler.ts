@@ -252,7 +252,8 @@ export class Scheduler {
         (batch) => {
           const began = clock.millis();
           const presigned = (): void => {
-            flights.took(countSignatures(batch.map((own) => own.request)), clock.millis() - began);
+            if (kind !== undefined)
+              flights.took(countSignatures(batch.map((own) => own.request)), clock.millis() - began);
             // While this session signs, the next one makes its presignatures.
             turn?.[Symbol.dispose]();
             next();
