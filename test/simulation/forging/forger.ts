@@ -177,13 +177,27 @@ export class Forger {
       case 'record':
         return { a: this.make(node.item!, itemOf(name)) };
       case 'union':
-        return this.make(dice.pick(node.options), name);
+        return this.#oneOf(node.options, name);
       case 'wrapped':
         return dice.oneIn(4) ? null : this.#make(node.inner, name);
       case 'leaf': {
         const sample = dice.pick(node.samples);
         return dice.pick(dice.pick([[sample], this.#seen.named(name), this.#seen.like(sample)])) ?? sample;
       }
+    }
+  }
+
+  /** A value of one of the schemas. For some, such as the request for a lot, chance seldom finds one. */
+  #oneOf(options: readonly Schema[], name: string): Plain {
+    const picked = this.#dice.pick(options);
+    try {
+      return this.make(picked, name);
+    } catch (error) {
+      if (options.length === 1) throw error;
+      return this.#oneOf(
+        options.filter((option) => option !== picked),
+        name,
+      );
     }
   }
 
