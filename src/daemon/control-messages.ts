@@ -243,7 +243,7 @@ export const CONTROL_SCHEMAS = {
     count: z.int().min(1).max(MAX_PRESIGNATURES),
   }),
   /** The sender has destroyed these presignatures of its own: its pool has shrunk. */
-  discard: z.strictObject({ presignatures: z.array(bytesField(32)).min(1).max(MAX_DISCARDED) }),
+  discard: z.strictObject({ presignatures: z.array(bytesField(32)).max(MAX_DISCARDED) }),
 } as const;
 
 export type Subject = keyof typeof CONTROL_SCHEMAS;
