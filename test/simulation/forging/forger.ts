@@ -28,7 +28,19 @@ interface Place {
 }
 
 const HEX = [16, 32].map((bytes) => 'ab'.repeat(bytes));
-const TEXTS = ['', 'a', 'mallory', 'AQID', ...HEX, `bytes ${HEX[1]} 8`, 'x'.repeat(40), '\u001b[2J\n', '{}'];
+const TEXTS = [
+  '',
+  'a',
+  '0.5',
+  '2030-01-01T00:00:00.000Z',
+  'mallory',
+  'AQID',
+  ...HEX,
+  `bytes ${HEX[1]} 8`,
+  'x'.repeat(40),
+  '\u001b[2J\n',
+  '{}',
+];
 const BYTES = [0, 16, 32, 33, 65].flatMap((length) =>
   [0, 0xff].map((byte) => new Uint8Array(length).fill(byte)),
 );
