@@ -335,6 +335,28 @@ test('a client makes a key, names it once, and signs with it', async () => {
   await assert.rejects(alias('alias/second'), denied);
 });
 
+test('a key on Ed25519 is made, signs and verifies by the names of AWS, and by no others', async () => {
+  const kms = kmsOf(maker());
+  const { KeyMetadata } = await kms.createKey({ ...NEW_KEY, KeySpec: 'ECC_NIST_EDWARDS25519' });
+  const { KeyId, KeySpec, SigningAlgorithms } = KeyMetadata!;
+  assert.deepEqual([KeySpec, SigningAlgorithms], ['ECC_NIST_EDWARDS25519', ['ED25519_SHA_512']]);
+  const order = { ...HELLO, KeyId, SigningAlgorithm: 'ED25519_SHA_512' } as const;
+  const { Signature, SigningAlgorithm } = await kms.sign(order);
+  const { PublicKey } = await kms.getPublicKey({ KeyId });
+  const key = createPublicKey({ key: Buffer.from(PublicKey!), format: 'der', type: 'spki' });
+  assert.ok(verify(null, HELLO.Message, key, Signature!));
+  assert.equal(SigningAlgorithm, 'ED25519_SHA_512');
+  assert.ok((await kms.verify({ ...order, Signature })).SignatureValid);
+  for (const wrong of [{ Message: Buffer.from('other') }, { Signature: Signature!.subarray(1) }])
+    await assert.rejects(kms.verify({ ...order, Signature, ...wrong }), {
+      name: 'KMSInvalidSignatureException',
+    });
+  for (const wrong of [HELLO, { SigningAlgorithm: 'ED25519_PH_SHA_512' } as const, NOTES])
+    await assert.rejects(kms.sign({ ...order, ...wrong }), { name: 'InvalidKeyUsageException' });
+  const digest = { Message: sha256('hello'), MessageType: 'DIGEST' } as const;
+  await assert.rejects(kms.sign({ ...order, ...digest }), { name: 'ValidationException' });
+});
+
 test('a new key signs the kinds of its client', async () => {
   const wallet = kmsOf(maker(['text', 'digest']));
   const made = await wallet.createKey({ CustomerMasterKeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });

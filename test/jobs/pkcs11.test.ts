@@ -74,6 +74,7 @@ before(async () => {
   for (const [name, kinds] of Object.entries(KEYS))
     ids.set(name, (await daemons.request('alice', 'keygen', { name, kinds })).keyId!);
   await daemons.request('alice', 'keygen', { name: 'wallet', kinds: ['ethereum'], curve: 'secp256k1' });
+  await daemons.request('alice', 'keygen', { name: 'edwards', kinds: ['text'], curve: 'Ed25519' });
   write('note', 'Pay the rent.\n');
   write('mpc.cfg', `name = mpc\nlibrary = ${MODULE}\n`);
   write(
@@ -142,8 +143,8 @@ test(
   async () => {
     const listed = await run(`${TOOL} --list-objects`);
     assert.match(listed, new RegExp(`Private Key Object; EC\\s+label: +notes\\s+ID: +${ids.get('notes')}`));
-    // A key of Ethereum signs no SHA-256.
-    assert.doesNotMatch(listed, /warning|wallet/);
+    // A key of Ethereum signs no SHA-256, and neither does one on Ed25519.
+    assert.doesNotMatch(listed, /warning|wallet|edwards/);
     await run(`${TOOL} --read-object --type pubkey --label notes -o notes.der`);
     write('long', 'Pay the rent.\n'.repeat(1000));
     for (const file of ['note', 'long']) {

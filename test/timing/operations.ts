@@ -1,4 +1,5 @@
 /** What a peer can time from afar while it depends on a secret: it sends something, and waits for the answer. */
+
 import { randomInt } from 'node:crypto';
 import { modPow as bigintModPow } from 'bigint-crypto-utils';
 import { bytesToBigint, concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
@@ -8,6 +9,7 @@ import { securityLevel } from '#src/crypto/math/params.js';
 import { sampleUnit } from '#src/crypto/math/sample.js';
 import { decrypt, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import { PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
+import { nonceOf, signatureShare } from '#src/crypto/schnorr/frost.js';
 import { scalarBytes } from '#src/protocol/multiplication/multiplication.js';
 import * as ot from '#src/protocol/multiplication/ot-jobs.js';
 import * as paillier from '#src/protocol/multiplication/paillier-jobs.js';
@@ -42,6 +44,7 @@ const run = <I, O>(job: Job<I, O>, input: I): O =>
   job.run(input, { random: randomBytes, aborted: () => false }) as O;
 
 const curve = curveByName('P-256');
+const edwards = curveByName('Ed25519');
 const scalar = (): Uint8Array => scalarBytes([curve.randomScalar(randomBytes)]);
 /** A scalar with half of its bits 0 at the top. One in 2^128 is like that. */
 const shortScalar = (): Uint8Array => scalar().fill(0, 0, 16);
@@ -96,6 +99,25 @@ function partial(fixed?: Uint8Array): Operation {
     (secrets) => {
       const secret = Secret.own(secrets.slice());
       return () => partialSignature(curve, { secret, h, offset }, { delta, r });
+    },
+    fixed,
+  );
+}
+
+/** z of FROST by the share of the key, as a session computes it: the nonces and the summands are fresh each time. */
+function schnorrShare(name: 'Ed25519' | 'BIP-340', fixed?: Uint8Array): Operation {
+  const group = curveByName(name);
+  const factors = { rho: group.q / 3n, weight: group.q / 5n };
+  const make = () => group.scalarBytes(group.randomScalar(randomBytes));
+  return on(
+    make,
+    (bytes) => {
+      const x = Secret.own(bytes.slice());
+      const [first, second, mask] = [randomBytes(32), randomBytes(32), group.randomScalar(randomBytes)];
+      return () => {
+        const nonces = [nonceOf(group, first, x), nonceOf(group, second, x)] as const;
+        return signatureShare(group.G, factors, nonces, [mask, group.mod(x.toBigint() - mask)]);
+      };
     },
     fixed,
   );
@@ -195,6 +217,10 @@ export const operations = (): Readonly<Record<string, Operation>> => ({
   ...powers(),
   'partial signature': partial(),
   'the same with short secrets': partial(concatBytes(shortScalar(), shortScalar(), shortScalar())),
+  'share of a signature, Ed25519': schnorrShare('Ed25519'),
+  'share of a signature, BIP-340': schnorrShare('BIP-340'),
+  'multiple of the base point, Ed25519': onNumber((k) => edwards.multiplyBase(k)),
+  'G times a short secret, Ed25519': onNumber((k) => edwards.multiplyBase(k), shortScalar()),
   'answer of paillier by the inputs': paillierAnswer(),
   ...otAnswers(),
 });
