@@ -5,14 +5,20 @@ import type { ExtendedKey, Path } from '../crypto/curve/derivation.js';
 import { type NetworkName, networkOf } from './networks.js';
 
 export interface Addresses {
-  /** `0x` and 40 hex digits, whose case is a checksum (EIP-55). */
-  readonly ethereum: string;
-  /** P2WPKH (BIP-141, BIP-173): `bc1q…` on the main network. */
+  /** `0x` and 40 hex digits, whose case is a checksum (EIP-55). A key on BIP-340 has none. */
+  readonly ethereum?: string;
+  /** P2WPKH (BIP-141, BIP-173): `bc1q…` on the main network. On BIP-340 it is Taproot (BIP-86, BIP-350): `bc1p…`. */
   readonly bitcoin: string;
 }
 
-/** The addresses of a public key; `undefined` on other curves than secp256k1. */
+/** The addresses of a public key; `undefined` on other curves than secp256k1 and BIP-340. */
 export async function addressesOf(publicKey: Point, network?: NetworkName): Promise<Addresses | undefined> {
+  if (publicKey.curve.name === 'BIP-340') {
+    const { Address } = await import('@scure/btc-signer');
+    const { outputKeyOf, xOnly } = await import('./bitcoin/taproot.js');
+    const pubkey = outputKeyOf(xOnly(publicKey.toBytes()));
+    return { bitcoin: Address(networkOf({ network }).prefixes).encode({ type: 'tr', pubkey }) };
+  }
   if (publicKey.curve.name !== 'secp256k1') return undefined;
   const [{ addr }, { p2wpkh }] = await Promise.all([import('micro-eth-signer'), import('@scure/btc-signer')]);
   const bytes = publicKey.toBytes();
@@ -27,14 +33,14 @@ export async function addressesOf(publicKey: Point, network?: NetworkName): Prom
  * without being able to spend: for receiving it derives 0/0, 0/1, … below the key, for change 1/0, 1/1, …
  */
 export interface ExtendedPublicKeys {
-  /** `xpub…` or `tpub…`. Does not say which kind of address belongs to the key: choose native SegWit in the wallet. */
+  /** `xpub…` or `tpub…`. Does not say which kind of address belongs to the key: choose native SegWit in the wallet, or Taproot on BIP-340. */
   readonly xpub: string;
-  /** `zpub…` or `vpub…` (SLIP-0132), for wallets that offer no choice and take an `xpub` for old addresses (`1…`). */
-  readonly zpub: string;
+  /** `zpub…` or `vpub…` (SLIP-0132), for wallets that offer no choice and take an `xpub` for old addresses (`1…`). A key on BIP-340 has none. */
+  readonly zpub?: string;
 }
 
 /**
- * The extended public keys at `path` below `root`; `undefined` on other curves than secp256k1. The root has depth 0, no
+ * The extended public keys at `path` below `root`; `undefined` on other curves than secp256k1 and BIP-340. The root has depth 0, no
  * parent fingerprint and child number 0, like the master key of a wallet.
  */
 export async function extendedPublicKeysOf(
@@ -42,13 +48,15 @@ export async function extendedPublicKeysOf(
   path: Path,
   network?: NetworkName,
 ): Promise<ExtendedPublicKeys | undefined> {
-  if (root.publicKey.curve.name !== 'secp256k1') return undefined;
+  const { name } = root.publicKey.curve;
+  if (name !== 'secp256k1' && name !== 'BIP-340') return undefined;
   const { HDKey } = await import('@scure/bip32');
   const [publicKey, chainCode] = [root.publicKey.toBytes(), root.chainCode];
   const forms = networkOf({ network });
   const [xpub, zpub] = [forms.xpub, forms.zpub].map((versions) =>
     path.reduce((key, index) => key.deriveChild(index), new HDKey({ versions, publicKey, chainCode })),
   );
+  if (name === 'BIP-340') return { xpub: xpub!.publicExtendedKey };
   return { xpub: xpub!.publicExtendedKey, zpub: zpub!.publicExtendedKey };
 }
 

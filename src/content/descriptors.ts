@@ -1,9 +1,9 @@
-/** Output descriptors (BIP-380, BIP-382, BIP-389), from which a Bitcoin wallet watches a key and writes PSBTs for it. */
+/** Output descriptors (BIP-380, BIP-382, BIP-386, BIP-389), from which a Bitcoin wallet watches a key and writes PSBTs for it. */
 import { toHex } from '../core/bytes.js';
 import type { Path } from '../crypto/curve/derivation.js';
 import { publicKeyOf, type SigningKey, sha256 } from './kind.js';
 
-/** All are native SegWit, and end with their checksum. A key without a chain code has only `address`. */
+/** All are native SegWit, or Taproot on BIP-340, and end with their checksum. A key without a chain code has only `address`. */
 export interface Descriptors {
   /** The keys 0/0, 0/1, … below the key. */
   readonly receive?: string | undefined;
@@ -19,11 +19,15 @@ export interface WatchedKey {
   /** Of the stored key, which stands where wallets have their master key: 8 hex digits (BIP-32). */
   readonly fingerprint: string;
   readonly descriptors: Descriptors;
-  /** `[fingerprint/path]xpub`: the key as a cosigner of a multisig wallet. */
-  readonly keyExpression: string | undefined;
+  /** `[fingerprint/path]xpub`: the key as a cosigner of a multisig wallet. A key on BIP-340 cannot be one. */
+  readonly keyExpression?: string | undefined;
+  /** On BIP-340: the key, x-only in hex, as PSBTs name it. */
+  readonly internalKey?: string;
+  /** On BIP-340: the x-only key in its address, under which its signatures verify. */
+  readonly outputKey?: string;
 }
 
-/** What a wallet needs of the key at `path` below `key`, which is on secp256k1. `xpub` is that of the key at `path`. */
+/** What a wallet needs of the key at `path` below `key`, which is on secp256k1 or BIP-340. `xpub` is that of the key at `path`. */
 export async function watchedKeyOf(
   key: SigningKey,
   path: Path,
@@ -33,16 +37,22 @@ export async function watchedKeyOf(
   const fingerprint = toHex(ripemd160(sha256(publicKeyOf({ key }))).subarray(0, 4));
   const origin = `[${[fingerprint, ...path].join('/')}]`;
   const keyExpression = xpub && `${origin}${xpub}`;
-  const below = (chain: string): string | undefined => keyExpression && wpkh(`${keyExpression}/${chain}/*`);
-  const address = wpkh(`${origin}${toHex(publicKeyOf({ key, path }))}`);
+  const publicKey = publicKeyOf({ key, path });
+  const descriptorsOf = (script: 'wpkh' | 'tr', own: Uint8Array): Descriptors => {
+    const of = (inner: string): string => `${script}(${inner})#${descriptorChecksum(`${script}(${inner})`)}`;
+    const below = (chain: string): string | undefined => keyExpression && of(`${keyExpression}/${chain}/*`);
+    return { receive: below('0'), change: below('1'), wallet: below('<0;1>'), address: of(`${origin}${toHex(own)}`) };
+  };
+  if (key.curve !== 'BIP-340') return { fingerprint, descriptors: descriptorsOf('wpkh', publicKey), keyExpression };
+  const { outputKeyOf, xOnly } = await import('./bitcoin/taproot.js');
+  const internalKey = xOnly(publicKey);
   return {
     fingerprint,
-    descriptors: { receive: below('0'), change: below('1'), wallet: below('<0;1>'), address },
-    keyExpression,
+    descriptors: descriptorsOf('tr', internalKey),
+    internalKey: toHex(internalKey),
+    outputKey: toHex(outputKeyOf(internalKey)),
   };
 }
-
-const wpkh = (key: string): string => `wpkh(${key})#${descriptorChecksum(`wpkh(${key})`)}`;
 
 const CHARACTERS =
   '0123456789()[],\'/*abcdefgh@:$%{}IJKLMNOPQRSTUVWXYZ&+-.;<=>?!^_|~ijklmnopqrstuvwxyzABCDEFGH`#"\\ ';

@@ -6,8 +6,8 @@ import { checkOptions } from './arguments.js';
 import type { Key, OrderOptions } from './connect.js';
 
 /**
- * Adds the signatures of `key`, and of keys derived from it, to all inputs. An input of a derived key names it by `bip32Derivation`.
- * docs/bitcoin.md says which inputs can be signed.
+ * Adds the signatures of `key`, and of keys derived from it, to all inputs. An input of a derived key names it by `bip32Derivation`,
+ * or in Taproot by `tapBip32Derivation`. docs/bitcoin.md says which inputs can be signed.
  */
 export async function signPsbt(psbt: Psbt, key: Key, options: OrderOptions = {}): Promise<void> {
   checkOptions(options, ['note', 'idempotencyKey']);
@@ -16,8 +16,15 @@ export async function signPsbt(psbt: Psbt, key: Key, options: OrderOptions = {})
   const { point } = key;
   const own = concatBytes(Uint8Array.of(2 + (point[64]! & 1)), point.subarray(1, 33));
   const inputs = signedInputs(message, { next: () => signatures.shift()!, publicKey: own });
-  for (const [index, { publicKey: pubkey, signature, redeemScript }] of inputs.entries()) {
+  for (const [index, signed] of inputs.entries()) {
     const input = psbt.data.inputs[index]!;
+    if ('tapKeySig' in signed) {
+      input.witnessUtxo ??= { script: signed.coin.script, value: signed.coin.amount };
+      input.tapInternalKey ??= signed.internalKey;
+      input.tapKeySig = signed.tapKeySig;
+      continue;
+    }
+    const { publicKey: pubkey, signature, redeemScript } = signed;
     // bitcoinjs-lib refuses a field that it has already.
     if (redeemScript !== undefined && input.redeemScript === undefined)
       psbt.updateInput(index, { redeemScript });

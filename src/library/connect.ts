@@ -194,12 +194,12 @@ export class Key {
     return this.#facts.ethereum as `0x${string}` | undefined;
   }
 
-  /** The Bitcoin network of a key on secp256k1: `mainnet`, `testnet`, `testnet4`, `signet` or `regtest`. */
+  /** The Bitcoin network of a key on secp256k1 or BIP-340: `mainnet`, `testnet`, `testnet4`, `signet` or `regtest`. */
   get network(): string | undefined {
     return this.#facts.network;
   }
 
-  /** The P2WPKH address of a key on secp256k1, on its network. */
+  /** The P2WPKH address of a key on secp256k1, or the Taproot address of one on BIP-340, on its network. */
   get bitcoinAddress(): string | undefined {
     return this.#facts.bitcoin;
   }
@@ -221,6 +221,16 @@ export class Key {
   /** `[fingerprint/path]xpub`: the key as a cosigner of a multisig wallet. */
   get keyExpression(): string | undefined {
     return this.#facts.keyExpression;
+  }
+
+  /** Of a key on BIP-340: the 32 bytes for `tapInternalKey` and `tapBip32Derivation`. */
+  get internalKey(): Uint8Array | undefined {
+    return this.#facts.internalKey === undefined ? undefined : fromHex(this.#facts.internalKey);
+  }
+
+  /** Of a key on BIP-340: the 32 bytes in its address, under which its signatures verify. */
+  get outputKey(): Uint8Array | undefined {
+    return this.#facts.outputKey === undefined ? undefined : fromHex(this.#facts.outputKey);
   }
 
   /** The key derived at `path`, such as `0/5`. A path always starts at the stored key, also if this key is a derived one. */

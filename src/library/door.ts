@@ -89,6 +89,8 @@ export interface KeyFacts {
   readonly fingerprint?: string | undefined;
   readonly descriptors?: Descriptors | undefined;
   readonly keyExpression?: string | undefined;
+  readonly internalKey?: string | undefined;
+  readonly outputKey?: string | undefined;
 }
 
 /** Output descriptors with their checksums, from which a Bitcoin wallet watches a key. A key of version 0.1.0 has only `address`. */

@@ -48,6 +48,8 @@ const keyFacts = z.looseObject({
   fingerprint: text,
   descriptors: z.looseObject({ receive: text, change: text, wallet: text, address: z.string() }).optional(),
   keyExpression: text,
+  internalKey: scalar.optional(),
+  outputKey: scalar.optional(),
 });
 const keyList = z.object({ keys: z.array(z.object({ keyId: z.string(), kinds: z.array(z.string()) })) });
 const signature = z.union([

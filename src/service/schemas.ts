@@ -242,7 +242,7 @@ export const COMMANDS = {
       path: z.string().optional(),
       /** SubjectPublicKeyInfo. */
       pem: z.string(),
-      /** Addresses of the key on secp256k1. */
+      /** Addresses of the key on secp256k1. A key on BIP-340 has only `bitcoin`. */
       ethereum: z.string().optional(),
       bitcoin: z.string().optional(),
       /** Extended public keys, for wallets that watch the key and those derived from it. */
@@ -255,6 +255,8 @@ export const COMMANDS = {
         .strictObject({ receive: ranged, change: ranged, wallet: ranged, address: z.string() })
         .optional(),
       keyExpression: z.string().optional(),
+      internalKey: z.string().optional(),
+      outputKey: z.string().optional(),
     }),
   },
   status: { order: nothing, result: status },

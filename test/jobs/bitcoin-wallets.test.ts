@@ -40,7 +40,7 @@ function extended(key: HDKey, version: keyof typeof VERSIONS = 'tpub'): string {
 }
 
 const contextOf = (root: HDKey, descriptor?: string): Context => ({
-  key: { ...keyOf(root), network: 'regtest' },
+  key: { ...keyOf(root, descriptor?.startsWith('tr(') ? 'BIP-340' : 'secp256k1'), network: 'regtest' },
   wallets: descriptor?.includes('multi') ? [{ descriptor }] : [],
 });
 
@@ -135,7 +135,23 @@ pays('BDK: data', bdk(wpkh, { data: 'Invoice 17' }), grave);
 pays('BDK: sortedmulti', bdk(`wsh(sortedmulti(${three}))`, { xpubs: true }), grave);
 pays('BDK: multi in P2SH', bdk(`sh(wsh(multi(${three})))`), grave);
 
-test('BDK: two inputs with only witnessUtxo, and Taproot, are refused', { skip }, async () => {
+pays('BDK: Taproot', bdk(`tr(${keyIn(own)})`, { xpubs: true }), plain);
+pays('BDK: Taproot, two inputs with only witnessUtxo', bdk(`tr(${keyIn(own)})`, { short: true }), plain);
+pays('BDK: Taproot of a sub-account without origin', bdk(`tr(${extended(own.derive('m/7'))}/N/*)`), plain);
+pays(
+  'BDK: Taproot of an imported account',
+  bdk(`tr([${fingerprintOf(own)}/84h/1h/0h]${extended(account)}/N/*)`),
+  { ...plain, root: account },
+);
+pays('BDK: Taproot, and data', bdk(`tr(${keyIn(own)})`, { data: 'Invoice 17' }), grave);
+
+test('BDK: Taproot with a script is refused', { skip }, async () => {
+  const order = bdk(`tr(${keyIn(own)},pk(${keyIn(ann)}))`);
+  const { psbt, descriptor } = await ask<Written>({ ...order, to, amount: ONE_COIN, fee: 10_000 });
+  await refused('bitcoin', Buffer.from(psbt, 'base64'), contextOf(own, descriptor), /has a merkle root/);
+});
+
+test('BDK: two inputs with only witnessUtxo, and Taproot on secp256k1, are refused', { skip }, async () => {
   for (const [order, why] of [
     [bdk(wpkh, { short: true }), /without the whole transaction/],
     [bdk(`tr(${keyIn(own)})`), /Taproot/],

@@ -63,13 +63,16 @@ async function printAll(
 
 /** What a Bitcoin wallet needs to watch a key. */
 type WalletFacts = Pick<CommandResult<'public-key'>, 'fingerprint' | 'descriptors' | 'keyExpression'>;
-type ListedKey = KeyDescription & WalletFacts;
+type TaprootFacts = Pick<CommandResult<'public-key'>, 'bitcoin' | 'internalKey' | 'outputKey' | 'xpub'>;
+type ListedKey = KeyDescription & WalletFacts & TaprootFacts;
 
-/** The list has the descriptors of those keys that pay on Bitcoin. */
+/** The list has the descriptors of those keys that pay on Bitcoin. A key on BIP-340 has one use, so its address is there, too. */
 async function withWallet(key: KeyDescription, party: PartyKeys): Promise<ListedKey> {
   if (!key.kinds.includes('bitcoin') || key.share === 'pending') return key;
-  const { fingerprint, descriptors, keyExpression } = await party.run('public-key', { key: key.keyId });
-  return { ...key, fingerprint, descriptors, keyExpression };
+  const found = await party.run('public-key', { key: key.keyId });
+  const { fingerprint, descriptors, keyExpression, bitcoin, internalKey, outputKey, xpub } = found;
+  const taproot = key.curve === 'BIP-340' && { bitcoin, internalKey, outputKey, xpub };
+  return { ...key, ...taproot, fingerprint, descriptors, keyExpression };
 }
 
 /** A line without a value is left out. */
@@ -82,6 +85,13 @@ const textOf = (lines: readonly Line[]): string[] =>
 const networkLine = ({ network }: Pick<KeyDescription, 'network'>): Line => [
   'Network',
   network === MAIN_NETWORK ? undefined : network,
+];
+
+const addressLines = ({ bitcoin, internalKey, outputKey, xpub }: TaprootFacts): Line[] => [
+  ['Bitcoin', bitcoin],
+  ['Internal key', internalKey],
+  ['Output key', outputKey],
+  ['xpub', xpub],
 ];
 
 const walletLines = ({ fingerprint, descriptors, keyExpression }: WalletFacts): Line[] => [
@@ -106,8 +116,7 @@ async function showKey(
     ['Public key', found.publicKey],
     ['Ethereum', found.ethereum],
     networkLine(found),
-    ['Bitcoin', found.bitcoin],
-    ['xpub', found.xpub],
+    ...addressLines(found),
     ['zpub', found.zpub],
     ...walletLines(found),
   ];
@@ -144,6 +153,7 @@ const keyLines = (key: ListedKey, verbose: boolean): string[] =>
     verbose ? ['Epoch', epochText(key)] : ['Refresh', key.unfinished === undefined ? undefined : CUT_OFF],
     ['Once whole', key.onceWhole ? 'yes: whoever has a copy of the private key signs alone' : undefined],
     ...(verbose ? backupTexts(key) : validBackupTexts(key)).map((text): Line => ['Backup', text]),
+    ...addressLines(key),
     ...walletLines(key),
   ]);
 

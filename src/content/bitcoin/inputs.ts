@@ -6,8 +6,10 @@ import type { Wallet } from '../catalog.js';
 import { type Context, type Digest, refusal } from '../kind.js';
 import { catalogFile } from '../names.js';
 import { Multisig } from './multisig.js';
-import { HARDENED, type OwnKeys } from './own-keys.js';
+import { type OwnKeys, pathText } from './own-keys.js';
 import { isP2wsh, isTaproot, type Lock, lockOfKey } from './scripts.js';
+import { SIGHASH_DEFAULT, taprootDigestOf } from './taproot.js';
+import { taprootOwner } from './taproot-inputs.js';
 import { type Coin, coinOf, digestOf, type PsbtInput, SIGHASH_ALL } from './transaction.js';
 
 /** Who spends a coin. */
@@ -32,20 +34,20 @@ export const FINAL = 2 ** 32 - 1;
 /** All inputs. They spend coins of the key alone, or all of them coins of one of `wallets`. */
 export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Context): readonly Input[] {
   const { wallets = [] } = context;
-  const inputs: Input[] = [];
+  const inputs: Omit<Input, 'digest'>[] = [];
   for (let index = 0; index < transaction.inputsLength; index += 1) {
     const input = transaction.getInput(index);
     const which = `input ${index + 1} of the transaction`;
     const coin = coinOf(input);
-    if (coin === undefined) throw lacksPrevious(which, 'nobody can tell the amount, and so the fee');
-    if (isTaproot(coin.script))
+    if (coin === undefined) throw lacksCoin(which, keys);
+    if (isTaproot(coin.script) && !keys.isTaproot)
       throw refusal(
-        `${which} spends a Taproot output, which needs a Schnorr signature`,
-        'spend other coins: this version pays to Taproot addresses, but signs with ECDSA only',
+        `${which} spends a Taproot output, which needs the Schnorr signature of a key on BIP-340`,
+        'use the key on BIP-340 that holds the coin, in a transaction of its own: a key on secp256k1 only pays to Taproot',
       );
     const first = inputs[0]?.wallet;
     const holder =
-      singleHolder(input, coin, keys) ??
+      singleHolder(input, coin, which, keys) ??
       (first && sharedHolder(input, coin, which, [first])) ??
       sharedHolder(input, coin, which, listed(wallets, keys));
     // Nobody can tell who owns a foreign input: the next PSBT might have it signed here.
@@ -56,18 +58,26 @@ export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Conte
         'spend the coins of each wallet, and those of the key alone, in a transaction of their own',
       );
     checkAmount(input, coin, holder.lock, transaction.inputsLength, which);
-    checkTerms(input, transaction.version, which);
+    checkSighash(input, keys, which);
+    checkDelay(input, transaction.version, which);
     const name = `${toHex(input.txid!)}:${input.index}`;
     if (inputs.some((other) => other.name === name))
       throw refusal('the transaction spends an output twice', 'remove one of the two inputs');
-    const { amount } = coin;
-    inputs.push({ ...holder, name, amount, digest: digestOf(transaction, index, holder.lock, amount) });
+    inputs.push({ ...holder, name, amount: coin.amount });
   }
-  return inputs;
+  const coins = inputs.map(({ lock, amount }) => ({ script: lock.script, amount }));
+  return inputs.map((input, index) => ({
+    ...input,
+    digest: keys.isTaproot
+      ? taprootDigestOf(transaction, index, coins)
+      : digestOf(transaction, index, input.lock, input.amount),
+  }));
 }
 
-function singleHolder(input: PsbtInput, { script }: Coin, keys: OwnKeys): Holder | undefined {
-  const own = keys.ownerOf(script, input.bip32Derivation ?? []);
+function singleHolder(input: PsbtInput, { script }: Coin, which: string, keys: OwnKeys): Holder | undefined {
+  const own = keys.isTaproot
+    ? taprootOwner(input, script, which, keys)
+    : keys.ownerOf(script, input.bip32Derivation ?? []);
   return own && { ...own, index: own.path.at(-1) ?? 0 };
 }
 
@@ -102,8 +112,6 @@ function sharedHolder(
   return undefined;
 }
 
-const stepText = (step: number): string => (step < HARDENED ? `${step}` : `${step - HARDENED}h`);
-
 /** Why an input that nobody here holds is refused. */
 function foreign(
   { bip32Derivation = [], witnessScript }: PsbtInput,
@@ -128,7 +136,7 @@ function foreign(
         'spend P2WPKH or P2PKH outputs of this key; for derived keys, add their BIP-32 paths (PSBT_IN_BIP32_DERIVATION)',
       )
     : refusal(
-        `${which} does not spend from this key: no end of its path ${['m', ...path.slice(-12).map(stepText)].join('/')} leads to its key`,
+        `${which} does not spend from this key: no end of its path ${pathText(path)} leads to its key`,
         'sign with the key that the wallet watches; give the wallet the descriptor that `keys` prints, with its origin',
       );
 }
@@ -139,12 +147,21 @@ const lacksPrevious = (which: string, why: string): Error =>
     `add that transaction (PSBT_IN_NON_WITNESS_UTXO): without it ${why}`,
   );
 
+const lacksCoin = (which: string, { isTaproot }: OwnKeys): Error =>
+  isTaproot
+    ? refusal(
+        `${which} does not state the output that it spends`,
+        'add that output (PSBT_IN_WITNESS_UTXO): a signature of Taproot covers the amounts and scripts of all inputs',
+      )
+    : lacksPrevious(which, 'nobody can tell the amount, and so the fee');
+
 /**
  * A SegWit signature covers the amount of its own input only, so a lie makes just that signature void. With two inputs, two PSBTs
  * could each lie about the other one, and the two good signatures would pay a fee that nobody has seen (CVE-2020-14199).
+ * A signature of Taproot covers the amounts of all inputs, so a lie makes all signatures void.
  */
 function checkAmount(input: PsbtInput, { amount }: Coin, lock: Lock, count: number, which: string): void {
-  if (input.nonWitnessUtxo === undefined) {
+  if (input.nonWitnessUtxo === undefined && lock.internalKey === undefined) {
     if (lock.isLegacy)
       throw lacksPrevious(which, 'the fee could be any, since a signature for P2PKH covers no amount');
     if (count > 1) throw lacksPrevious(which, 'the fee of a transaction with several inputs could be any');
@@ -152,20 +169,25 @@ function checkAmount(input: PsbtInput, { amount }: Coin, lock: Lock, count: numb
   if (amount <= 0n)
     throw refusal(
       `${which} has the value 0: its signature could be the proof of any message (BIP-322)`,
-      'leave out the input; sign a message as kind bitcoin-message',
+      `leave out the input${lock.internalKey === undefined ? '; sign a message as kind bitcoin-message' : ''}`,
     );
+}
+
+function checkSighash({ sighashType }: PsbtInput, { isTaproot }: OwnKeys, which: string): void {
+  if (sighashType === undefined) return;
+  if (isTaproot && sighashType !== SIGHASH_DEFAULT)
+    throw refusal(
+      `${which} asks for the sighash type ${sighashType}: Taproot is signed with the default type only`,
+      'use SIGHASH_DEFAULT (0), which covers the whole transaction, or leave out PSBT_IN_SIGHASH_TYPE',
+    );
+  if (!isTaproot && sighashType !== SIGHASH_ALL)
+    throw refusal(`${which} asks for a signature on a part of the transaction`, 'use SIGHASH_ALL');
 }
 
 /** The flag that turns off the delay of an input, and the bits that say how long it is (BIP-68). */
 const [NO_DELAY, DELAY] = [2 ** 31, 0xffff];
 
-function checkTerms(
-  { sighashType = SIGHASH_ALL, sequence = FINAL }: PsbtInput,
-  version: number,
-  which: string,
-): void {
-  if (sighashType !== SIGHASH_ALL)
-    throw refusal(`${which} asks for a signature on a part of the transaction`, 'use SIGHASH_ALL');
+function checkDelay({ sequence = FINAL }: PsbtInput, version: number, which: string): void {
   // Nodes read the version without a sign.
   if (version >>> 0 >= 2 && sequence < NO_DELAY && (sequence & DELAY) !== 0)
     throw refusal(`${which} can be spent only after a delay`, 'set its sequence number to fffffffd');

@@ -7,7 +7,9 @@ import { type Context, refusal } from '../kind.js';
 import { type Network, networkOf } from '../networks.js';
 import type { Input } from './inputs.js';
 import { Multisig } from './multisig.js';
-import { type Derivations, OwnKeys } from './own-keys.js';
+import { OwnKeys } from './own-keys.js';
+import type { Derivations } from './scripts.js';
+import { namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';
 
 export interface Payment {
   readonly address: string;
@@ -50,7 +52,8 @@ export function outputsOf(
   const homeOf = homesIn(context);
   const [payments, change, data]: [Payment[], Change[], Uint8Array[]] = [[], [], []];
   for (let index = 0; index < transaction.outputsLength; index += 1) {
-    const { script = new Uint8Array(), amount = 0n, bip32Derivation = [] } = transaction.getOutput(index);
+    const output = transaction.getOutput(index);
+    const { script = new Uint8Array(), amount = 0n, bip32Derivation = [] } = output;
     const which = `output ${index + 1} of the transaction`;
     if (script[0] === OP_RETURN) {
       if (amount !== 0n)
@@ -61,7 +64,7 @@ export function outputsOf(
     const address = addressOn(network, script);
     if (address === undefined)
       throw refusal(`${which} has no address`, 'pay to an address: bare scripts cannot be read here');
-    const place = placeOf(script, bip32Derivation, inputs, keys);
+    const place = placeOf(script, output, inputs, keys);
     if (place === undefined) payments.push({ address, amount, home: homeOf(script, bip32Derivation) });
     else change.push({ address, amount, ...place });
   }
@@ -105,10 +108,11 @@ function homesIn({
 /** Where an output returns to the wallet of the inputs; `undefined` for a payment. */
 function placeOf(
   script: Uint8Array,
-  derivations: Derivations,
+  output: ReturnType<Transaction['getOutput']>,
   inputs: readonly Input[],
   keys: OwnKeys,
 ): Place | undefined {
+  const derivations = keys.isTaproot ? taprootDerivations(output) : (output.bip32Derivation ?? []);
   const { wallet } = inputs[0]!;
   if (wallet !== undefined) {
     // An output of the key alone is a payment here: its coins leave the cosigners.
@@ -119,6 +123,7 @@ function placeOf(
   const own = keys.ownerOf(script, derivations, (path) => isFindable(path, inputs));
   // A wallet of SegWit addresses does not look for P2PKH.
   if (own === undefined || (own.lock.isLegacy && !inputs.some(({ lock }) => lock.isLegacy))) return undefined;
+  if (keys.isTaproot && (scriptsIn(output) !== undefined || namesOtherKey(output, own.lock))) return undefined;
   return { paths: [own.path], index: own.path.at(-1) ?? 0 };
 }
 

@@ -2,20 +2,16 @@
 import { equalBytes, viewOf } from '../../core/bytes.js';
 import { MAX_PATH_LENGTH, type Path } from '../../crypto/curve/derivation.js';
 import { refusal, type SigningKey } from '../kind.js';
-import { encodingsOf, hash160, type Lock, lockOfKey } from './scripts.js';
-
-/** Where a wallet says that a key comes from (BIP-32). */
-export interface Origin {
-  /** Of the key at which the path begins. */
-  readonly fingerprint: number;
-  readonly path: Path;
-}
-
-/** The public keys that a PSBT names beside an input or output. */
-export type Derivations = readonly (readonly [publicKey: Uint8Array, Origin])[];
+import { type Derivations, encodingsOf, hash160, type Lock, lockOfKey, type Origin } from './scripts.js';
+import { lockOfInternalKey, taprootLock, xOnly } from './taproot.js';
 
 /** Steps from this one on are hardened. No key is derived by them here. */
 export const HARDENED = 2 ** 31;
+
+const stepText = (step: number): string => (step < HARDENED ? `${step}` : `${step - HARDENED}h`);
+
+/** The end of a path that a PSBT names, for errors. */
+export const pathText = (path: Path): string => ['m', ...path.slice(-12).map(stepText)].join('/');
 
 /** The most steps of derivation for one PSBT. A step takes up to a millisecond. */
 const MAX_STEPS = 12_000;
@@ -32,8 +28,11 @@ export interface OwnScript {
 
 /** The signing key and its derived keys, while one PSBT is read. */
 export class OwnKeys {
+  /** A key on BIP-340 holds coins of Taproot and no others. A key on secp256k1 holds none of Taproot. */
+  readonly isTaproot: boolean;
   readonly #key: SigningKey;
   readonly #encodings: readonly Uint8Array[];
+  readonly #taproot: Lock | undefined;
   readonly #derived = new Map<string, Uint8Array | undefined>();
   #subAccounts: readonly (number | undefined)[] | undefined;
   #steps = 0;
@@ -41,7 +40,9 @@ export class OwnKeys {
   constructor(key: SigningKey) {
     this.#key = key;
     const own = key.publicKey([]);
-    this.#encodings = own === undefined ? [] : encodingsOf(own);
+    this.isTaproot = key.curve === 'BIP-340';
+    this.#encodings = own === undefined || this.isTaproot ? [] : encodingsOf(own);
+    this.#taproot = own !== undefined && this.isTaproot ? taprootLock(xOnly(own)) : undefined;
   }
 
   /** Counts steps of derivation, also those for cosigners. Throws `CONTENT` when they are too many. */
@@ -60,22 +61,25 @@ export class OwnKeys {
     derivations: Derivations,
     isWanted?: (path: Path) => boolean,
   ): OwnScript | undefined {
+    if (this.#taproot !== undefined && equalBytes(this.#taproot.script, script))
+      return { lock: this.#taproot, path: [] };
     for (const publicKey of this.#encodings) {
       const lock = lockOfKey(publicKey, script);
       if (lock !== undefined) return { lock, path: [] };
     }
     for (const [publicKey, origin] of derivations) {
-      const lock = lockOfKey(publicKey, script);
+      const lock = this.isTaproot ? lockOfInternalKey(publicKey, script) : lockOfKey(publicKey, script);
       const path = lock && this.pathOf(publicKey, origin, isWanted);
       if (lock !== undefined && path !== undefined) return { lock, path };
     }
     return undefined;
   }
 
-  /** The path below the signing key at which `publicKey` stands, if `origin` leads to it. */
+  /** The path below the signing key at which `publicKey` stands, if `origin` leads to it. The key may be x-only. */
   pathOf(publicKey: Uint8Array, origin: Origin, isWanted = (_: Path) => true): Path | undefined {
     for (const path of this.#pathsFor(origin)) {
-      const derived = isWanted(path) ? this.#at(path) : undefined;
+      const whole = isWanted(path) ? this.#at(path) : undefined;
+      const derived = whole !== undefined && publicKey.length === 32 ? xOnly(whole) : whole;
       if (derived !== undefined && equalBytes(derived, publicKey)) return path;
     }
     return undefined;

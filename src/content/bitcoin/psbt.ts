@@ -1,6 +1,7 @@
 /**
  * `bitcoin`: a PSBT (BIP-174, BIP-370) that spends coins of this key and of keys derived from it, or coins of one listed wallet
  * in which the key is a cosigner. Each input gets a digest that covers the whole transaction (SIGHASH_ALL).
+ * A key on BIP-340 spends Taproot by key path, and nothing else.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { BASE64, HEX } from '../forms.js';
@@ -10,7 +11,7 @@ import { PSBT_MAGIC } from './entries.js';
 export const bitcoin: Kind = {
   about: 'a Bitcoin transaction as a PSBT',
   hash: 'double SHA-256',
-  curves: ['secp256k1'],
+  curves: ['secp256k1', 'BIP-340'],
   forms: {
     fits: (message) => equalBytes(message.subarray(0, PSBT_MAGIC.length), PSBT_MAGIC),
     texts: [HEX, BASE64],

@@ -2,6 +2,7 @@
 import { ECDH } from 'node:crypto';
 import { ripemd160 } from '@noble/hashes/legacy.js';
 import { concatBytes, equalBytes } from '../../core/bytes.js';
+import type { Path } from '../../crypto/curve/derivation.js';
 import { sha256 } from '../kind.js';
 
 /** An output's script, and what is needed to spend from it. */
@@ -13,7 +14,19 @@ export interface Lock {
   readonly redeemScript?: Uint8Array | undefined;
   /** Whether the output is older than SegWit, so that its signature covers no amount. */
   readonly isLegacy: boolean;
+  /** Of an output of Taproot: x-only. */
+  readonly internalKey?: Uint8Array | undefined;
 }
+
+/** Where a wallet says that a key comes from (BIP-32). */
+export interface Origin {
+  /** Of the key at which the path begins. */
+  readonly fingerprint: number;
+  readonly path: Path;
+}
+
+/** The public keys that a PSBT names beside an input or output. */
+export type Derivations = readonly (readonly [publicKey: Uint8Array, Origin])[];
 
 export const hash160 = (bytes: Uint8Array): Uint8Array => ripemd160(sha256(bytes));
 

@@ -1,18 +1,29 @@
 /** Puts signatures into a PSBT, as the signer of BIP-174 and BIP-370 does. */
-import { Script, type Transaction } from '@scure/btc-signer';
+import { RawOutput, Script, type Transaction } from '@scure/btc-signer';
 import { concatBytes, equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { isSignature } from '../../crypto/curve/ecdsa.js';
-import { entry, withEntries } from './entries.js';
-import { encodingsOf, type Lock, lockOfKey, locksOfScript } from './scripts.js';
-import { coinOf, digestOf, SIGHASH_ALL, transactionOf } from './transaction.js';
+import { type Entry, entry, withEntries } from './entries.js';
+import { encodingsOf, isTaproot, type Lock, lockOfKey, locksOfScript } from './scripts.js';
+import { lockOfInternalKey, taprootDerivations, xOnly } from './taproot.js';
+import { type Coin, coinOf, digestOf, SIGHASH_ALL, transactionOf } from './transaction.js';
 
 const [GLOBAL_TX_MODIFIABLE, IN_PARTIAL_SIG, IN_REDEEM_SCRIPT] = [0x06, 0x02, 0x04];
+const [IN_WITNESS_UTXO, IN_TAP_KEY_SIG, IN_TAP_INTERNAL_KEY] = [0x01, 0x13, 0x17];
 /** The flags that let others add inputs and outputs, which a signature on the whole transaction ends. */
 const MODIFIABLE = 0b11;
 
-export interface SignedInput {
+export type SignedInput = EcdsaInput | TaprootInput;
+
+/** Some wallets finalise an input only if it has the key and the coin beside the signature. */
+interface TaprootInput {
+  readonly tapKeySig: Uint8Array;
+  readonly internalKey: Uint8Array;
+  readonly coin: Coin;
+}
+
+interface EcdsaInput {
   readonly publicKey: Uint8Array;
   /** DER, and the byte of its sighash type. */
   readonly signature: Uint8Array;
@@ -22,7 +33,7 @@ export interface SignedInput {
 
 /** The signatures of a PSBT, one for each input, and the key itself, compressed. */
 interface Signatures {
-  readonly next: () => { readonly der: Uint8Array };
+  readonly next: () => { readonly der: Uint8Array; readonly compact: Uint8Array };
   readonly publicKey: Uint8Array;
 }
 
@@ -31,6 +42,14 @@ export function signedInputs(psbt: Uint8Array, signatures: Signatures): readonly
   const transaction = transactionOf(psbt);
   const own = encodingsOf(signatures.publicKey);
   return Array.from({ length: transaction.inputsLength }, (_, index): SignedInput => {
+    const input = transaction.getInput(index);
+    const coin = coinOf(input)!;
+    if (isTaproot(coin.script)) {
+      const named = [xOnly(signatures.publicKey), ...taprootDerivations(input).map(([each]) => each)];
+      const internalKey = named.find((each) => lockOfInternalKey(each, coin.script));
+      invariant(internalKey !== undefined, 'a signature belongs to no key of its input');
+      return { tapKeySig: signatures.next().compact, internalKey, coin };
+    }
     const { der } = signatures.next();
     const signer = singleSigner(transaction, index, own) ?? cosigner(transaction, index, der);
     invariant(signer !== undefined, 'a signature belongs to no key of its input');
@@ -71,6 +90,19 @@ function cosigner(transaction: Transaction, index: number, der: Uint8Array): Sig
   return publicKey && { publicKey, lock };
 }
 
+function entriesOf(input: SignedInput): readonly Entry[] {
+  if ('tapKeySig' in input)
+    return [
+      entry(Uint8Array.of(IN_WITNESS_UTXO), RawOutput.encode(input.coin)),
+      entry(Uint8Array.of(IN_TAP_KEY_SIG), input.tapKeySig),
+      entry(Uint8Array.of(IN_TAP_INTERNAL_KEY), input.internalKey),
+    ];
+  const { publicKey, signature, redeemScript } = input;
+  const added = [entry(Uint8Array.of(IN_PARTIAL_SIG, ...publicKey), signature)];
+  if (redeemScript !== undefined) added.push(entry(Uint8Array.of(IN_REDEEM_SCRIPT), redeemScript));
+  return added;
+}
+
 /** `psbt` in base64, with one more signature in each input. An earlier one of the same key is replaced; all else stays. */
 export function signedPsbt(psbt: Uint8Array, signatures: Signatures): string {
   const inputs = signedInputs(psbt, signatures);
@@ -81,9 +113,7 @@ export function signedPsbt(psbt: Uint8Array, signatures: Signatures): string {
           ? entry(each.key, Uint8Array.of(each.value[0]! & ~MODIFIABLE))
           : each,
       );
-    const { publicKey, signature, redeemScript } = inputs[map - 1]!;
-    const added = [entry(Uint8Array.of(IN_PARTIAL_SIG, ...publicKey), signature)];
-    if (redeemScript !== undefined) added.push(entry(Uint8Array.of(IN_REDEEM_SCRIPT), redeemScript));
+    const added = entriesOf(inputs[map - 1]!);
     return [...entries.filter(({ key }) => !added.some((each) => equalBytes(each.key, key))), ...added];
   });
   return Buffer.from(signed).toString('base64');

@@ -44,5 +44,6 @@ export function publicKeyFor(
   if (client.path === null || allowsAllBelow(client, steps)) return whole;
   if (!allowsPath(client, steps)) throw elsewhere(client, `see ${keyText(steps)}`);
   const { event, party, keyId, curve, publicKey, path, pem, ethereum, bitcoin, network } = whole;
-  return { event, party, keyId, curve, publicKey, path, pem, ethereum, bitcoin, network };
+  const taproot = curve === 'BIP-340' && { internalKey: whole.internalKey, outputKey: whole.outputKey };
+  return { event, party, keyId, curve, publicKey, path, pem, ethereum, bitcoin, network, ...taproot };
 }

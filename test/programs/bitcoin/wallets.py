@@ -90,9 +90,11 @@ def verdicts(raw, previous):
     coins = Transaction(previous).outputs()
     spent = [coins[each.prevout.out_idx] for each in Transaction(raw).inputs()]
     transaction = pbk.Transaction(raw)
-    flags = pbk.ScriptVerificationFlags.ALL & ~pbk.ScriptVerificationFlags.TAPROOT
+    outputs = [pbk.TransactionOutput(pbk.ScriptPubkey(coin.scriptpubkey), coin.value) for coin in spent]
+    known = pbk.PrecomputedTransactionData(transaction, outputs)
+    flags = pbk.ScriptVerificationFlags.ALL
     return [
-        bool(pbk.ScriptPubkey(coin.scriptpubkey).verify(coin.value, transaction, None, index, flags))
+        bool(pbk.ScriptPubkey(coin.scriptpubkey).verify(coin.value, transaction, known, index, flags))
         for index, coin in enumerate(spent)
     ]
 

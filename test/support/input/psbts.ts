@@ -1,21 +1,23 @@
 /** PSBTs of bitcoinjs-lib for keys of @scure/bip32, and a signer that has the whole private key. */
-import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
-import { type Payment, Psbt, payments, Transaction } from 'bitcoinjs-lib';
+import { taprootTweakPrivKey } from '@scure/btc-signer/utils.js';
+import { initEccLib, type Payment, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { readContent } from '#src/content/content.js';
 import type { Context, SigningKey } from '#src/content/kind.js';
 import { finisherOf } from '#src/content/signed.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
-import { curveByName } from '#src/crypto/curve/curve.js';
+import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { Signature } from '#src/crypto/curve/ecdsa.js';
+import { SchnorrSignature } from '#src/crypto/schnorr/signature.js';
 
 export const rootOf = (seed: number): HDKey => HDKey.fromMasterSeed(new Uint8Array(32).fill(seed));
 
 /** The key that signs, and two others. */
 export const [own, ann, ben] = [rootOf(7), rootOf(8), rootOf(9)];
 
-export const keyOf = ({ publicKey, chainCode }: HDKey): SigningKey =>
-  signingKeyOf(curveByName('secp256k1').point(publicKey!)!, chainCode!);
+export const keyOf = ({ publicKey, chainCode }: HDKey, curve: CurveName = 'secp256k1'): SigningKey =>
+  signingKeyOf(curveByName(curve).point(publicKey!)!, chainCode!);
 
 export const PAYEE = 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4';
 
@@ -46,6 +48,33 @@ export function single(path: string, form: keyof typeof FORMS = 'wpkh', root = o
   return { script: FORMS[form](derivation.pubkey).output!, bip32Derivation: [derivation] };
 }
 
+const numberOf = (bytes: Uint8Array): bigint => BigInt(`0x${Buffer.from(bytes).toString('hex')}`);
+
+// bitcoinjs-lib leaves the arithmetic of Taproot to its user.
+initEccLib({
+  isXOnlyPoint: (x) => x.length === 32 && secp256k1.utils.isValidPublicKey(Uint8Array.of(2, ...x)),
+  xOnlyPointAddTweak(x, tweak) {
+    try {
+      const sum = schnorr.utils.lift_x(numberOf(x)).add(secp256k1.Point.BASE.multiplyUnsafe(numberOf(tweak)));
+      const bytes = sum.toBytes();
+      return { parity: bytes[0] === 2 ? 0 : 1, xOnlyPubkey: bytes.subarray(1) };
+    } catch {
+      return null;
+    }
+  },
+});
+
+/** The Taproot address of one key, with its fields of BIP-371. */
+export function taproot(path: string, root = own) {
+  const derivation = derivationOf(root, path);
+  const pubkey = derivation.pubkey.subarray(1);
+  return {
+    script: payments.p2tr({ internalPubkey: pubkey }).output!,
+    tapInternalKey: pubkey,
+    tapBip32Derivation: [{ ...derivation, pubkey, leafHashes: [] as Uint8Array[] }],
+  };
+}
+
 interface Shape {
   readonly roots?: readonly HDKey[];
   readonly threshold?: number;
@@ -72,7 +101,10 @@ export function descriptorOf(shape: Shape = {}, steps = '/<0;1>/*'): string {
   return isWrapped ? `sh(${plain})` : plain;
 }
 
-export interface Coin extends Place {
+type InputFields = Psbt['data']['inputs'][number];
+
+export interface Coin extends InputFields {
+  readonly script: Uint8Array;
   /** Default: 1 BTC. */
   readonly value?: bigint;
   /** The amount in `witnessUtxo`, which then stands in the place of the previous transaction. */
@@ -102,6 +134,8 @@ export async function signedBy(root: HDKey, psbt: Uint8Array, context: Context):
   const { digests } = await readContent('bitcoin', psbt, context);
   const signatures = digests.map(({ digest, path }) => {
     const { privateKey } = root.derive(['m', ...path].join('/'));
+    if (context.key.curve === 'BIP-340')
+      return new SchnorrSignature(schnorr.sign(digest, taprootTweakPrivKey(privateKey!)));
     const signed = secp256k1.sign(digest, privateKey!, { prehash: false, format: 'recovered' });
     const { r, s, recovery } = secp256k1.Signature.fromBytes(signed, 'recovered');
     return new Signature(r, s, recovery!);
@@ -113,7 +147,9 @@ export async function signedBy(root: HDKey, psbt: Uint8Array, context: Context):
 export function finalised(base64: string): Transaction {
   const psbt = Psbt.fromBase64(base64);
   const isValid = (pubkey: Uint8Array, digest: Uint8Array, signature: Uint8Array): boolean =>
-    secp256k1.verify(signature, digest, pubkey, { prehash: false });
+    pubkey.length === 32
+      ? schnorr.verify(signature, digest, pubkey)
+      : secp256k1.verify(signature, digest, pubkey, { prehash: false });
   if (!psbt.validateSignaturesOfAllInputs(isValid)) throw new Error('a signature is wrong');
   return psbt.finalizeAllInputs().extractTransaction(true);
 }

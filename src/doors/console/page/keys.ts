@@ -197,6 +197,9 @@ function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
         ),
         fact('id', element('code', {}, keyId)),
         publicKey === undefined ? undefined : fact('public key', element('code', {}, publicKey)),
+        Object.entries(data.wallet ?? {}).map(([name, text]) =>
+          text === undefined ? undefined : fact(name, element('code', {}, text)),
+        ),
       ),
     ),
     section(

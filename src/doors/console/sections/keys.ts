@@ -10,7 +10,7 @@ import { freezesOf } from '../../../party/freezes/freezes.js';
 import { networkOfSharing } from '../../../party/key-network.js';
 import { inForce, isPending } from '../../../party/key-ring.js';
 import { printId } from '../../../protocol/key-share.js';
-import { describeWithFreezes } from '../../../service/describe.js';
+import { describePublicKey, describeWithFreezes } from '../../../service/describe.js';
 import { parse } from '../../../service/parse.js';
 import type { KeyDescription } from '../../../service/schemas.js';
 import type { Service } from '../../../service/service.js';
@@ -43,6 +43,8 @@ export interface KeysView {
   readonly all: number;
   readonly frozen: number;
   readonly noProposals: string | undefined;
+  /** On the page of one key that pays on Bitcoin: what a wallet needs to watch it, by the names of the page. */
+  readonly wallet?: Readonly<Record<string, string | undefined>> | undefined;
 }
 
 /** The addresses of each key by its id. They never change. */
@@ -113,12 +115,21 @@ async function listKeys(asked: Asked): Promise<KeysView> {
   return { keys, page, pages, found: found.length, all: all.length, frozen: frozen.size, noProposals };
 }
 
+async function walletOf(store: Keystore, listed: ListedKey): Promise<KeysView['wallet']> {
+  const key = store.key(listed.keyId);
+  if (key === undefined || isPending(inForce(key)) || !key.terms.kinds.includes('bitcoin')) return undefined;
+  const { internalKey, xpub, fingerprint, descriptors } = await describePublicKey(store.party, key);
+  return { 'internal key': internalKey, xpub, fingerprint, descriptor: descriptors?.wallet };
+}
+
 export const KEYS: Section = {
   routes: {
     'GET /keys': listKeys,
     'GET /keys/:key': async (asked): Promise<KeysView> => {
-      const keys = await show(asked.service, chooseKey(asked.service.context.store, asked.params.key));
-      return { keys, page: 1, pages: 1, found: 1, all: 1, frozen: 0, noProposals: whyNoProposals(asked) };
+      const { store } = asked.service.context;
+      const key = chooseKey(store, asked.params.key);
+      const [keys, wallet] = [await show(asked.service, key), await walletOf(store, key)];
+      return { keys, wallet, page: 1, pages: 1, found: 1, all: 1, frozen: 0, noProposals: whyNoProposals(asked) };
     },
   },
   style: `

@@ -1,0 +1,51 @@
+/** The inputs that a key on BIP-340 signs: key-path spends of Taproot without scripts. */
+import { refusal } from '../kind.js';
+import { type OwnKeys, type OwnScript, pathText } from './own-keys.js';
+import { isTaproot } from './scripts.js';
+import { lockOfInternalKey, namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';
+import type { PsbtInput } from './transaction.js';
+
+/** The first byte of an annex, which is the last of several items of a witness (BIP-341). */
+const ANNEX = 0x50;
+
+/** The key, or the derived key, that spends from `script`. Throws `CONTENT` for any other input. */
+export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string, keys: OwnKeys): OwnScript {
+  if (!isTaproot(script))
+    throw refusal(
+      `${which} spends no Taproot output, and a key on BIP-340 signs only those`,
+      'spend other coins with the key on secp256k1 that holds them, in a transaction of their own',
+    );
+  const more = scriptsIn(input) ?? moreInWitness(input);
+  if (more !== undefined)
+    throw refusal(
+      `${which} has ${more}: only the key path of Taproot without scripts is signed`,
+      'spend coins of the descriptor tr(KEY) that `keys` prints (BIP-86), without scripts and without an annex',
+    );
+  const own = keys.ownerOf(script, taprootDerivations(input));
+  if (own === undefined) throw foreign(input, script, which);
+  if (namesOtherKey(input, own.lock))
+    throw refusal(
+      `${which} names another internal key than that of its coin`,
+      'give the x-only key before the tweak (PSBT_IN_TAP_INTERNAL_KEY), which `keys` prints as the internal key',
+    );
+  return own;
+}
+
+/** The witness of a key-path spend is one signature. A PSBT has no other place for an annex. */
+function moreInWitness({ finalScriptWitness = [] }: PsbtInput): string | undefined {
+  if (finalScriptWitness.length < 2) return undefined;
+  return finalScriptWitness.at(-1)![0] === ANNEX ? 'an annex' : 'the witness of a leaf script';
+}
+
+function foreign(input: PsbtInput, script: Uint8Array, which: string): Error {
+  const path = taprootDerivations(input).find(([named]) => lockOfInternalKey(named, script))?.[1].path;
+  return path === undefined
+    ? refusal(
+        `${which} does not spend from this key`,
+        'spend Taproot outputs of this key without scripts; for derived keys, add their BIP-32 paths (PSBT_IN_TAP_BIP32_DERIVATION)',
+      )
+    : refusal(
+        `${which} does not spend from this key: no end of its path ${pathText(path)} leads to its key`,
+        'sign with the key that the wallet watches; give the wallet the descriptor that `keys` prints, with its origin',
+      );
+}

@@ -1,0 +1,228 @@
+// A key on BIP-340 reads and signs PSBTs. bitcoinjs-lib and the vectors of BIP-341 are the judges.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { RawOldTx, Transaction } from '@scure/btc-signer';
+import { Psbt, payments } from 'bitcoinjs-lib';
+import { entry, withEntries } from '#src/content/bitcoin/entries.js';
+import { taprootDigestOf } from '#src/content/bitcoin/taproot.js';
+import { transactionOf } from '#src/content/bitcoin/transaction.js';
+import { describe, readContent } from '#src/content/content.js';
+import { toHex } from '#src/core/bytes.js';
+import { refused } from '../support/input/content.js';
+import {
+  ann,
+  type Coin,
+  finalised,
+  keyOf,
+  type Output,
+  own,
+  PAYEE,
+  psbtOf,
+  shared,
+  signedBy,
+  single,
+  taproot,
+} from '../support/input/psbts.js';
+
+const BTC = 10n ** 8n;
+const context = { key: keyOf(own, 'BIP-340') };
+const payment = { address: PAYEE, value: 30_000_000n };
+const coin = { ...taproot('m/0/5'), claimed: BTC };
+const hex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'hex'));
+
+const read = (coins: readonly Coin[], outputs: readonly Output[] = [payment]) =>
+  readContent('bitcoin', psbtOf(coins, outputs).toBuffer(), context);
+const refuses = (coins: readonly Coin[], why: RegExp) =>
+  refused('bitcoin', psbtOf(coins, [payment]).toBuffer(), context, why);
+
+/** A PSBT with one more entry in a map, which bitcoinjs-lib might not write. */
+const withEntry = (psbt: Psbt, at: number, key: Uint8Array, value: Uint8Array): Uint8Array =>
+  withEntries(psbt.toBuffer(), at + 1, (all, map) => (map === at ? [...all, entry(key, value)] : all));
+
+test('BIP-341: the digest of the default type', () => {
+  const { version, lockTime, inputs, outputs } = RawOldTx.decode(
+    hex(
+      '02000000097de20cbff686da83a54981d2b9bab3586f4ca7e48f57f5b55963115f3b334e9c010000000000000000d7b7cab57b1393ace2d064f4d4a2cb8af6de' +
+        'f61273e127517d44759b6dafdd990000000000fffffffff8e1f583384333689228c5d28eac13366be082dc57441760d957275419a418420000000000ffffffff' +
+        'f0689180aa63b30cb162a73c6d2a38b7eeda2a83ece74310fda0843ad604853b0100000000feffffffaa5202bdf6d8ccd2ee0f0202afbbb7461d9264a25e5bfd' +
+        '3c5a52ee1239e0ba6c0000000000feffffff956149bdc66faa968eb2be2d2faa29718acbfe3941215893a2a3446d32acd050000000000000000000e664b9773b' +
+        '88c09c32cb70a2a3e4da0ced63b7ba3b22f848531bbb1d5d5f4c94010000000000000000e9aa6b8e6c9de67619e6a3924ae25696bb7b694bb677a632a74ef7ea' +
+        'dfd4eabf0000000000ffffffffa778eb6a263dc090464cd125c466b5a99667720b1c110468831d058aa1b82af10100000000ffffffff0200ca9a3b0000000019' +
+        '76a91406afd46bcdfd22ef94ac122aa11f241244a37ecc88ac807840cb0000000020ac9a87f5594be208f8532db38cff670c450ed2fea8fcdefcc9a663f78bab' +
+        '962b0065cd1d',
+    ),
+  );
+  const transaction = new Transaction({ version, lockTime, allowUnknownOutputs: true, disableScriptCheck: true });
+  for (const { txid, index, sequence } of inputs) transaction.addInput({ txid, index, sequence });
+  for (const output of outputs) transaction.addOutput(output);
+  const coins = (
+    [
+      [420n, '512053a1f6e454df1aa2776a2814a721372d6258050de330b3c6d10ee8f4e0dda343'],
+      [462n, '5120147c9c57132f6e7ecddba9800bb0c4449251c92a1e60371ee77557b6620f3ea3'],
+      [294n, '76a914751e76e8199196d454941c45d1b3a323f1433bd688ac'],
+      [504n, '5120e4d810fd50586274face62b8a807eb9719cef49c04177cc6b76a9a4251d5450e'],
+      [630n, '512091b64d5324723a985170e4dc5a0f84c041804f2cd12660fa5dec09fc21783605'],
+      [378n, '00147dd65592d0ab2fe0d0257d571abf032cd9db93dc'],
+      [672n, '512075169f4001aa68f15bbed28b218df1d0a62cbbcf1188c6665110c293c907b831'],
+      [546n, '5120712447206d7a5238acc7ff53fbe94a3b64539ad291c7cdbc490b7577e4b17df5'],
+      [588n, '512077e30a5522dd9f894c3f8b8bd4c4b2cf82ca7da8a3ea6a239655c39c050ab220'],
+    ] as const
+  ).map(([millions, script]) => ({ amount: millions * 1_000_000n, script: hex(script) }));
+  assert.equal(
+    toHex(taprootDigestOf(transaction, 4, coins)),
+    '4f900a0bae3f1446fd48490c2958b5a023228f01661cda3496a11da502a7f7ef',
+  );
+});
+
+test('a payment from several keys has the facts and words of one from SegWit, and is not grave', async () => {
+  const change = 269_990_000n;
+  const paths = ['m/0/5', 'm/1/2', 'm'];
+  const coins = paths.map((path) => ({ ...taproot(path), claimed: BTC }));
+  const reading = await read(coins, [payment, { ...taproot('m/1/6'), value: change }]);
+  const segwit = psbtOf(
+    paths.map((path) => single(path)),
+    [payment, { ...single('m/1/6'), value: change }],
+  );
+  const other = await readContent('bitcoin', segwit.toBuffer(), { key: keyOf(own) });
+  assert.deepEqual([reading.summary, reading.facts], [other.summary, other.facts]);
+  assert.deepEqual([reading.facts.amount, reading.facts.fee], ['0.3', '0.0001']);
+  assert.deepEqual([reading.grave, reading.change], [[], [[1, 6]]]);
+  assert.deepEqual(
+    reading.digests.map(({ path }) => path),
+    [[0, 5], [1, 2], []],
+  );
+  assert.match(describe(reading, 200).join('\n'), /back: +bc1p\w{58}: 2.6999 BTC, derived key 1\/6/);
+  const data = { script: hex('6a026869'), value: 0n };
+  assert.deepEqual((await read([coin], [payment, data])).grave, ['other-scripts']);
+});
+
+test('each way to write an input gives a PSBT that is finalised with one signature of 64 bytes', async () => {
+  const { script, tapInternalKey, tapBip32Derivation } = taproot('m/0/5');
+  const itself = taproot('m');
+  const coins: Coin[] = [
+    coin,
+    { script, tapBip32Derivation, claimed: BTC },
+    { script, tapInternalKey, tapBip32Derivation },
+    { script, bip32Derivation: single('m/0/5').bip32Derivation },
+    { ...coin, tapBip32Derivation: [...taproot('m/0/5', ann).tapBip32Derivation, ...tapBip32Derivation] },
+    { ...coin, tapKeySig: new Uint8Array(64).fill(1) },
+    { script: itself.script, claimed: BTC },
+    { script: itself.script, tapInternalKey: itself.tapInternalKey, claimed: BTC },
+    // Keys with an even and an odd y.
+    ...[0, 1, 2, 3, 4, 6].map((index) => ({ ...taproot(`m/0/${index}`), claimed: BTC })),
+  ];
+  const psbt = withEntry(psbtOf(coins, [payment]), 1, Uint8Array.of(3), new Uint8Array(4));
+  const signed = Psbt.fromBase64(await signedBy(own, psbt, context));
+  for (const input of signed.data.inputs) delete input.bip32Derivation;
+  const { ins } = finalised(signed.toBase64());
+  assert.deepEqual(
+    ins.map(({ witness }) => witness.map(({ length }) => length)),
+    coins.map(() => [64]),
+  );
+});
+
+test('a PSBT of version 2 has the same digests, and is finalised', async () => {
+  const first = psbtOf([coin, { ...taproot('m/0/6'), claimed: BTC }], [payment]).toBuffer();
+  const second = transactionOf(first).toPSBT(2);
+  const [a, b] = await Promise.all([first, second].map((psbt) => readContent('bitcoin', psbt, context)));
+  assert.deepEqual(a!.digests, b!.digests);
+  const signed = transactionOf(Buffer.from(await signedBy(own, second, context), 'base64'));
+  finalised(Buffer.from(signed.toPSBT(0)).toString('base64'));
+});
+
+test('a lie about the amount of one input changes the digests of all', async () => {
+  const [truth, lie] = await Promise.all(
+    [BTC, BTC - 1n].map((claimed) => read([coin, { ...taproot('m/0/6'), claimed }])),
+  );
+  for (const at of [0, 1]) assert.notDeepEqual(truth!.digests[at], lie!.digests[at]);
+});
+
+test('an imported account and a test network', async () => {
+  const account = own.derive("m/86'/1'/0'");
+  const key = { ...keyOf(account, 'BIP-340'), network: 'signet' } as const;
+  const outputs = [
+    { script: taproot('m', ann).script, value: 5n },
+    { ...taproot("m/86'/1'/0'/1/0"), value: 6n },
+  ];
+  const psbt = psbtOf([taproot("m/86'/1'/0'/0/3")], outputs).toBuffer();
+  const { facts, change, digests } = await readContent('bitcoin', psbt, { key });
+  assert.deepEqual([facts.asset, change, digests[0]!.path], ['tBTC', [[1, 0]], [0, 3]]);
+  assert.match(facts.to!.join(), /^tb1p\w{58}$/);
+});
+
+test('an output is change only at the address of an own key without scripts', async () => {
+  const back = taproot('m/1/6');
+  const [named] = back.tapBip32Derivation;
+  const scriptTree = { output: Uint8Array.of(0x51) };
+  const withTree = payments.p2tr({ internalPubkey: back.tapInternalKey, scriptTree }).output!;
+  const foreign = taproot('m/1/6', ann);
+  const isChange = async (psbt: Uint8Array) => {
+    const { change, facts } = await readContent('bitcoin', psbt, context);
+    assert.equal(facts.amount, change!.length === 0 ? '0.00000007' : '0');
+    return change!.length > 0;
+  };
+  const paying = (output: { script: Uint8Array }) => psbtOf([coin], [{ ...output, value: 7n }]);
+  const bare = { script: back.script, tapBip32Derivation: back.tapBip32Derivation };
+  for (const output of [back, bare, { script: taproot('m').script }])
+    assert.ok(await isChange(paying(output).toBuffer()));
+  for (const [why, output] of Object.entries({
+    'a hidden tree': { ...bare, script: withTree },
+    'no tweak': { ...bare, script: Uint8Array.of(0x51, 32, ...back.tapInternalKey) },
+    'a foreign script': { ...bare, script: foreign.script },
+    'a foreign key': foreign,
+    'no path': { script: back.script },
+    'a far path': taproot('m/9/1/6'),
+    'a leaf': { ...bare, tapBip32Derivation: [{ ...named!, leafHashes: [new Uint8Array(32)] }] },
+    SegWit: single('m/1/6'),
+    'SegWit of the key itself': single('m'),
+  }))
+    assert.equal(await isChange(paying(output).toBuffer()), false, why);
+  assert.equal(await isChange(withEntry(paying(bare), 2, Uint8Array.of(5), foreign.tapInternalKey)), false);
+  assert.equal(await isChange(withEntry(paying(bare), 2, Uint8Array.of(6), hex('00c00151'))), false);
+});
+
+test('scripts and annexes in an input are refused', async () => {
+  const [named] = coin.tapBip32Derivation;
+  const [leaf, signature] = [new Uint8Array(32), new Uint8Array(64).fill(1)];
+  const controlBlock = Uint8Array.of(0xc0, ...coin.tapInternalKey);
+  for (const [key, value, why] of [
+    [[0x18], leaf, /input 1 .* has a merkle root/],
+    [[0x15, ...controlBlock], hex('51c0'), /has a leaf script/],
+    [[0x14, ...coin.tapInternalKey, ...leaf], signature, /has a signature for a leaf script/],
+    [[0x08], Uint8Array.of(2, 64, ...signature, 1, 0x50), /has an annex/],
+    [[0x08], Uint8Array.of(2, 1, 0x51, 33, ...controlBlock), /has the witness of a leaf script/],
+  ] as const)
+    await refused('bitcoin', withEntry(psbtOf([coin], [payment]), 1, Uint8Array.from(key), value), context, why);
+  await refuses([{ ...coin, tapBip32Derivation: [{ ...named!, leafHashes: [leaf] }] }], /a key of a leaf/);
+});
+
+test('other sighash types are refused', async () => {
+  for (const sighashType of [1, 2, 3, 0x81, 0x82, 0x83])
+    await refuses([coin, { ...coin, sighashType }], /input 2 .* with the default type only/);
+});
+
+test('inputs of other keys, without a value or with a delay are refused', async () => {
+  const foreign = taproot('m/0/5', ann);
+  const scriptTree = { output: Uint8Array.of(0x51) };
+  const withTree = payments.p2tr({ internalPubkey: coin.tapInternalKey, scriptTree }).output!;
+  await refuses([coin, foreign], /input 2 .* no end of its path m\/0\/5 leads/);
+  for (const script of [foreign.script, withTree])
+    await refuses([{ ...coin, script }], /does not spend from this key$/);
+  await refuses([{ script: coin.script, tapInternalKey: coin.tapInternalKey }], /not spend from this key$/);
+  await refuses([{ ...coin, tapInternalKey: foreign.tapInternalKey }], /names another internal key/);
+  await refuses([coin, { ...coin, claimed: 0n }], /has the value 0/);
+  await refuses([{ ...coin, sequence: 5 }], /only after a delay/);
+  const silent = psbtOf([coin, coin], [payment]);
+  delete silent.data.inputs[1]!.witnessUtxo;
+  await refused('bitcoin', silent.toBuffer(), context, /input 2 .* does not state the output that it spends/);
+});
+
+test('mixed inputs are refused on both curves', async () => {
+  for (const other of [single('m/0/1'), single('m'), single('m/0/1', 'pkh'), shared('m/0/1')])
+    await refuses([coin, other], /input 2 .* spends no Taproot output/);
+  const ecdsa = { key: keyOf(own) };
+  await refused('bitcoin', psbtOf([single('m/0/1'), coin], [payment]).toBuffer(), ecdsa, /key on BIP-340/);
+  const outputs = [taproot('m/1/6'), taproot('m')].map((place) => ({ ...place, value: 7n }));
+  const { change } = await readContent('bitcoin', psbtOf([single('m/0/1')], outputs).toBuffer(), ecdsa);
+  assert.deepEqual(change, []);
+});

@@ -1,0 +1,47 @@
+/** PSBTs of Taproot: spoiled, and at their limits. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Psbt, Transaction } from 'bitcoinjs-lib';
+import fc from 'fast-check';
+import { describe, readContent } from '#src/content/content.js';
+import { toHex } from '#src/core/bytes.js';
+import { refused } from '../support/input/content.js';
+import { anythingFor, cases, refusalWith } from '../support/input/fuzz.js';
+import { keyOf, own, PAYEE, psbtOf, signedBy, taproot } from '../support/input/psbts.js';
+
+const context = { key: keyOf(own, 'BIP-340') };
+const payment = { address: PAYEE, value: 1000n };
+
+test('a spoiled PSBT of Taproot is refused, or gets the digests of bitcoinjs-lib and a signed form', async () => {
+  const places = [taproot('m/0/5'), taproot('m')];
+  const back = taproot('m/1/6');
+  const coins = places.map((place) => ({ ...place, claimed: 9000n }));
+  const draft = new Uint8Array(psbtOf(coins, [payment, { ...back, value: 5n }]).toBuffer());
+  await fc.assert(
+    fc.asyncProperty(anythingFor(fc.constant(draft)), async (message) => {
+      const reading = await readContent('bitcoin', message, context).catch((error: unknown) => {
+        if (!refusalWith('CONTENT')(error)) throw error;
+      });
+      if (reading === undefined) return;
+      for (const line of describe(reading)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
+      await signedBy(own, message, context);
+      const { data } = Psbt.fromBuffer(message);
+      const transaction = Transaction.fromBuffer(data.getTransaction());
+      const scripts = places.map(({ script }) => script);
+      const values = data.inputs.map(({ witnessUtxo }) => witnessUtxo!.value);
+      assert.deepEqual(
+        reading.digests.map(({ digest }) => toHex(digest)),
+        places.map((_, at) => toHex(transaction.hashForWitnessV1(at, scripts, values, 0))),
+      );
+      if (reading.change!.length > 0) assert.equal(toHex(transaction.outs[1]!.script), toHex(back.script));
+    }),
+    cases(),
+  );
+});
+
+test('64 inputs of Taproot are read, and 65 are not', async () => {
+  const coins = Array.from({ length: 65 }, (_, at) => ({ ...taproot(`m/0/${at}`), claimed: 9000n }));
+  const { digests } = await readContent('bitcoin', psbtOf(coins.slice(1), [payment]).toBuffer(), context);
+  assert.equal(digests.length, 64);
+  await refused('bitcoin', psbtOf(coins, [payment]).toBuffer(), context, /65 inputs/);
+});

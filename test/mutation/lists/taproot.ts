@@ -1,0 +1,31 @@
+/** Taproot in the reader of PSBTs, and the import of one private key on two curves. */
+import type { Mutant } from '../mutant.js';
+
+const inReader = (name: string, file: string, from: string, to: string, named: string): Mutant => ({
+  name: `Taproot: ${name}`,
+  file: `content/bitcoin/${file}`,
+  edits: [[from, to]],
+  test: 'content/bitcoin-taproot',
+  named,
+});
+
+const [CHANGE, SCRIPTS, OTHERS] = ['an output is change only', 'scripts and annexes', 'inputs of other keys'];
+
+export const mutants: readonly Mutant[] = [
+  inReader('a named key is believed', 'taproot', '&& equalBytes(lock.script, script)', '', CHANGE),
+  inReader('change may name scripts', 'outputs', 'scriptsIn(output) !== undefined', 'false', CHANGE),
+  inReader('change may name another key', 'outputs', 'namesOtherKey(output, own.lock)', 'false', CHANGE),
+  inReader('SegWit of the key is change', 'own-keys', '|| this.isTaproot ?', '?', CHANGE),
+  inReader('an input may have scripts', 'taproot-inputs', 'scriptsIn(input) ??', '', SCRIPTS),
+  inReader('an input may have an annex', 'taproot-inputs', 'finalScriptWitness.length < 2', 'true', SCRIPTS),
+  inReader('an input may name another key', 'taproot-inputs', 'namesOtherKey(input, own.lock)', 'false', OTHERS),
+  inReader('any sighash type is taken', 'inputs', 'sighashType !== SIGHASH_DEFAULT', 'false', 'other sighash'),
+  inReader('secp256k1 takes it for change', 'own-keys', '&& this.isTaproot ?', '?', 'mixed inputs'),
+  {
+    name: 'Taproot: a negated private key is imported on the other curve',
+    file: 'party/operations/import',
+    edits: [['[X, X.negate()]', '[X]']],
+    test: 'cli/taproot',
+    named: 'one private key is not imported on both curves',
+  },
+];

@@ -1,0 +1,91 @@
+/** A key on BIP-340 and its clients: `path` holds for Taproot, and the doors for other signatures do not offer the key. */
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { HDKey } from '@scure/bip32';
+import { systemClock } from '#src/core/clock.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { KEYS, type KeysView } from '#src/doors/console/sections/keys.js';
+import { jwksOf } from '#src/doors/http/jwks.js';
+import { answerKms } from '#src/doors/http/kms.js';
+import { Token } from '#src/doors/pkcs11/token.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import { ClientSession } from '#src/service/clients/session.js';
+import { Accounts } from '#src/service/ethereum/accounts.js';
+import type { ServiceParts } from '#src/service/parts.js';
+import { Service } from '#src/service/service.js';
+import { Daemons, nobody } from '../support/daemons/daemons.js';
+import { handleLine } from '../support/daemons/orders.js';
+import { PAYEE, psbtOf, taproot } from '../support/input/psbts.js';
+import { Homes } from '../support/storage/stores.js';
+
+const PARTIES = ['alice', 'bob'];
+const policy = parsePolicy({ and: PARTIES }, PARTIES);
+const daemons = new Daemons(new Homes(PARTIES, { curve: curveByName('secp256k1'), policy, by: 'ot' }));
+after(() => daemons.dispose());
+
+let bob: ServiceParts;
+let clients = 0;
+
+before(async () => {
+  for (const self of PARTIES) await daemons.start(self);
+  bob = { ...daemons.at('bob'), approvals: new ManualApprovals(), status: () => assert.fail() };
+  await handleLine(bob, { do: 'keygen', name: 'vault', curve: 'BIP-340' }, nobody());
+});
+
+async function clientAt(path?: readonly string[]): Promise<ClientSession> {
+  const name = `shop-${++clients}`;
+  await handleLine(bob, { do: 'add-client', name, keys: ['vault'], may: ['sign'], path }, nobody());
+  const { accessKeyId } = bob.clients.describe().find((each) => each.name === name)!;
+  const parts = {
+    service: new Service(bob),
+    requests: new ClientRequests(systemClock),
+    announcements: new Announcements(systemClock),
+  };
+  return new ClientSession(parts, bob.clients.withId(accessKeyId)!);
+}
+
+test('each input and each change of Taproot belongs to the client', async () => {
+  const root = HDKey.fromExtendedKey((await (await clientAt()).run('public-key', {})).xpub!);
+  const shop = await clientAt(['0/1', '1/1']);
+  const signs = async (from: string, change: string) => {
+    const outputs = [
+      { address: PAYEE, value: 1000n },
+      { ...taproot(change, root), value: 99_990_000n },
+    ];
+    const message = psbtOf([taproot(from, root)], outputs).toBase64();
+    return (await (await shop.ask('sign', { items: [{ message }] })).outcome).signatures?.length;
+  };
+  assert.equal(await signs('m/0/1', 'm/1/1'), 1);
+  await assert.rejects(signs('m/0/2', 'm/1/1'), /may not sign with the derived key 0\/2/);
+  await assert.rejects(signs('m/0/1', 'm/1/2'), /may not send change to the derived key 1\/2/);
+  const { xpub, descriptors, internalKey } = await shop.run('public-key', { path: '0/1' });
+  const expected = Buffer.from(taproot('m/0/1', root).tapInternalKey).toString('hex');
+  assert.deepEqual([xpub, descriptors, internalKey], [undefined, undefined, expected]);
+});
+
+test('KMS, PKCS#11, JWKS and Ethereum do not offer the key', async () => {
+  const client = await clientAt();
+  assert.deepEqual(((await answerKms(client, 'TrentService.ListKeys', {})) as { Keys: unknown }).Keys, []);
+  const KeyId = 'alias/vault';
+  for (const [action, members] of [
+    ['GetPublicKey', { KeyId }],
+    ['DescribeKey', { KeyId }],
+    ['Sign', { KeyId, Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256' }],
+  ] as const)
+    await assert.rejects(answerKms(client, `TrentService.${action}`, members), /BIP-340/, action);
+  assert.deepEqual(new Token(bob.context.store, { socket: 'unused', keys: ['vault'] }, assert.fail).find([]), []);
+  const answer = await client.run('public-key', {});
+  assert.throws(() => jwksOf(answer), /no keys on BIP-340/);
+  await assert.rejects(new Accounts().list(client, { keys: [], paths: [] }), /[Ee]thereum/);
+});
+
+test("the console's page of the key has the address and what a wallet needs", async () => {
+  const asked = { service: new Service(bob), params: { key: 'vault' }, user: nobody() };
+  const { keys, wallet } = (await KEYS.routes['GET /keys/:key']!(asked as never)) as KeysView;
+  const { bitcoin, internalKey, xpub, fingerprint, descriptors } = await (await clientAt()).run('public-key', {});
+  assert.deepEqual(keys[0]!.addresses, { bitcoin });
+  assert.deepEqual(wallet, { 'internal key': internalKey, xpub, fingerprint, descriptor: descriptors!.wallet });
+});
