@@ -41,9 +41,15 @@ export async function watchedKeyOf(
   const descriptorsOf = (script: 'wpkh' | 'tr', own: Uint8Array): Descriptors => {
     const of = (inner: string): string => `${script}(${inner})#${descriptorChecksum(`${script}(${inner})`)}`;
     const below = (chain: string): string | undefined => keyExpression && of(`${keyExpression}/${chain}/*`);
-    return { receive: below('0'), change: below('1'), wallet: below('<0;1>'), address: of(`${origin}${toHex(own)}`) };
+    return {
+      receive: below('0'),
+      change: below('1'),
+      wallet: below('<0;1>'),
+      address: of(`${origin}${toHex(own)}`),
+    };
   };
-  if (key.curve !== 'BIP-340') return { fingerprint, descriptors: descriptorsOf('wpkh', publicKey), keyExpression };
+  if (key.curve !== 'BIP-340')
+    return { fingerprint, descriptors: descriptorsOf('wpkh', publicKey), keyExpression };
   const { outputKeyOf, xOnly } = await import('./bitcoin/taproot.js');
   const internalKey = xOnly(publicKey);
   return {

@@ -103,7 +103,10 @@ test('BDK pays from the descriptors, and Bitcoin Core accepts it', { skip: lacks
   const { receive, change } = (await key.derive('700')).descriptors!;
   const order = { wallet: 'BDK', descriptors: [receive, change], short: true };
   const { psbt, previous } = await ask<{ psbt: string; previous: string }>({
-    ...order, to: PAYEE, amount: 130_000_000, fee: 10_000,
+    ...order,
+    to: PAYEE,
+    amount: 130_000_000,
+    fee: 10_000,
   });
   write('payment.psbt', psbt);
   const signed = (await run(...SIGN, '--kind=bitcoin', '--format=signed')).trim();

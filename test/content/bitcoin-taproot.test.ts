@@ -1,7 +1,8 @@
 // A key on BIP-340 reads and signs PSBTs. bitcoinjs-lib and the vectors of BIP-341 are the judges.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RawOldTx, Transaction } from '@scure/btc-signer';
+import { Transaction } from '@scure/btc-signer';
+import { RawOldTx } from '@scure/btc-signer/script.js';
 import { Psbt, payments } from 'bitcoinjs-lib';
 import { entry, withEntries } from '#src/content/bitcoin/entries.js';
 import { taprootDigestOf } from '#src/content/bitcoin/taproot.js';
@@ -52,7 +53,12 @@ test('BIP-341: the digest of the default type', () => {
         '962b0065cd1d',
     ),
   );
-  const transaction = new Transaction({ version, lockTime, allowUnknownOutputs: true, disableScriptCheck: true });
+  const transaction = new Transaction({
+    version,
+    lockTime,
+    allowUnknownOutputs: true,
+    disableScriptCheck: true,
+  });
   for (const { txid, index, sequence } of inputs) transaction.addInput({ txid, index, sequence });
   for (const output of outputs) transaction.addOutput(output);
   const coins = (
@@ -192,7 +198,12 @@ test('scripts and annexes in an input are refused', async () => {
     [[0x08], Uint8Array.of(2, 64, ...signature, 1, 0x50), /has an annex/],
     [[0x08], Uint8Array.of(2, 1, 0x51, 33, ...controlBlock), /has the witness of a leaf script/],
   ] as const)
-    await refused('bitcoin', withEntry(psbtOf([coin], [payment]), 1, Uint8Array.from(key), value), context, why);
+    await refused(
+      'bitcoin',
+      withEntry(psbtOf([coin], [payment]), 1, Uint8Array.from(key), value),
+      context,
+      why,
+    );
   await refuses([{ ...coin, tapBip32Derivation: [{ ...named!, leafHashes: [leaf] }] }], /a key of a leaf/);
 });
 

@@ -63,7 +63,7 @@ test('addresses and extended keys are those of the network', async () => {
     assert.equal((await addressesOf(root.publicKey, name))?.bitcoin, address);
     const { xpub, zpub } = (await extendedPublicKeysOf(root, [], name))!;
     assert.deepEqual(HDKey.fromExtendedKey(xpub, network.bip32).publicKey, master.publicKey);
-    assert.equal(zpub.slice(0, 4), name === 'mainnet' ? 'zpub' : 'vpub');
+    assert.equal(zpub!.slice(0, 4), name === 'mainnet' ? 'zpub' : 'vpub');
   }
 });
 

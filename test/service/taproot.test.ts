@@ -15,6 +15,7 @@ import { Announcements, ClientRequests } from '#src/service/clients/requests.js'
 import { ClientSession } from '#src/service/clients/session.js';
 import { Accounts } from '#src/service/ethereum/accounts.js';
 import type { ServiceParts } from '#src/service/parts.js';
+import { COMMANDS } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { Daemons, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/orders.js';
@@ -47,8 +48,11 @@ async function clientAt(path?: readonly string[]): Promise<ClientSession> {
   return new ClientSession(parts, bob.clients.withId(accessKeyId)!);
 }
 
+const publicKeyAt = async (client: ClientSession, path?: string) =>
+  COMMANDS['public-key'].result.parse(await client.run('public-key', { path }));
+
 test('each input and each change of Taproot belongs to the client', async () => {
-  const root = HDKey.fromExtendedKey((await (await clientAt()).run('public-key', {})).xpub!);
+  const root = HDKey.fromExtendedKey((await publicKeyAt(await clientAt())).xpub!);
   const shop = await clientAt(['0/1', '1/1']);
   const signs = async (from: string, change: string) => {
     const outputs = [
@@ -61,7 +65,7 @@ test('each input and each change of Taproot belongs to the client', async () => 
   assert.equal(await signs('m/0/1', 'm/1/1'), 1);
   await assert.rejects(signs('m/0/2', 'm/1/1'), /may not sign with the derived key 0\/2/);
   await assert.rejects(signs('m/0/1', 'm/1/2'), /may not send change to the derived key 1\/2/);
-  const { xpub, descriptors, internalKey } = await shop.run('public-key', { path: '0/1' });
+  const { xpub, descriptors, internalKey } = await publicKeyAt(shop, '0/1');
   const expected = Buffer.from(taproot('m/0/1', root).tapInternalKey).toString('hex');
   assert.deepEqual([xpub, descriptors, internalKey], [undefined, undefined, expected]);
 });
@@ -76,7 +80,7 @@ test('KMS, PKCS#11, JWKS and Ethereum do not offer the key', async () => {
     ['Sign', { KeyId, Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256' }],
   ] as const)
     await assert.rejects(answerKms(client, `TrentService.${action}`, members), /BIP-340/, action);
-  assert.deepEqual(new Token(bob.context.store, { socket: 'unused', keys: ['vault'] }, assert.fail).find([]), []);
+  assert.deepEqual(new Token(bob.context.store, { keys: ['vault'] }, assert.fail).find([]), []);
   const answer = await client.run('public-key', {});
   assert.throws(() => jwksOf(answer), /no keys on BIP-340/);
   await assert.rejects(new Accounts().list(client, { keys: [], paths: [] }), /[Ee]thereum/);
@@ -85,7 +89,12 @@ test('KMS, PKCS#11, JWKS and Ethereum do not offer the key', async () => {
 test("the console's page of the key has the address and what a wallet needs", async () => {
   const asked = { service: new Service(bob), params: { key: 'vault' }, user: nobody() };
   const { keys, wallet } = (await KEYS.routes['GET /keys/:key']!(asked as never)) as KeysView;
-  const { bitcoin, internalKey, xpub, fingerprint, descriptors } = await (await clientAt()).run('public-key', {});
+  const { bitcoin, internalKey, xpub, fingerprint, descriptors } = await publicKeyAt(await clientAt());
   assert.deepEqual(keys[0]!.addresses, { bitcoin });
-  assert.deepEqual(wallet, { 'internal key': internalKey, xpub, fingerprint, descriptor: descriptors!.wallet });
+  assert.deepEqual(wallet, {
+    'internal key': internalKey,
+    xpub,
+    fingerprint,
+    descriptor: descriptors!.wallet,
+  });
 });

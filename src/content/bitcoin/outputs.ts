@@ -123,7 +123,8 @@ function placeOf(
   const own = keys.ownerOf(script, derivations, (path) => isFindable(path, inputs));
   // A wallet of SegWit addresses does not look for P2PKH.
   if (own === undefined || (own.lock.isLegacy && !inputs.some(({ lock }) => lock.isLegacy))) return undefined;
-  if (keys.isTaproot && (scriptsIn(output) !== undefined || namesOtherKey(output, own.lock))) return undefined;
+  if (keys.isTaproot && (scriptsIn(output) !== undefined || namesOtherKey(output, own.lock)))
+    return undefined;
   return { paths: [own.path], index: own.path.at(-1) ?? 0 };
 }
 

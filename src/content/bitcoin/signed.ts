@@ -1,5 +1,6 @@
 /** Puts signatures into a PSBT, as the signer of BIP-174 and BIP-370 does. */
-import { RawOutput, Script, type Transaction } from '@scure/btc-signer';
+import { Script, type Transaction } from '@scure/btc-signer';
+import { RawOutput } from '@scure/btc-signer/script.js';
 import { concatBytes, equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { curveByName } from '../../crypto/curve/curve.js';

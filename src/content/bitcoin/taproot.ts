@@ -45,7 +45,9 @@ export function scriptsIn(fields: Omit<Fields, 'unknown' | 'proprietary'>): stri
   if (tapTree !== undefined) return 'a script tree';
   if (tapLeafScript !== undefined) return 'a leaf script';
   if (tapScriptSig !== undefined) return 'a signature for a leaf script';
-  return tapBip32Derivation.some(([, { hashes }]) => hashes.length > 0) ? 'a key of a leaf script' : undefined;
+  return tapBip32Derivation.some(([, { hashes }]) => hashes.length > 0)
+    ? 'a key of a leaf script'
+    : undefined;
 }
 
 /** Whether an input or output names another internal key than that of its lock. */
@@ -57,7 +59,11 @@ export const namesOtherKey = (
 export const SIGHASH_DEFAULT = 0;
 
 /** What is signed for an input: the whole transaction, with the amounts and scripts of all `coins` that it spends, and no annex. */
-export const taprootDigestOf = (transaction: Transaction, index: number, coins: readonly Coin[]): Uint8Array =>
+export const taprootDigestOf = (
+  transaction: Transaction,
+  index: number,
+  coins: readonly Coin[],
+): Uint8Array =>
   transaction.preimageWitnessV1(
     index,
     coins.map(({ script }) => script),

@@ -2,7 +2,7 @@
 import type { Mutant } from '../mutant.js';
 
 const inReader = (name: string, file: string, from: string, to: string, named: string): Mutant => ({
-  name: `Taproot: ${name}`,
+  name,
   file: `content/bitcoin/${file}`,
   edits: [[from, to]],
   test: 'content/bitcoin-taproot',
@@ -18,11 +18,23 @@ export const mutants: readonly Mutant[] = [
   inReader('SegWit of the key is change', 'own-keys', '|| this.isTaproot ?', '?', CHANGE),
   inReader('an input may have scripts', 'taproot-inputs', 'scriptsIn(input) ??', '', SCRIPTS),
   inReader('an input may have an annex', 'taproot-inputs', 'finalScriptWitness.length < 2', 'true', SCRIPTS),
-  inReader('an input may name another key', 'taproot-inputs', 'namesOtherKey(input, own.lock)', 'false', OTHERS),
-  inReader('any sighash type is taken', 'inputs', 'sighashType !== SIGHASH_DEFAULT', 'false', 'other sighash'),
+  inReader(
+    'an input may name another key',
+    'taproot-inputs',
+    'namesOtherKey(input, own.lock)',
+    'false',
+    OTHERS,
+  ),
+  inReader(
+    'any sighash type is taken',
+    'inputs',
+    'sighashType !== SIGHASH_DEFAULT',
+    'false',
+    'other sighash',
+  ),
   inReader('secp256k1 takes it for change', 'own-keys', '&& this.isTaproot ?', '?', 'mixed inputs'),
   {
-    name: 'Taproot: a negated private key is imported on the other curve',
+    name: 'a negated private key is imported on the other curve',
     file: 'party/operations/import',
     edits: [['[X, X.negate()]', '[X]']],
     test: 'cli/taproot',

@@ -129,7 +129,16 @@ export const KEYS: Section = {
       const { store } = asked.service.context;
       const key = chooseKey(store, asked.params.key);
       const [keys, wallet] = [await show(asked.service, key), await walletOf(store, key)];
-      return { keys, wallet, page: 1, pages: 1, found: 1, all: 1, frozen: 0, noProposals: whyNoProposals(asked) };
+      return {
+        keys,
+        wallet,
+        page: 1,
+        pages: 1,
+        found: 1,
+        all: 1,
+        frozen: 0,
+        noProposals: whyNoProposals(asked),
+      };
     },
   },
   style: `
