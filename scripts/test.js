@@ -20,6 +20,7 @@ const SLOW = [
   'cli/getting-started',
   'cli/grave-readings',
   'cli/one-message',
+  'cli/taproot',
   'daemon/approvals/processes',
   'daemon/change-of-multiplication',
   'daemon/joining',

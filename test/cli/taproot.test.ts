@@ -73,6 +73,7 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     backup: { to: join(cwd, 'safe.pub.pem') },
     presignatures: 0,
+    audit: { facts: true },
     approval: 'auto',
     approveAlso: ['import', 'reshare'],
     sshAgent: self === 'alice' ? { socket: 'agent.sock' } : undefined,
@@ -132,7 +133,7 @@ test('the history has the payment, and a frozen key pays nothing', async () => {
   await run('keys', 'freeze', 'vault');
   assert.match(await refusal(...SIGN), /frozen/);
   await run('keys', 'unfreeze', 'vault');
-  assert.match(await run(...SIGN), /^([0-9a-f]{128}\n){2}$/);
+  assert.equal((await run(...SIGN)).match(/Signature: [0-9a-f]{128}$/gm)?.length, 2);
 });
 
 test('the key gets no other kind, and no form of ECDSA, SSH or tokens', async () => {
@@ -140,7 +141,10 @@ test('the key gets no other kind, and no form of ECDSA, SSH or tokens', async ()
     assert.match(await refusal('keys', 'terms', 'vault', `--kinds=${kinds}`), /a key on BIP-340 cannot sign/);
   assert.match(await refusal(...SIGN, '--format=der'), /a Schnorr signature has no form/);
   for (const format of ['ssh', 'jwk'])
-    assert.match(await refusal('keys', 'export-public', 'vault', `--format=${format}`), /no keys on BIP-340/);
+    assert.match(
+      (await daemons.run('alice', 'keys', 'export-public', 'vault', `--format=${format}`)).stderr,
+      /no keys on BIP-340/,
+    );
   const env = { ...process.env, SSH_AUTH_SOCK: join(daemons.stateOf('alice'), 'agent.sock') };
   assert.match(spawnSync('ssh-add', ['-L'], { env, encoding: 'utf8' }).stdout, /has no identities/);
 });

@@ -111,13 +111,13 @@ test('each way to write an input gives a PSBT that is finalised with one signatu
     { script, tapInternalKey, tapBip32Derivation },
     { script, bip32Derivation: single('m/0/5').bip32Derivation },
     { ...coin, tapBip32Derivation: [...taproot('m/0/5', ann).tapBip32Derivation, ...tapBip32Derivation] },
-    { ...coin, tapKeySig: new Uint8Array(64).fill(1) },
     { script: itself.script, claimed: BTC },
     { script: itself.script, tapInternalKey: itself.tapInternalKey, claimed: BTC },
     // Keys with an even and an odd y.
     ...[0, 1, 2, 3, 4, 6].map((index) => ({ ...taproot(`m/0/${index}`), claimed: BTC })),
   ];
-  const psbt = withEntry(psbtOf(coins, [payment]), 1, Uint8Array.of(3), new Uint8Array(4));
+  const draft = psbtOf(coins, [payment]).updateInput(1, { tapKeySig: new Uint8Array(64).fill(1) });
+  const psbt = withEntry(draft, 1, Uint8Array.of(3), new Uint8Array(4));
   const signed = Psbt.fromBase64(await signedBy(own, psbt, context));
   for (const input of signed.data.inputs) delete input.bip32Derivation;
   const { ins } = finalised(signed.toBase64());

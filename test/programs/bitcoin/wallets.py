@@ -14,6 +14,7 @@ from electrum.simple_config import SimpleConfig
 from electrum.transaction import PartialTxOutput, Transaction, tx_from_any
 from electrum.wallet import Wallet
 from electrum.wallet_db import WalletDB
+from pbk.script import PrecomputedTransactionData
 
 
 def funding(scripts):
@@ -91,7 +92,7 @@ def verdicts(raw, previous):
     spent = [coins[each.prevout.out_idx] for each in Transaction(raw).inputs()]
     transaction = pbk.Transaction(raw)
     outputs = [pbk.TransactionOutput(pbk.ScriptPubkey(coin.scriptpubkey), coin.value) for coin in spent]
-    known = pbk.PrecomputedTransactionData(transaction, outputs)
+    known = PrecomputedTransactionData(transaction, outputs)
     flags = pbk.ScriptVerificationFlags.ALL
     return [
         bool(pbk.ScriptPubkey(coin.scriptpubkey).verify(coin.value, transaction, known, index, flags))
