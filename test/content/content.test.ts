@@ -57,7 +57,7 @@ test('docs/content.md lists every kind', () => {
     name,
     about,
     hash,
-    curves?.join() ?? 'both',
+    curves?.join(', ') ?? 'P-256, secp256k1',
   ]);
   assert.deepEqual(listed, kinds);
 });

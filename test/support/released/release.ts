@@ -157,13 +157,15 @@ export function restoreState(daemons: DaemonProcesses, folder: string, self: str
 
 /** All that a state folder holds of keys, secrets included, as JSON. */
 export function everythingIn(keystore: Keystore): object {
-  const keys = keystore.keys().map(({ keyId: _keyId, backups: _backups, sharings, ...facts }) => ({
-    ...facts,
-    sharings: sharings.map(({ sharing: { history }, confirmation }) => ({
-      history,
-      certificate: confirmation,
-    })),
-  }));
+  const keys = keystore
+    .keys()
+    .map(({ keyId: _keyId, curve: _curve, backups: _backups, sharings, ...facts }) => ({
+      ...facts,
+      sharings: sharings.map(({ sharing: { history }, confirmation }) => ({
+        history,
+        certificate: confirmation,
+      })),
+    }));
   const proved = readdirSync(keystore.folder).flatMap((file) => {
     const found = file.endsWith('.key') && keystore.lastConfirmed(fromHex(file.slice(0, -'.key'.length))!);
     return found ? [{ shid: found.sharing.shid, certificate: found.confirmation }] : [];
