@@ -74,16 +74,14 @@ test('the rules and tests in docs/rules.md are sound', () => {
     );
   const file = {
     ...policyFile(),
-    groups: { treasury: ['ann', 'bea'], operators: ['cleo'] },
+    groups: { treasury: ['ann', 'bea'], operators: ['bea', 'cleo'] },
     rules: [...examples('## A rule'), ...examples('## Calls').slice(0, 2)],
     tests: examples('## Tests'),
   };
   const policy = readApprovalPolicy(JSON.stringify(file), 'approvals.json');
   assert.ok(policy.rules.length > 3 && policy.tests.length > 0);
   assert.deepEqual(
-    [...warningsOf(policy)].filter(
-      (warning) => !/^no rule allows changes|can be met at one console/.test(warning),
-    ),
+    [...warningsOf(policy)].filter((warning) => !warning.startsWith('no rule allows changes')),
     [],
   );
 });

@@ -188,6 +188,11 @@ export function newWarnings(
   return [...dangersOf(before, after), ...[...warningsOf(after, signers)].filter((each) => !known.has(each))];
 }
 
+function fewerIn(rule: Rule, old: Rule): 'people' | 'consoles' | undefined {
+  if (rule.approvals < old.approvals) return 'people';
+  return consolesOf(rule) < consolesOf(old) ? 'consoles' : undefined;
+}
+
 function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<string> {
   if (before.rpId !== after.rpId)
     yield 'the domain of passkeys changes, so no passkey of today works any more';
@@ -196,10 +201,14 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
     if (known !== undefined && passkeys.some((passkey) => !known.includes(enrolmentId(name, passkey))))
       yield `${name} gets a new passkey, whose holder approves as ${name}: ask ${name} for its fingerprint`;
   }
+  const removed = before.rules.filter((old) => !after.rules.some(({ name }) => name === old.name));
   for (const rule of after.rules) {
-    const old = before.rules.find(({ name }) => name === rule.name) ?? rule;
-    if (rule.approvals < old.approvals) yield `"${rule.name}" needs fewer people than before`;
-    else if (consolesOf(rule) < consolesOf(old)) yield `"${rule.name}" needs fewer consoles than before`;
+    const same = before.rules.find(({ name }) => name === rule.name);
+    // A new rule may be a removed one under another title.
+    const olds = same ? [same] : removed.filter(({ operation }) => operation === rule.operation);
+    const old = olds.find((each) => fewerIn(rule, each) !== undefined);
+    if (old !== undefined)
+      yield `"${rule.name}" needs fewer ${fewerIn(rule, old)} than ${same ? 'before' : `"${old.name}", which is removed`}`;
   }
   const tokens = new Map(before.tokens.map((token) => [`${token.chain} ${token.symbol}`, token]));
   for (const token of after.tokens) {

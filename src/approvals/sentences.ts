@@ -62,11 +62,17 @@ function daysOf(days: Hours['days']): string {
 
 const either = (texts: readonly string[]): string => joined(texts.map(word), 'or');
 
-/** Texts that may name lists, or the key's own address. Addresses have their names. */
-const listed = (texts: readonly string[], { policy }: Place, item = 'one'): string =>
+const OWN_ADDRESS = "the key's own address";
+
+/** What `@own` means among recipients and arguments. */
+const payerOf = ({ rule }: Place): string =>
+  rule.account === undefined ? OWN_ADDRESS : 'the account that pays';
+
+/** Texts that may name lists, or be `@own`. Addresses have their names. */
+const listed = (texts: readonly string[], { policy }: Place, item = 'one', own = OWN_ADDRESS): string =>
   joined(
     texts.map((text) => {
-      if (meansOwn(text, policy.lists)) return "the key's own address";
+      if (meansOwn(text, policy.lists)) return own;
       if (text.startsWith('@') && policy.lists.has(text.slice(1)))
         return `${item} in the list ${text.slice(1)}`;
       const name = policy.names.get(plainAddress(text) ?? '');
@@ -95,7 +101,7 @@ const LEADING = {
   asset: (asset) => word(asset),
   chain: (chain, { policy }) => `on ${chainText(chain, policy)}`,
   key: (keys) => `with the key ${either(keys)}`,
-  to: (texts, place) => `to ${listed(texts, place, 'an address')}`,
+  to: (texts, place) => `to ${listed(texts, place, 'an address', payerOf(place))}`,
   amount: (most, place) => `up to ${money(most, place, 'amount')} at a time`,
   perDay: (most, place) => `up to ${money(most, place, 'amount')} in 24 hours`,
 } satisfies { readonly [K in ConditionName]?: Words<K> };
@@ -122,7 +128,8 @@ const CLAUSES = {
   arguments: (all, place) =>
     joined(
       Object.entries(all).map(([name, wanted]) => {
-        if (Array.isArray(wanted)) return is(`the argument ${name}`)(wanted, place);
+        if (Array.isArray(wanted))
+          return `the argument ${name} is ${listed(wanted, place, 'one', payerOf(place))}`;
         const { min, max } = wanted;
         const ends = [min && `at least ${separated(min)}`, max && `at most ${separated(max)}`];
         return `the argument ${name} is ${ends.filter(Boolean).join(' and ')}`;

@@ -4,9 +4,9 @@ import { approversOf } from './checks.js';
 import type { ApprovalPolicy } from './policy.js';
 import { textOfRule } from './sentences.js';
 
-/** Lines for a terminal: two for each rule, then one for each person. */
-export const summaryOf = (policy: ApprovalPolicy): string[] => [
-  ...policy.rules.flatMap((rule) => [rule.name, `  ${textOfRule(rule, policy)}`]),
+/** Lines for a terminal: two for each rule, then one for each person. `mark` stands before each title. */
+export const summaryOf = (policy: ApprovalPolicy, mark = ''): string[] => [
+  ...policy.rules.flatMap((rule) => [mark + rule.name, `  ${textOfRule(rule, policy)}`]),
   ...Array.from(
     policy.people.keys(),
     (person) => `${person} can approve: ${rulesOf(person, policy).join('; ') || 'nothing'}`,

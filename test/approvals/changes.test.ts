@@ -231,3 +231,19 @@ test('no value hides among other changes: another value anywhere in the new file
   );
   assert.ok(compared > 20, `${compared} values were compared`);
 });
+
+test('a rule that needs fewer people or consoles is warned of, also under a new title', () => {
+  const before = policyWith((file) => {
+    file.rules[1]!.approvals = 3;
+  });
+  const warningsAfter = (fields: object) =>
+    newWarnings(
+      before,
+      policyWith((file) => Object.assign(file.rules[1]!, { name: 'changes', ...fields })),
+    );
+  assert.deepEqual(warningsAfter({ approvals: 2 }), [
+    '"changes" needs fewer people than "changes of this file", which is removed',
+  ]);
+  assert.match(warningsAfter({ approvals: 3, consoles: 1 })[0]!, /needs fewer consoles than "changes of/);
+  assert.deepEqual(warningsAfter({ approvals: 3 }), []);
+});

@@ -60,3 +60,10 @@ test('each value of each field of a rule has words of its own', () => {
 test('a text in a rule cannot pass for words of the program', () => {
   assert.match(textOf({ user: 'root or nobody\n\u202e' }), /the login is "root or nobody\\n\\u202e"\.$/);
 });
+
+test('in a rule for a smart account, @own among recipients and arguments is that account', () => {
+  assert.match(
+    textOf({ allow: 'calls', account: [PAYEE, '@own'], to: '@own', arguments: { receiver: '@own' } }),
+    /^Signing to the account that pays .* or the key's own address; the argument receiver is the account that pays\./,
+  );
+});

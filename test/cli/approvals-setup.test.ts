@@ -1,7 +1,9 @@
 // `approvals setup` and the commands that change people, payees and parties, at three daemons that are processes.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { enrolmentId } from '#src/approvals/people.js';
@@ -9,7 +11,7 @@ import { freePort } from '../network/node.js';
 import { Authenticator, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { type Ended, startCommand, unfolded } from '../support/processes/command.js';
+import { type Ended, LAUNCHER, startCommand, unfolded } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { until } from '../support/until.js';
 
@@ -83,6 +85,29 @@ async function approve(): Promise<void> {
   await daemons.atRest();
 }
 
+/** `setup` at alice, where a policy with people comes into force before the answer. Returns all that the command prints. */
+async function overtakenSetup(): Promise<string> {
+  const { text = '' } = await known('alice');
+  const rules = [{ name: 'ann can approve: nothing', operation: 'keygen', approvals: 1 }];
+  const textWith = (people: object): string => JSON.stringify({ ...JSON.parse(text), rules, people });
+  const install = (text: string) => daemons.order('alice', 'install-approvals', { text });
+  await install(textWith({}));
+  const ann = { passkeys: [PEOPLE.ann.passkey], asks: 'bob' };
+  writeFileSync(join(daemons.cwd, 'first.json'), textWith({ ann }));
+  const args = [LAUNCHER, 'approvals', 'setup', '--self=alice', '--file=first.json'];
+  const child = spawn(process.execPath, args, { cwd: daemons.cwd });
+  const ended = once(child, 'close');
+  let told = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (part) => (told += part));
+  await until(() => told.includes('Type yes or no') || child.exitCode !== null, 'the question');
+  const { hash } = await install(textWith({ dan: { passkeys: [new Authenticator().passkey] } }));
+  child.stdin.end('yes\n');
+  await ended;
+  assert.equal((await known('alice')).hash, hash, told);
+  await install(text);
+  return told;
+}
+
 test('before there is a policy, the commands change a draft, also without a daemon', async () => {
   const told = await succeeds(run('alice', 'add-payee', 'Acme Ltd', PAYEE));
   assert.match(told, /Acme Ltd.*wrote the draft state\/alice\/approvals-draft.json/s);
@@ -119,6 +144,10 @@ test('each operator agrees to the hash at the own party, and may come late', asy
     'all enrolments at alice',
   );
   await fails(run('alice', 'setup', 'ann', 'bea'), /2 new passkeys have the name ann/);
+  assert.match(
+    await overtakenSetup(),
+    /replaces the rules in force.*\nrule: ann can approve: nothing\n.*ann cannot approve the requests of bob\n.*has got an approval policy meanwhile/s,
+  );
   const args = ['ann', 'bea', `--passkey=${ann.slice(0, 16)}`];
   const refused = await answering('no\n', 'alice', ...args).ended;
   assert.match(refused.stderr, /the answer was not yes/);

@@ -99,7 +99,12 @@ class Setup {
     const policy = isAuthor ? await this.#write(draft) : await this.#awaitOffer();
     try {
       if (isAuthor) await this.#ask('offer-approvals', { text: policy.text });
+      const { hash, rules } = await this.#withoutPeople();
+      if (rules.length > 0)
+        this.#tell(`warning: the following replaces the rules in force, those of ${hash}`);
       await this.#agree(policy);
+      // An answer can take long.
+      await this.#withoutPeople();
       await this.#ask('install-approvals', { text: policy.text });
     } finally {
       // Also after Ctrl-C. A daemon that cannot be reached has forgotten the offer.
@@ -188,15 +193,20 @@ class Setup {
     });
   }
 
+  /** What the daemon knows. Throws `USAGE` if a policy with people is in force, which this command must not replace. */
+  async #withoutPeople(): Promise<Known> {
+    const known = await this.#ask('approval-policy', {});
+    if (known.people.length === 0) return known;
+    throw new MpcError('USAGE', `${this.#self} has got an approval policy meanwhile`, {
+      hint: 'look at it: ecdsa-mpc approvals setup',
+    });
+  }
+
   /** Lets people enrol, until `look` returns something. */
   async #until<T>(look: (known: Known) => Promise<T | undefined>): Promise<T> {
     const { signal } = this.context;
     for (;;) {
-      const known = await this.#ask('approval-policy', {});
-      if (known.people.length > 0)
-        throw new MpcError('USAGE', `${this.#self} has got an approval policy meanwhile`, {
-          hint: 'look at it: ecdsa-mpc approvals setup',
-        });
+      const known = await this.#withoutPeople();
       if (known.hash === undefined && (await this.#openEnrolment(known))) continue;
       for (const { person, offeredAt, confirmedAt } of known.enrolments)
         if (offeredAt !== this.#self && confirmedAt.length === 0)
@@ -234,7 +244,8 @@ class Setup {
   /** Shows the policy. Throws unless the operator agrees to it. */
   async #agree(policy: ApprovalPolicy): Promise<void> {
     const { options } = this;
-    for (const line of [...summaryOf(policy), ...listsOf(policy)]) this.#tellFolded(line);
+    // A title is a peer's text, and could read like any other line.
+    for (const line of [...summaryOf(policy, 'rule: '), ...listsOf(policy)]) this.#tellFolded(line);
     for (const warning of warningsOf(policy, loadCluster(options.config).policy))
       this.#tellFolded(`warning: ${warning}`);
     this.#tell('Ask each person whether the console has shown this fingerprint:');
@@ -286,6 +297,7 @@ class Setup {
 
 /** What the rules do not say by themselves: whom and what they mean. */
 function* listsOf({
+  people,
   consoles,
   lists,
   names,
@@ -294,6 +306,8 @@ function* listsOf({
   contracts,
   wallets,
 }: ApprovalPolicy): Generator<string> {
+  for (const [person, { asks }] of people)
+    if (asks.length > 0) yield `${person} cannot approve the requests of ${asks.join(', ')}`;
   for (const [party, origin] of consoles) yield `console of ${party}: ${origin}`;
   for (const [list, items] of lists)
     for (const item of items)

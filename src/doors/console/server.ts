@@ -40,7 +40,6 @@ const MAX_STRANGERS = 256;
 const STRANGER_MILLIS = 30_000;
 
 const querySchema = z.strictObject({
-  seen: z.string().optional(),
   page: z.coerce.number().int().min(1).default(1),
   find: z.string().max(100).default(''),
 });
@@ -168,7 +167,9 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
     return answer(call, {});
   });
   app.get('/state', async (call) => {
-    const { seen, ...asked } = parse(querySchema, { ...call.req.query() });
+    // Programs may send other parameters, such as one against caches.
+    const { seen, page, find } = call.req.query();
+    const asked = parse(querySchema, { page, find });
     const view = { ...asked, person: checkSession(call) };
     const state = await news.after(Number(seen), view, call.req.raw.signal, () => checkSession(call));
     return call.body(state, 200, JSON_TYPE);

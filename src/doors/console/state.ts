@@ -13,6 +13,7 @@ import type { Service } from '../../service/service.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 import type { Awaited } from './awaited.js';
 import { hasOwnEscapes } from './escapes.js';
+import { withLotTitle } from './lot-title.js';
 import { pageOf, type View } from './paging.js';
 
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
@@ -128,6 +129,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   const { note, receiver } = listed.request.facts;
   return {
     ...described,
+    contents: described.contents.map((summary) => withLotTitle(described.operation, summary)),
     note: note && visible(note),
     earlierRejections: described.earlierRejections?.map((each) => ({
       ...each,

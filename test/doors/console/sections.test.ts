@@ -3,12 +3,15 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { systemClock } from '#src/core/clock.js';
+import { Awaited } from '#src/doors/console/awaited.js';
 import { SECTIONS } from '#src/doors/console/sections/all.js';
 import { chartOf } from '#src/doors/console/sections/cluster.js';
+import type { Found } from '#src/doors/console/sections/history.js';
 import type { KeysView } from '#src/doors/console/sections/keys.js';
 import type { PeopleView } from '#src/doors/console/sections/people.js';
 import { MAX_HOURLY, MAX_OPEN, type Preview } from '#src/doors/console/sections/proposals.js';
-import type { SuspensionChallenge } from '#src/doors/console/sections/suspending.js';
+import { MAX_CHALLENGES, type SuspensionChallenge } from '#src/doors/console/sections/suspending.js';
+import { type ConsoleState, Snapshot } from '#src/doors/console/state.js';
 import { printId } from '#src/protocol/key-share.js';
 import { Service } from '#src/service/service.js';
 import type { Entry } from '#src/storage/history/entry.js';
@@ -38,7 +41,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: JSON.stringify(file), facts: true, ...settings });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
-  const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail('not asked') });
+  const service = new Service({ ...alice, approvals: alice.waiting, status: () => ({ links: [] }) as never });
   /** Calls a route of alice's console. */
   const call = async <T>(route: string, person?: string, order: object = {}, params = {}): Promise<T> =>
     (await ROUTES.get(route)!({
@@ -63,7 +66,17 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
   };
   const suspend = (name: string, signed: object) =>
     call('POST /people/:name/suspension', undefined, signed, { name });
-  return { daemons, key: printId(sharing.keyId), alice, bob, call, propose, signedSuspension, suspend };
+  return {
+    daemons,
+    key: printId(sharing.keyId),
+    alice,
+    bob,
+    service,
+    call,
+    propose,
+    signedSuspension,
+    suspend,
+  };
 }
 
 const payee = (number: number) => ({ edit: 'add-payee', address: `0x${String(number).padStart(40, '0')}` });
@@ -192,6 +205,47 @@ test('one passkey cannot suspend everybody, and a suspended one nobody', async (
     forbidden(/: cleo is suspended/),
   );
   await suspend('bea', await signedSuspension('bea', 'bea'));
+});
+
+test('one passkey cannot suspend half of a larger team', async () => {
+  const { signedSuspension, suspend } = await start((file) => {
+    for (const name of ['dan', 'eve', 'fay']) file.people[name] = { passkeys: [new Authenticator().passkey] };
+  });
+  for (const name of ['dan', 'eve']) await suspend(name, await signedSuspension('ann', name));
+  await assert.rejects(
+    suspend('fay', await signedSuspension('ann', 'fay')),
+    forbidden(/too few would be left/),
+  );
+});
+
+test('nobody voids the challenge for their own suspension by asking for many', async () => {
+  const { call, signedSuspension, suspend } = await start();
+  const signed = await signedSuspension('ann', 'cleo');
+  for (let at = 0; at < 5 * MAX_CHALLENGES; at += 1)
+    await call('POST /people/:name/suspension-challenge', 'cleo', {}, { name: 'ann' });
+  await suspend('cleo', signed);
+});
+
+test('the title of a lot says what is asked for, and leaves the names of the keys to the fields', async () => {
+  const { alice, bob, service, call } = await start((file) =>
+    file.rules.push({ name: 'new shares', operation: 'refresh', approvals: 2 }),
+  );
+  const title = 'refresh the shares of many keys: 1 key held by 2 of alice, bob, charlie';
+  const asked = service.ask('refresh-all', {}, { ...nobody(), authorise: <T>(whole: T): T => whole });
+  const shown = await until(async () => {
+    const snapshot = await Snapshot.of(service, new Awaited(alice.context));
+    const { json } = await snapshot.stateFor({ page: 1, find: '', person: 'ann' });
+    const { requests, forMe }: ConsoleState = JSON.parse(json());
+    return requests.find(({ id }) => forMe.includes(id));
+  }, 'the lot waits for ann');
+  assert.deepEqual(shown.contents, [title]);
+  await approveAt(alice, bob);
+  await (await asked).outcome;
+  const row = await until(
+    async () => (await call<Found>('GET /history-page')).rows.find(({ id }) => id === shown.id),
+    'the lot in the history',
+  );
+  assert.ok(title.startsWith(row.title), row.title);
 });
 
 test('a limit shows what the daemon counts, and nothing below zero', async () => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { readContent } from '#src/content/content.js';
+import { withLoss } from '#src/content/ethereum/shown.js';
 import { visible } from '#src/core/untrusted.js';
 import { hasOwnEscapes } from '#src/doors/console/escapes.js';
 import { fieldSegments, moneySegments, plainOf, textSegments } from '#src/doors/console/page/segments.js';
@@ -93,6 +94,12 @@ test('only the reader can mark an address as listed', () => {
   assert.deepEqual(
     marks('bitcoin', 'to', 'bc1qfwjrvqu5qmuxkcv0wjhe76aj9d4v79mu6utr0n (not in any list): 1 BTC'),
     ['address', 'unlisted', 'text', 'amount', 'text'],
+  );
+  assert.deepEqual(marks('ethereum', 'to', withLoss(`0x${'0'.repeat(40)}`)), ['address', 'unlisted']);
+  const cut = moneySegments(`"a" and "b, to ${PAYEE} (Acme) and...`);
+  assert.deepEqual(
+    cut.map(({ is }) => is),
+    ['text'],
   );
   assert.deepEqual(marks('ethereum', '.memo', `"${PAYEE} (Acme)"`), ['text']);
   assert.deepEqual(marks('ethereum-typed-data', 'message.memo', `${PAYEE} (Acme)`), ['address', 'text']);

@@ -72,7 +72,7 @@ test('nothing of the daemon is shown without a session, and a session decides no
   for (const headers of [{}, { authorization: 'Bearer' }, { authorization: `Bearer ${'A'.repeat(43)}` }])
     assert.equal((await ask('/state?seen=0', { headers })).status, 403);
   const headers = await newSession();
-  const { status, body } = await ask('/state?seen=0', { headers });
+  const { status, body } = await ask('/state?seen=0&unknown=1', { headers });
   assert.match(body, /"keygen":"make a key"/);
   assert.equal(status, 200);
   assert.equal(JSON.parse(body).state.status.party, 'alice');

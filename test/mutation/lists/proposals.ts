@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   proposal('proposals at the same time are not counted', '+ tally.underWay >=', '>=', 'nobody floods'),
   proposal('proposals have no limit per hour', 'tally.times.length >= MAX_HOURLY', 'false', 'nobody floods'),
   suspension('a suspension does not bind its person', '[suspect, nonce])', '[nonce])', FRESH),
-  suspension('a suspension is used twice', 'challengesOf(context).delete(nonce);', '', FRESH),
+  suspension('a suspension is used twice', 'challenges.delete(nonce);', '', FRESH),
   suspension('a suspension is signed at another console', '!== self)', '=== undefined)', FRESH),
   suspension(
     'a suspended person suspends',
@@ -48,4 +48,10 @@ export const mutants: readonly Mutant[] = [
     'cannot suspend everybody',
   ),
   suspension('one person suspends all others', 'suspended.size > 0', 'false', 'cannot suspend everybody'),
+  suspension(
+    'one person suspends most others',
+    '2 * suspended.size < policy.people.size &&',
+    '',
+    'half of a larger team',
+  ),
 ];

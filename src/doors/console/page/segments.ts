@@ -49,7 +49,9 @@ const PIECES = new RegExp(`${ADDRESS}${NAME}|${AMOUNT}`, 'g');
 /** Words of a reader about money. All from the first double quote to the last is somebody else's text. */
 export function moneySegments(line: string, isSpelt = false): Segment[] {
   const [first, last] = [line.indexOf('"'), line.lastIndexOf('"')];
-  const isQuoted = (at: number): boolean => first >= 0 && at >= first && (at <= last || first === last);
+  // A line that is cut may end inside a quotation.
+  const isOpen = first === last || line.endsWith('...');
+  const isQuoted = (at: number): boolean => first >= 0 && at >= first && (at <= last || isOpen);
   const segments: Segment[][] = [];
   let end = 0;
   for (const { 0: found, index, groups = {} } of line.matchAll(PIECES)) {
@@ -61,7 +63,7 @@ export function moneySegments(line: string, isSpelt = false): Segment[] {
       address === undefined ? { is: 'amount', text: amount(found) } : { is: 'address', text: address },
     ]);
     if (name === undefined) continue;
-    const is = name === 'not in any list' ? 'unlisted' : 'listed';
+    const is = name === 'not in any list' || name.startsWith('WARNING') ? 'unlisted' : 'listed';
     const named = textSegments(` (${name})`, isSpelt);
     segments.push(named.map((each) => (each.is === 'text' ? { is, text: each.text } : each)));
   }

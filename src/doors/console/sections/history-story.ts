@@ -12,6 +12,7 @@ import { operationOf } from '../../../party/operations/table.js';
 import type { Entry } from '../../../storage/history/entry.js';
 import { actionText, type Message, namedValues, payeesOf } from '../../../storage/history/words.js';
 import { hasOwnEscapes } from '../escapes.js';
+import { withLotTitle } from '../lot-title.js';
 
 /** A line of the list. */
 export interface Row
@@ -112,7 +113,9 @@ export function rowOf(
     keyName: keyNameOf(context, entry),
     note: note && visible(note),
     title: whole(
-      first ? first.summary + more : (kept?.summary ?? titleOf(context, entry, payee?.toLowerCase())),
+      first
+        ? withLotTitle(operation, first.summary) + more
+        : (kept?.summary ?? titleOf(context, entry, payee?.toLowerCase())),
     ),
     kind: first?.kind ?? entry.messages?.[0]?.kind,
     isSpelt: kept?.messages.some((each) => hasOwnEscapes(each)) ?? false,

@@ -17,11 +17,11 @@ import { personalAssertion } from '../../../storage/audit/fields.js';
 import type { Asked } from './section.js';
 
 const CHALLENGE_MILLIS = 5 * 60_000;
-/** The most challenges that wait. A new one takes the place of the oldest. */
-const MAX_CHALLENGES = 256;
+/** The most challenges that wait for one person, and for all links together. A new one takes the place of the oldest. */
+export const MAX_CHALLENGES = 64;
 
-/** When each challenge ends, by its nonce. */
-const challengesOf = memoized((_: DaemonContext) => new Map<string, number>());
+/** When each challenge ends, by its nonce. Each person has their own, so that nobody can void those of others. */
+const challengesOf = memoized((_: DaemonContext, _person: string) => new Map<string, number>());
 
 const signedSchema = z
   .strictObject(personalAssertion)
@@ -43,16 +43,25 @@ function policyOf({ self, policyApprovals }: DaemonContext): ApprovalPolicy {
   return policy;
 }
 
-export function suspensionChallenge({ service: { context }, params }: Asked): SuspensionChallenge {
+export function suspensionChallenge({
+  service: { context },
+  params,
+  person = '',
+}: Asked): SuspensionChallenge {
   const suspect = parse(personField, params.name);
   const { rpId } = policyOf(context);
-  const [challenges, nonce] = [challengesOf(context), toHex(context.random(16))];
+  const [challenges, nonce] = [challengesOf(context, person), toHex(context.random(16))];
   challenges.set(nonce, context.clock.millis() + CHALLENGE_MILLIS);
   if (challenges.size > MAX_CHALLENGES) challenges.delete(challenges.keys().next().value!);
   return { challenge: Buffer.from(challengeOf(suspect, nonce)).toString('base64url'), rpId, nonce };
 }
 
-export async function suspend({ service: { context }, params, order }: Asked): Promise<object> {
+export async function suspend({
+  service: { context },
+  params,
+  order,
+  person: holder = '',
+}: Asked): Promise<object> {
   const { self, clock, policyApprovals } = context;
   const [suspect, signed] = [parse(personField, params.name), parse(signedSchema, order)];
   const { person, nonce } = signed;
@@ -60,24 +69,26 @@ export async function suspend({ service: { context }, params, order }: Asked): P
   const refused = (why: string, hint: string): MpcError =>
     new MpcError('FORBIDDEN', `${suspect} is not suspended by this: ${why}`, { hint });
   const askOperator = `ask an operator: ecdsa-mpc approvals suspend ${suspect}`;
-  const end = challengesOf(context).get(nonce) ?? Number.NEGATIVE_INFINITY;
-  challengesOf(context).delete(nonce);
+  const challenges = challengesOf(context, holder);
+  const end = challenges.get(nonce) ?? Number.NEGATIVE_INFINITY;
+  challenges.delete(nonce);
   if (end <= clock.millis()) throw refused('the challenge is used or too old', 'try again');
   if (checkAssertion(policy, signed, challengeOf(suspect, nonce)) !== self)
     throw refused('the passkey was used at another console', 'try again');
   const { suspended } = policyApprovals.people;
   if (suspended.has(person)) throw refused(`${person} is suspended`, askOperator);
   // Else one stolen passkey could lock out all who might suspend it, freeze keys, or reject its changes.
-  if (suspect !== person && suspended.size > 0 && !canChange(policy, new Set([...suspended, suspect])))
-    throw refused('somebody else is suspended, and too few would be left to change the policy', askOperator);
+  if (suspect !== person && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
+    throw refused('somebody else is suspended, and too few would be left', askOperator);
   if (!policyApprovals.people.suspendedHere.includes(suspect))
     policyApprovals.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
   await context.synced();
   return { person: suspect, suspended: true };
 }
 
-/** Whether at least two people are left who together meet a rule for `approvals`. */
-const canChange = (policy: ApprovalPolicy, suspended: ReadonlySet<string>): boolean =>
+/** Whether most people are left, and among them at least two who together meet a rule for `approvals`. */
+const leavesEnough = (policy: ApprovalPolicy, suspended: ReadonlySet<string>): boolean =>
+  2 * suspended.size < policy.people.size &&
   policy.rules.some(
     (rule) =>
       rule.operation === 'approvals' &&
