@@ -133,6 +133,7 @@ export class Daemon implements Disposable {
 
   /** The link to `peer` is up. */
   linkUp(peer: PartyName): void {
+    this.exchange.holdGreetings(peer);
     this.recovery.linkUp(peer, () => {
       // First: the greeting may bring the suspension or the removal of a person who has frozen a key before.
       this.freezes.linkUp(peer);

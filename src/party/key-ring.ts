@@ -140,6 +140,22 @@ export class KeyRing {
 
   /** `parties`: the holders on whose word a recovered key gets these terms. */
   changeTerms(keyId: Uint8Array, terms: KeyTerms, parties?: readonly PartyName[]): void {
+    this.#storeTerms(keyId, terms, parties);
+    lossesOf(this.store).settle(printId(keyId));
+    this.#changed(keyId);
+  }
+
+  /** Changes some terms, but neither name nor kinds. A recovered key that lacks these goes on waiting for them. */
+  changeState(
+    keyId: Uint8Array,
+    changed: Partial<Omit<KeyTerms, 'name' | 'kinds'>>,
+    parties?: readonly PartyName[],
+  ): void {
+    this.#storeTerms(keyId, { ...this.stored(keyId).terms, ...changed }, parties);
+    this.#changed(keyId);
+  }
+
+  #storeTerms(keyId: Uint8Array, terms: KeyTerms, parties?: readonly PartyName[]): void {
     const { name, kinds, state, deletedAt } = terms;
     const former = this.stored(keyId).terms.name;
     this.#log.record({
@@ -154,8 +170,6 @@ export class KeyRing {
     });
     this.#log.sync();
     this.store.changeTerms(keyId, terms);
-    lossesOf(this.store).settle(printId(keyId));
-    this.#changed(keyId);
   }
 
   /** Erases this party's shares of a key that has other holders, on the command of its operator. */

@@ -1,12 +1,18 @@
 /** Gives the schedule of refreshes its way into the service: it orders as the operator does. */
 
-import { toHex } from '../core/bytes.js';
+import { fromHex, toHex } from '../core/bytes.js';
 import { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
-import { entriesOf } from '../daemon/requests/validate-request.js';
+import { type AnyRequest, entriesOf } from '../daemon/requests/validate-request.js';
+import { inForce } from '../party/key-ring.js';
 import { listRequests } from './open-requests.js';
 import type { Service } from './service.js';
 
 const NOTE = 'by schedule: the shares are older than refreshEvery allows';
+
+/** The keys that the request would give new shares. */
+const keysOf = ({ operation, facts, content }: AnyRequest): readonly Uint8Array[] =>
+  entriesOf(content)?.map(({ key }) => key) ??
+  (operation.makesShares && facts.key !== undefined ? [fromHex(facts.key)!] : []);
 
 export function scheduleOf(service: Service, warn: (reason: string) => void): RefreshSchedule {
   const { context, daemon } = service;
@@ -22,12 +28,14 @@ export function scheduleOf(service: Service, warn: (reason: string) => void): Re
           : await service.ask('refresh-all', { keys, again: true, note: NOTE }, asker);
       await asked.outcome;
     },
+    // Any party can name any key in a lot, so only the requests of holders count.
     underWay: () =>
       new Set(
-        listRequests(daemon, context.self).flatMap(
-          ({ request: { operation, facts, content } }) =>
-            entriesOf(content)?.map(({ key }) => toHex(key)) ??
-            (operation.makesShares && facts.key !== undefined ? [facts.key] : []),
+        listRequests(daemon, context.self).flatMap(({ request }) =>
+          context.store
+            .list(keysOf(request))
+            .filter((key) => inForce(key).sharing.parties.includes(request.from))
+            .map(({ keyId }) => toHex(keyId)),
         ),
       ),
   });

@@ -34,11 +34,13 @@ const callerOf =
   ({ product, ports }: Daemons, { accessKeyId, secretAccessKey }: Secrets) =>
   async (name: string, path: string, body?: object, more: object = {}): Promise<Answer> => {
     const headers = { authorization: `Bearer ${accessKeyId}.${secretAccessKey}`, ...more };
-    const ask = () => product.fetch(ports.api, path, { headers, body, ca: product.read('certs/ca.pem') });
+    const ca = product.read('certs/ca.pem');
+    const ask = () => product.fetch(ports.api, path, { headers, body, ca });
+    const follow = (id: string) => product.fetch(ports.api, `/v1/requests/${id}?wait=30s`, { headers, ca });
     let reply = await ask();
-    // On a busy machine any request may take so long. Asking again gets the answer to the first request.
+    // On a busy machine any request may take so long. A refresh that is ordered again after its end is a second refresh.
     while (!name.includes('waits') && (reply.status === 202 || reply.text.includes('DependencyTimeout')))
-      reply = await ask();
+      reply = await (reply.status === 202 ? follow(JSON.parse(reply.text).request) : ask());
     return product.note(name, [{ type: reply.type, body: JSON.parse(reply.text) }], reply.status).body;
   };
 

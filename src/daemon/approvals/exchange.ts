@@ -77,6 +77,7 @@ export class ApprovalExchange {
   readonly offers: PolicyOffers;
   readonly #options: ExchangeOptions;
   readonly #greetings = new Map<PartyName, Greeting>();
+  readonly #ungreeted = new Set<PartyName>();
   /** One message of each peer at a time. */
   readonly #turns = new Map<PartyName, Semaphore>();
   /** Peers with another file, of which the user is to be told. */
@@ -125,6 +126,7 @@ export class ApprovalExchange {
   }
 
   linkUp(peer: PartyName): void {
+    this.#ungreeted.delete(peer);
     this.#greet(peer);
     this.rejections.sendAgain(peer);
     this.#tellEnrolments(peer);
@@ -213,7 +215,13 @@ export class ApprovalExchange {
   }
 
   /** Tells `peer` of this daemon. */
+  /** `peer` gets no greeting until {@link linkUp}: a recovered party would lift the suspensions that it has forgotten. */
+  holdGreetings(peer: PartyName): void {
+    this.#ungreeted.add(peer);
+  }
+
   #greet(peer: PartyName): void {
+    if (this.#ungreeted.has(peer)) return;
     const { context, version, console: origin } = this.#options;
     const { file, people } = context.policyApprovals;
     context.post(peer, 'greeting', {

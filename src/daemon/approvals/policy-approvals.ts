@@ -7,11 +7,12 @@ import type { PersonalApproval } from '../../approvals/assertion.js';
 import { changesOf, newWarnings, readingOfChange } from '../../approvals/changes.js';
 import type { SumName } from '../../approvals/condition.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
-import { type FirstUse, People } from '../../approvals/people.js';
+import { type FirstUse, MAX_SUSPENDED, People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { type JudgedRequest, type Judgement, judge } from '../../approvals/rules.js';
 import { type Counted, NOTHING_COUNTED, Spending } from '../../approvals/spending.js';
 import type { Followed } from '../../approvals/suspensions.js';
+import { partiesOf } from '../../config/cluster.js';
 import { isForPeopleOnly } from '../../config/operations.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
@@ -120,9 +121,17 @@ export class PolicyApprovals {
     }
   }
 
-  /** Suspends the people whom this party had suspended before it lost its state folder. The approval policy may come later. */
+  /**
+   * Suspends the people whom this party had suspended before it lost its state folder, as one peer tells. Names that the peer has made
+   * up must not push true ones out of the greetings. The approval policy may come later: until then each peer has its part of the room.
+   */
   suspendAgain(people: readonly string[]): void {
-    const lacking = new Set(people.filter((person) => !this.people.suspendedHere.includes(person)));
+    const { policy } = this.file;
+    const room = Math.floor(MAX_SUSPENDED / partiesOf(this.#context.cluster).length);
+    const named =
+      policy === undefined ? people.slice(0, room) : people.filter((person) => policy.people.has(person));
+    const here = new Set(this.people.suspendedHere);
+    const lacking = new Set(named.filter((person) => !here.has(person)));
     for (const person of lacking) this.people.suspend(person, true, []);
     if (lacking.size === 0) return;
     this.#rounds.begin();

@@ -175,14 +175,20 @@ export class Recovery {
     const { store, keys, clock } = this.#context;
     const { keyId } = stored;
     const now = clock.now();
-    if (told[0] === 'lost') return void keys.changeTerms(keyId, stored.terms, parties);
+    if (told[0] === 'lost') {
+      // Holders that had not recovered their shares yet have looked as if they had erased them.
+      const terms = this.#losses.seemsErased(printId(keyId))
+        ? { ...stored.terms, state: 'enabled' as const, deletedAt: null }
+        : stored.terms;
+      return void keys.changeTerms(keyId, terms, parties);
+    }
     const held = told.filter((each) => typeof each === 'object');
     if (held[0] === undefined) {
       if (stored.terms.deletedAt !== null) return;
       const deletedAt = new Date(now.getTime() + DELETION_MILLIS).toISOString();
-      keys.changeTerms(keyId, { ...stored.terms, state: 'pending-deletion', deletedAt }, parties);
-      // The holders may be about to recover their own shares.
-      return void this.#losses.note(printId(keyId), true, now);
+      // The holders may be about to recover their own shares, so the key goes on waiting for its terms.
+      this.#losses.hold(printId(keyId), stored.terms.state === 'enabled');
+      return void keys.changeState(keyId, { state: 'pending-deletion', deletedAt }, parties);
     }
     const { name } = held[0].terms;
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);

@@ -30,7 +30,7 @@ export interface ScheduleOptions {
   readonly context: Pick<DaemonContext, 'self' | 'store' | 'settings' | 'backups' | 'isUp' | 'clock'>;
   /** Asks for one refresh of the keys with these ids in hex. Rejects with what ends the request. */
   readonly refresh: (keys: readonly string[]) => Promise<unknown>;
-  /** The ids of the keys that open requests of any party give new shares. */
+  /** The ids of the keys that open requests of their holders give new shares. */
   readonly underWay: () => ReadonlySet<string>;
   /** Whether `peer` has no share that fits this party's. */
   readonly differs: (peer: PartyName, key: string) => boolean;

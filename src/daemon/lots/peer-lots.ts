@@ -44,6 +44,8 @@ export class PeerLots {
     const covered = this.#covered.size === 0 ? undefined : this.#covered.get(nameOf(asked.from, asked.id));
     if (covered === undefined || covered.isUsed || this.#context.audit.unfinished().has(asked.id))
       return asked;
+    // An entry may have any id, and a part of a lot is spared the check for forgotten requests.
+    if (asked.operation.name !== (covered.entry.resharing === null ? 'refresh' : 'reshare')) return asked;
     covered.isUsed = true;
     return inLot(asked, covered.lot, covered.tree.proofOf(covered.place));
   }

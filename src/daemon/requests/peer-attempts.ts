@@ -1,4 +1,5 @@
 /** The attempts that peers begin at their requests. Nothing begins that was not approved here, for the parties of that attempt. */
+import { isLot } from '../../config/operations.js';
 import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { Presignature } from '../../protocol/presign.js';
@@ -34,8 +35,8 @@ export class PeerAttempts {
     const open = this.#requests.of(from, id);
     const reply = (answer: ControlBody<'reserved'>['answer']): void =>
       this.#context.post(from, 'reserved', { id: idBytes, turn, answer });
-    // Only what was approved here can hold others up.
-    if (!open?.isApproved) {
+    // Only what was approved here can hold others up. A lot needs no key, and may be approved although no program has seen it.
+    if (!open?.isApproved || isLot(open.request.operation.name)) {
       if (on) reply('unknown');
       return;
     }

@@ -12,9 +12,12 @@ import type { Keystore } from '../../storage/keystore/keystore.js';
 
 export const lossesSchema = z.strictObject({
   version: z.literal(1),
-  /** The keys whose terms have not come back, by id in hex. A `held` key signs nothing at the daemon until they have. */
-  terms: z.record(z.string(), z.enum(['held', 'usable'])),
-  /** The peers whose common word is enough, as the operator says. */
+  /**
+   * The keys whose terms have not come back, by id in hex. Until they have, only a `usable` key signs at the daemon. An `erased` key was
+   * enabled here, and is to be deleted only since its other holders have no shares.
+   */
+  terms: z.record(z.string(), z.enum(['held', 'usable', 'erased'])),
+  /** The peers whose common word is enough, as the operator has said for the last recovery. */
   trusted: z.array(z.string()),
   /** Set when the whole state folder was lost. */
   folder: z
@@ -64,7 +67,16 @@ export class Losses {
   }
 
   isHeld(key: string): boolean {
-    return this.#file.terms[key] === 'held';
+    return this.lacksTerms(key) && this.#file.terms[key] !== 'usable';
+  }
+
+  seemsErased(key: string): boolean {
+    return this.#file.terms[key] === 'erased';
+  }
+
+  /** The other holders of the key have no shares. */
+  hold(key: string, wasEnabled: boolean): void {
+    this.#change({ terms: { ...this.#file.terms, [key]: wasEnabled ? 'erased' : 'held' } });
   }
 
   /** A share of the key is about to be recovered. The first share in a state folder shows that the folder was lost. */
@@ -72,7 +84,8 @@ export class Losses {
     const { terms, folder } = this.#file;
     const isFirst = this.#store.list().length + this.#store.faults.length === 0;
     this.#change({
-      terms: { ...terms, [key]: isHeld || this.isHeld(key) ? 'held' : 'usable' },
+      terms: { ...terms, [key]: this.isHeld(key) ? terms[key]! : isHeld ? 'held' : 'usable' },
+      trusted: [],
       folder: isFirst ? { at: now.getTime(), isHeld, sums: {} } : folder,
     });
   }

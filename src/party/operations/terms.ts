@@ -7,6 +7,7 @@ import { printId } from '../../protocol/key-share.js';
 import { broadcastRound, confirmRound, type Run } from '../../protocol/session/run.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { type KeyTerms, nameOf } from '../../storage/keystore/terms.js';
+import { lossesOf } from '../backups/losses.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { newestOf } from '../key-ring.js';
 import { openSession } from '../session.js';
@@ -110,8 +111,11 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
   result: keyResult,
   exclusive: true,
 
-  requestOf({ key, name, kinds, state }, { cluster, store, clock, random, client, note }) {
+  requestOf({ key, name, kinds, state }, { cluster, store, clock, random, client, note, fingerprintOf }) {
     const stored = chooseKey(store, key);
+    // Daemons take what the initiator fills in. Without daemons each party fills in its own terms, and the parties compare them.
+    if (fingerprintOf !== undefined && (name === undefined || kinds === undefined))
+      checkTermsKnown(store, stored);
     const { sharing } = newestOf(stored);
     checkParties(cluster, sharing);
     const wanted = kinds ?? kindsField.parse(stored.terms.kinds);
@@ -147,6 +151,18 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
   run: (context, { name, kinds, state, ...change }) =>
     changeTerms(context, change, textOf({ name, kinds, state }), { name, kinds, state, deletedAt: null }),
 };
+
+/** Throws `USAGE` for a recovered key that waits for its terms: the default terms would replace those of all holders. */
+function checkTermsKnown(store: KeyHolder['store'], { keyId }: StoredKey): void {
+  if (!lossesOf(store).isHeld(printId(keyId))) return;
+  throw new MpcError(
+    'USAGE',
+    `${store.party} has recovered the key ${printId(keyId)}, and does not know its name and kinds yet`,
+    {
+      hint: 'run the command at another party, or give both to `ecdsa-mpc keys terms`: --name and --kinds',
+    },
+  );
+}
 
 /** The state of a key whose name or kinds change. Throws `USAGE` for one that is to be deleted. */
 export function keptState(key: StoredKey): TermsRequest['state'] {
@@ -208,7 +224,8 @@ export async function changeTerms(
       );
       invariant(sharing, 'the session chose a sharing that this party does not hold');
       const highest = await agreeOnNumber(run, number, highestNumber(clock.now()));
-      keys.changeTerms(key, { ...stored.terms, ...changed, number: highest });
+      if (changed.kinds === undefined) keys.changeState(key, { ...changed, number: highest });
+      else keys.changeTerms(key, { ...stored.terms, ...changed, number: highest });
       isStored = true;
       await run.confirm(storedRound, run.sid);
       return { sharing };

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { hexToBytes, parseEther, serializeTransaction } from 'viem';
+import { MAX_SUSPENDED } from '#src/approvals/people.js';
 import type { ClusterConfig } from '#src/config/cluster.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
@@ -11,7 +12,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { agreementOf, type Held } from '#src/daemon/keys/agreed-terms.js';
 import { lossesOf } from '#src/party/backups/losses.js';
 import { storeRecovered } from '#src/party/backups/stored-backup.js';
-import { operationOf } from '#src/party/operations/table.js';
+import { type OrderOf, operationOf } from '#src/party/operations/table.js';
 import { sharesSince } from '#src/party/share-age.js';
 import { printId } from '#src/protocol/key-share.js';
 import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
@@ -229,4 +230,75 @@ test('the suspensions and freezes of the lost machine stand, and those of people
   alice.context.keys.freezer.unfreeze(key);
   alice.daemon.recovery.remembered('bob', { suspended: ['cleo'], frozen: [], sums: [] });
   assert.deepEqual(alice.context.policyApprovals.people.suspendedHere, ['ann']);
+});
+
+for (const [when, settings] of [
+  ['with', { policy }],
+  ['before it has', {}],
+] as const)
+  test(`names that a peer makes up push no suspension out of the greetings of a party ${when} its approval policy`, async () => {
+    const { daemons, replace } = await start(TREASURY, { policy });
+    const bob = daemons.at('bob');
+    daemons.at('alice').context.policyApprovals.suspend('ann', true);
+    const charlie = daemons.at('charlie');
+    await until(() => charlie.context.policyApprovals.people.suspended.has('ann'), 'the suspension');
+    await replace('alice');
+    const suspended = Array.from({ length: MAX_SUSPENDED }, (_, i) => `nobody-${i}`);
+    bob.daemon.recovery.asked = () => {};
+    const answer = charlie.daemon.recovery.asked.bind(charlie.daemon.recovery);
+    charlie.daemon.recovery.asked = () => {};
+    const alice = await daemons.start('alice', settings);
+    await settled();
+    alice.daemon.recovery.remembered('bob', { suspended, frozen: [], sums: [] });
+    answer('alice', { keys: [], folder: true });
+    const greeting = await until(() => charlie.daemon.exchange.greetingOf('alice'), 'the greeting');
+    assert.ok(greeting.suspended.includes('ann'));
+    assert.doesNotMatch(recordsOf(daemons, 'charlie', 'suspension').join(), /"suspended":false/);
+  });
+
+test('a party that waits for the terms of a key gives the other holders no default terms, also after a deletion', async () => {
+  const { daemons, key, replace, termsAt, isBack } = await start({ ...TREASURY, number: 0 });
+  await replace('alice');
+  for (const self of ['bob', 'charlie']) daemons.at(self).daemon.recovery.asked = () => {};
+  const { context, daemon } = await daemons.start('alice');
+  const requester = { ...context, client: undefined };
+  const change = (order: OrderOf<'terms'>) => operationOf('terms').requestOf({ key, ...order }, requester);
+  for (const order of [{ state: 'disabled' as const }, { name: 'other' }, { kinds: ['ethereum' as const] }])
+    assert.throws(() => change(order), /does not know its name and kinds yet/);
+
+  await daemon.ask(operationOf('delete').requestOf({ key, days: 7 }, requester), nobody());
+  assert.deepEqual([termsAt('alice').state, isBack('alice')], ['pending-deletion', false]);
+  assert.throws(() => change({ state: 'enabled' }), /does not know its name and kinds yet/);
+  await daemon.ask(change({ name: 'treasury', kinds: ['ethereum'], state: 'enabled' }), nobody());
+  assert.deepEqual([termsAt('alice'), isBack('alice')], [{ ...TREASURY, number: 2 }, true]);
+});
+
+test('a key is not deleted because its other holders have started their daemons before their recovery', async () => {
+  const { daemons, sharing, replace, termsAt, isBack } = await start();
+  await replace('alice');
+  const late = ['bob', 'charlie'];
+  for (const self of late) daemons.at(self).daemon.recovery.asked = () => {};
+  const { daemon } = await daemons.start('alice');
+  for (const self of late) daemon.recovery.told(self, { keys: [{ key: sharing.keyId, held: 'none' }] });
+  assert.equal(termsAt('alice').state, 'pending-deletion');
+  for (const self of late) await replace(self);
+  for (const self of late) await daemons.start(self);
+  await until(() => isBack('alice'), 'the default terms');
+  assert.deepEqual(termsAt('alice'), DEFAULT_TERMS);
+  await until(() => PARTIES.every(isBack), 'the default terms at all');
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+});
+
+test('the trust in a peer holds for one recovery, and not for the next', async () => {
+  const { daemons, sharing, replace, isBack } = await start();
+  await replace('alice', { trust: ['bob'] });
+  daemons.kill('charlie');
+  const { keystore, context } = await daemons.start('alice');
+  await until(() => isBack('alice'), 'the word of bob');
+  using share = keystore.loadShare(sharing.keyId, sharing.shid);
+  keystore.eraseKey(sharing.keyId);
+  storeRecovered(keystore, context.cluster, { ...sharing, party: 'alice', label: 'backup' }, share.x, true);
+  const { daemon } = await daemons.restart('alice');
+  await settled();
+  assert.match(daemon.recovery.problems().join(), /no answer from charlie/);
 });

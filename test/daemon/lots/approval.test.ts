@@ -4,16 +4,20 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import type { Grave } from '#src/config/operations.js';
-import { randomBytes } from '#src/core/bytes.js';
+import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { decodeControl, encodeControl } from '#src/daemon/control-messages.js';
+import { entryOf } from '#src/daemon/lots/entry-of.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { MAX_LOT_KEYS } from '#src/party/lots/entry.js';
+import { askedBy } from '#src/party/operations/fields.js';
 import { treeOf } from '#src/party/operations/lot.js';
 import { printId } from '#src/protocol/key-share.js';
 import { encodeFrame } from '#src/protocol/session/frames.js';
+import { scheduleOf } from '#src/service/scheduled-refresh.js';
+import { Service } from '#src/service/service.js';
 import { isInLot } from '#src/storage/audit/lot-tree.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { Ends } from '#src/storage/history/ends.js';
@@ -77,6 +81,22 @@ test('each operator decides once, and sees the keys with their holders before an
   assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
   const again = await orderLot(holders.at('alice'), 'reshare-all', { replace: [['charlie', 'dave']] });
   assert.deepEqual([again.done, again.skipped, seen.length], [0, 2, 3]);
+});
+
+test('one lot has keys on several curves', async () => {
+  const holders = await start({});
+  const alice = holders.at('alice');
+  for (const curve of ['Ed25519', 'BIP-340'] as const)
+    await holders.order('alice', 'keygen', {
+      name: `on-${curve.toLowerCase()}`,
+      curve,
+      policy: { and: HOLDERS },
+    });
+  await orderLot(alice, 'refresh-all');
+  await orderLot(alice, 'reshare-all', { replace: [['charlie', 'dave']] });
+  await atRest(holders);
+  assert.deepEqual(epochsAt(holders.at('dave')), { one: 2, two: 2, 'on-ed25519': 2, 'on-bip-340': 2 });
+  assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
 });
 
 test('a lot serves no other key, no other holders, no key twice, and nothing after its end', async () => {
@@ -154,6 +174,50 @@ test('"auto" and programs that know no lots decide on each key, and gravity stay
   decide = byProgram(['reshare', 'lots']);
   await orderLot(alice, 'reshare-all');
   assert.deepEqual(epochsAt(alice), { one: 1, two: 1 });
+});
+
+test('a lot that no program has seen reserves nothing, and takes in no request for another operation', async () => {
+  const manualApprovals = new ManualApprovals();
+  const program = { program: 'false', args: [], folder: '/', timeoutMillis: 60_000 };
+  const holders = await start({ approval: approvalOf({ by: 'command', ...program }, { manualApprovals }) });
+  const [alice, bob] = [holders.at('alice'), holders.at('bob')];
+  const other = await bob.daemon.read(holders.request('bob', 'terms', { key: 'one', state: 'disabled' }));
+  const named = holders.request('bob', 'refresh', { key: 'one' });
+  const lot = await openLot(bob, 'refresh-all', [named], (entry) => ({ ...entry, id: fromHex(other.id)! }));
+  await until(() => lot.own.isApproved, 'the approval');
+  await alice.daemon.participant.reserve('bob', lot.own.request.id, { id: lot.own.id, turn: 1, on: true });
+  assert.deepEqual(alice.context.locks.list(), []);
+  await alice.daemon.participant.request('bob', { content: other.content });
+  assert.equal(alice.daemon.participant.find(other.id)!.request.facts.lot, undefined);
+  await lot.end();
+});
+
+test('a lot of a party without a share does not put off the refresh by schedule', async () => {
+  const holders = await start({ approval: operator().approval });
+  const [alice, bob, dave] = [holders.at('alice'), holders.at('bob'), holders.at('dave')];
+  const entry = entryOf(
+    await bob.daemon.read(holders.request('bob', 'refresh', { key: 'one' })),
+    bob.keystore,
+  );
+  const entries = [{ ...entry, parties: ALL }];
+  const content = { operation: 'refresh-all' as const, ...askedBy(dave.context), entries };
+  const lot = dave.daemon.open(await dave.daemon.read(content), {
+    ...nobody(),
+    runLot: () => new Promise(() => {}),
+  });
+  void dave.daemon.run(lot).catch(() => {});
+  await until(() => lot.isApproved, 'the approval');
+  const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
+  const asked: object[] = [];
+  service.ask = (_name, order) => {
+    asked.push(order);
+    return new Promise(() => {});
+  };
+  Object.assign(alice.context.settings, { refreshEveryMillis: 1 });
+  using schedule = scheduleOf(service, () => {});
+  schedule.start();
+  await until(() => asked.length > 0, 'the refresh');
+  assert.ok((asked[0] as { keys?: string[] }).keys?.includes(printId(entry.key)));
 });
 
 test('the approval policy allows a lot only if it allows every key', async () => {

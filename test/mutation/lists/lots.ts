@@ -39,6 +39,24 @@ const ROWS: readonly (readonly [name: string, file: string, edit: Edit, named: s
     'only if it allows every key',
   ],
   [
+    'a lot reserves the making of keys',
+    'daemon/requests/peer-attempts',
+    ['isLot(open.request.operation.name)', 'false'],
+    'reserves nothing',
+  ],
+  [
+    'a lot takes in any request',
+    PEER_LOTS,
+    ['asked.operation.name !== (', 'false && asked.operation.name !== ('],
+    'reserves nothing',
+  ],
+  [
+    'any party puts off the refresh by schedule',
+    'service/scheduled-refresh',
+    ['inForce(key).sharing.parties.includes(request.from)', 'true'],
+    'does not put off',
+  ],
+  [
     'a log puts any request under a lot',
     CHECKER,
     ['isInLot(id, lotProof, request.items?.[0])', 'true'],
