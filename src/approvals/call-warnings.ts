@@ -1,5 +1,5 @@
 /** What a rule for calls allows or lacks, and its authors may not have meant. */
-import type { ListedFunction } from '../content/catalog.js';
+import type { ChainId, ListedFunction } from '../content/catalog.js';
 import { signatureOf } from '../content/ethereum/entry.js';
 import { APPROVE_HASH, SAFE_FUNCTIONS } from '../content/ethereum/safe.js';
 import { parseSignature, plainTypesOf } from '../content/ethereum/signature.js';
@@ -56,7 +56,7 @@ function* warningsOfEntries(rule: Rule, policy: ApprovalPolicy): Generator<strin
   const { allow, chain, contract, function: called, kind, type } = rule;
   if (!allow?.includes('calls') || type !== undefined || (contract ?? called) === undefined) return;
   const addresses = contract && new Set(itemsOf(contract, policy.lists).map((text) => text.toLowerCase()));
-  const isNamed = (each: { readonly chain: number; readonly address: string }): boolean =>
+  const isNamed = (each: { readonly chain: ChainId; readonly address: string }): boolean =>
     (chain ?? each.chain) === each.chain && (addresses?.has(each.address.toLowerCase()) ?? true);
   const wanted = called && new Set(called);
   const entries = policy.contracts

@@ -1,4 +1,5 @@
 /** What differs between two approval policies, in words for people who decide on the change. Nothing is left out. */
+import { plainAddress } from '../content/addresses.js';
 import type { Contract, ListedFunction } from '../content/catalog.js';
 import { chainText } from '../content/ethereum/assets.js';
 import type { Field } from '../content/kind.js';
@@ -213,7 +214,7 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
   const tokens = new Map(before.tokens.map((token) => [`${token.chain} ${token.symbol}`, token]));
   for (const token of after.tokens) {
     const { address, decimals } = tokens.get(`${token.chain} ${token.symbol}`) ?? token;
-    if (address.toLowerCase() !== token.address.toLowerCase() || decimals !== token.decimals)
+    if (plainAddress(address) !== plainAddress(token.address) || decimals !== token.decimals)
       yield `${word(token.symbol)} gets another address or other decimals, so its limits mean something else`;
   }
 }

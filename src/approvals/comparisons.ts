@@ -92,7 +92,9 @@ export const OWN = '@own';
 export const meansOwn = (text: string, lists: Lists): boolean => text === OWN && !lists.has(OWN.slice(1));
 
 const isOwn = (value: string, own: string | undefined, allowed: readonly string[], lists: Lists): boolean =>
-  value.toLowerCase() === own?.toLowerCase() && allowed.some((text) => meansOwn(text, lists));
+  own !== undefined &&
+  (plainAddress(value) ?? value) === (plainAddress(own) ?? own) &&
+  allowed.some((text) => meansOwn(text, lists));
 
 /** `own` is the address for which {@link OWN} stands. */
 export function* mustBeOne(

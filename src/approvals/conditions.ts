@@ -2,7 +2,9 @@
  * The conditions of rules, one row for each. Schemas, checks, warnings and the judge are all made from these rows, so no rule can have
  * a condition that nothing judges. sentences.ts must have words for each row. A condition does not hold when its fact is not known.
  */
+
 import { z } from 'zod';
+import { chainId } from '../config/token-list.js';
 import type { Facts } from '../content/kind.js';
 import { TLS_PURPOSES } from '../content/x509/purposes.js';
 import { account, allow, callArguments, calledFunction, codeHash } from './call-conditions.js';
@@ -89,9 +91,9 @@ export const CONTENT_CONDITIONS = {
   allow,
   chain: {
     fact: 'chain',
-    example: z.int().min(1).optional(),
+    example: chainId.optional(),
     ...condition({
-      schema: z.int().min(1).optional().describe('id of the chain; 1 is Ethereum'),
+      schema: chainId.optional().describe('id of the chain; 1 is Ethereum. Or [`"solana"`](solana.md#rules)'),
       refusals: (wanted, judged) =>
         ofEach(judged, function* ({ facts: { chain } }) {
           if (wanted === undefined || chain === wanted) return;

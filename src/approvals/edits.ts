@@ -7,7 +7,7 @@
  */
 import { show } from '../config/json-file.js';
 import { plainAddress } from '../content/addresses.js';
-import type { Token } from '../content/catalog.js';
+import type { ChainId, Token } from '../content/catalog.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { approversOf, consolesOf, listedOf } from './checks.js';
@@ -161,7 +161,10 @@ function listNamed({ lists }: ApprovalPolicy, text: string): string {
 
 function checkAddress(address: string): void {
   if (plainAddress(address) === undefined)
-    throw refusal(`${show(address)} is no address of Ethereum or Bitcoin`, 'write the address in full');
+    throw refusal(
+      `${show(address)} is no address of Ethereum, Bitcoin or Solana`,
+      'write the address in full',
+    );
   if (hasWrongChecksum(address))
     throw refusal(
       `${show(address)} has a wrong checksum`,
@@ -214,7 +217,7 @@ export const removePayee: Edit<{ readonly payee: string; readonly list?: string 
 /** A token or contract, by its address, symbol or name. The chain may be left out where only one has such an entry. */
 export interface EntryName {
   readonly name: string;
-  readonly chain?: number | undefined;
+  readonly chain?: ChainId | undefined;
 }
 
 export interface NewContract {
@@ -226,7 +229,7 @@ export interface NewContract {
   readonly functions?: readonly (string | object)[] | undefined;
 }
 
-type Entry = Pick<NewContract, 'chain' | 'address' | 'name'>;
+type Entry = Pick<Token, 'chain' | 'address'> & { readonly name: string };
 
 const tokensOf = ({ tokens }: ApprovalPolicy): readonly Entry[] =>
   tokens.map(({ chain, address, symbol }) => ({ chain, address, name: symbol }));
@@ -234,7 +237,7 @@ const tokensOf = ({ tokens }: ApprovalPolicy): readonly Entry[] =>
 const isCalled = ({ name, address }: Entry, text: string): boolean =>
   [name, address].some((each) => each.toLowerCase() === text.toLowerCase());
 
-function checkNew(entries: readonly Entry[], chain: number, address: string, symbol = address): void {
+function checkNew(entries: readonly Entry[], chain: ChainId, address: string, symbol = address): void {
   checkAddress(address);
   const old = entries.find(
     (each) => each.chain === chain && (isCalled(each, address) || isCalled(each, symbol)),

@@ -36,7 +36,7 @@ export const namedItemSchema = z.strictObject({
     (address) => plainAddress(address) !== undefined,
     'is no address',
     'write the address in full; write other texts without a name',
-  ).describe('an address of Ethereum or Bitcoin'),
+  ).describe('an address of Ethereum, Bitcoin or Solana'),
   name: itemName.optional().describe('what approvers read beside the address'),
 });
 

@@ -22,6 +22,7 @@ import {
   testRequestSchema,
   testSchema,
 } from './policy.js';
+import { withSolanaChain } from './solana-chain.js';
 import { hintForSshWord } from './ssh-conditions.js';
 
 const words: FileWords = {
@@ -70,8 +71,8 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
     lists: textsIn(file.lists),
     names: namesIn(file.lists),
     ...catalogOf(file),
-    rules: file.rules,
-    tests: file.tests,
+    rules: file.rules.map((rule) => withSolanaChain(rule, file)),
+    tests: file.tests.map((test) => ({ ...test, request: withSolanaChain(test.request, file) })),
   };
   for (const fault of listFaults(file.lists)) throw faultyFile(shown, fault);
   for (const fault of faultsOf(policy)) throw faultyFile(shown, fault);

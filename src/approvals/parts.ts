@@ -1,6 +1,6 @@
 /** What a rule judges of a request: its messages, or the calls inside them, and what these move and cost together. */
 import { larger, unitsOf } from '../content/amount.js';
-import type { Catalog } from '../content/catalog.js';
+import type { Catalog, ChainId } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import type { GraveReading } from '../content/grave.js';
 import type { Facts, Reading } from '../content/kind.js';
@@ -34,7 +34,7 @@ export interface Part {
 /** The fields of a rule that decide how it sees a part. */
 export interface Viewer {
   readonly allow?: readonly GraveReading[] | undefined;
-  readonly chain?: number | undefined;
+  readonly chain?: ChainId | undefined;
   readonly asset?: string | undefined;
   readonly contract?: readonly string[] | undefined;
 }

@@ -38,6 +38,7 @@ const GRAVE = {
   'other-extensions': 'parts of certificates that nobody can read',
   'key-headers': 'tokens that say where to fetch their key',
   'unbound-logins': 'SSH logins that name no server',
+  'durable-nonces': 'Solana transactions that never expire',
 } satisfies Record<GraveReading, string>;
 
 const DAYS = {

@@ -72,8 +72,15 @@ function* warningsOfRule(rule: Rule, policy: ApprovalPolicy, signers: Policy | u
     kind?.join() === 'ethereum-typed-data';
   if ((amount ?? perDay) !== undefined && (fee ?? feesPerDay) === undefined && !isPermit)
     yield 'limits the amount and not the fee, which can cost as much: add fee';
-  if (rule.asset !== undefined && !isForBitcoin(rule) && rule.function === undefined)
+  if (
+    rule.asset !== undefined &&
+    !isForBitcoin(rule) &&
+    rule.chain !== 'solana' &&
+    rule.function === undefined
+  )
     yield `also lets somebody take ${rule.asset} later, by approve and permit: add function`;
+  if (rule.chain === 'solana' && approvals > 0 && !rule.allow?.includes('durable-nonces'))
+    yield 'needs people, and a transaction of Solana expires within two minutes: add durable-nonces to allow';
   yield* warningsOfCalls(rule, policy);
   yield* warningsOfSsh(rule);
 }

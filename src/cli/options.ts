@@ -36,6 +36,7 @@ export const KIND_NAMES = Object.keys({
   'ethereum-authorization': true,
   bitcoin: true,
   'bitcoin-message': true,
+  solana: true,
   digest: true,
 } satisfies Record<KindName, true>) as readonly KindName[];
 

@@ -8,7 +8,7 @@ import type { CurveName } from '../crypto/curve/curve.js';
 import { compressed } from '../crypto/curve/public-key.js';
 import type { CommandResult } from '../service/schemas.js';
 
-export type PublicFormat = 'pem' | 'jwk' | 'jwks' | 'ssh';
+export type PublicFormat = 'pem' | 'jwk' | 'jwks' | 'ssh' | 'solana';
 
 export interface PublicKeyText {
   readonly file: string;
@@ -19,6 +19,12 @@ export interface PublicKeyText {
 /** Throws `USAGE` for a key that has no such format. */
 export function publicKeyText(key: CommandResult<'public-key'>, format: PublicFormat): PublicKeyText {
   if (format === 'pem') return { file: key.pem, fields: {} };
+  if (format === 'solana') {
+    if (key.solana !== undefined) return { file: `${key.solana}\n`, fields: {} };
+    throw new MpcError('USAGE', 'the key does not sign the kind solana, so it could not spend what it gets', {
+      hint: 'make a key with `ecdsa-mpc keygen --curve Ed25519 --kinds solana`',
+    });
+  }
   const point = fromHex(key.publicKey)!;
   if (format !== 'ssh') {
     const jwk = jwkOf(key.curve as CurveName, point);

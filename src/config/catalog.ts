@@ -10,7 +10,11 @@ import { walletFaults, walletList, walletSchema } from './wallet-list.js';
 /** The fields, for the schema of a file. `remark` ends each description. */
 export const catalogShape = (remark = '') =>
   ({
-    tokens: tokenList.default([]).describe(`[ERC-20 tokens](ethereum.md#tokens) that can be read${remark}`),
+    tokens: tokenList
+      .prefault([])
+      .describe(
+        `[ERC-20 tokens](ethereum.md#tokens) and [tokens of Solana](solana.md#tokens) that can be read${remark}`,
+      ),
     chains: chainList
       .default([])
       .describe(`[chains](ethereum.md#chains) beside those that are built in${remark}`),

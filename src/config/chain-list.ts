@@ -1,6 +1,6 @@
 /** The list of chains that an organisation keeps, beside those that are built in. */
 import { z } from 'zod';
-import type { Catalog } from '../content/catalog.js';
+import type { Catalog, ChainId } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { type Fault, rule, show } from './json-file.js';
 import { symbolSchema } from './token-list.js';
@@ -23,7 +23,7 @@ export const chainList = z.array(chainSchema);
 
 /** Rules and approvers know an asset by its symbol, so no symbol of a chain may change or have two meanings. */
 export function* chainFaults({ chains, tokens }: Pick<Catalog, 'chains' | 'tokens'>): Generator<Fault> {
-  const coins = new Map<number, string>();
+  const coins = new Map<ChainId, string>();
   for (const [index, { chain, coin }] of chains.entries()) {
     if (coins.has(chain))
       yield {

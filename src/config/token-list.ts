@@ -2,10 +2,12 @@
  * The list of tokens that an organisation keeps. A token is found by chain and address, and named by its symbol: both are
  * unique, and no symbol is that of the chain's own coin, because a rule or an approver would mistake the token for the coin.
  */
+
 import { z } from 'zod';
-import type { Token } from '../content/catalog.js';
+import type { ChainId, Token } from '../content/catalog.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
+import { isSolanaAddress, SOLANA } from '../content/solana/address.js';
 import { type Fault, rule, show } from './json-file.js';
 
 export const addressSchema = z
@@ -21,16 +23,45 @@ export const symbolSchema = z
     rule('is not a symbol', 'use 1 to 16 letters and digits'),
   );
 
+/** The id of a chain, or `solana` in any case. Not a union, whose error would name no cause. */
+export const chainId = z.unknown().transform((input, context): ChainId => {
+  if (typeof input === 'string' && /^sol(ana)?$/i.test(input)) return SOLANA;
+  const { data, error } = z.int().min(1).safeParse(input, { reportInput: true });
+  for (const issue of error?.issues ?? []) context.issues.push(issue as z.core.$ZodRawIssue);
+  return data ?? z.NEVER;
+});
+
 export const tokenSchema = z.strictObject({
-  chain: z.int().min(1).describe('id of the chain; 1 is Ethereum'),
-  address: addressSchema.describe('address of the contract'),
+  chain: chainId.describe('id of the chain; 1 is Ethereum. Or `"solana"`'),
+  address: z.string().describe('address of the contract; on Solana of the mint, also as `mint`'),
   symbol: symbolSchema.describe('the name of the token for approvers and rules'),
   decimals: z.int().min(0).max(77).describe('digits after the point'),
 });
 
+/** A token of Solana may call its address `mint`, and needs no chain: no other chain has such addresses. */
+function withUsualFields(entry: unknown): unknown {
+  if (typeof entry !== 'object' || entry === null) return entry;
+  if ('mint' in entry && !('address' in entry)) {
+    const { mint, ...others } = entry;
+    return { chain: SOLANA, address: mint, ...others };
+  }
+  return 'address' in entry && isSolanaAddress(String(entry.address)) ? { chain: SOLANA, ...entry } : entry;
+}
+
+const mintSchema = z
+  .string()
+  .refine(isSolanaAddress, rule('is not the address of a mint', 'write its 32 bytes in base58'));
+
+/** The chain says which form the address has. */
+const checkedToken = tokenSchema.check(({ value: { chain, address }, issues }) => {
+  const { error } = (chain === SOLANA ? mintSchema : addressSchema).safeParse(address, { reportInput: true });
+  for (const issue of error?.issues ?? [])
+    issues.push({ ...issue, path: ['address'] } as z.core.$ZodRawIssue);
+});
+
 /** The list in a file, for its schema. List tokens of ERC-20 only: the same calls move the items of collections. */
 export const tokenList = z
-  .array(tokenSchema)
+  .array(z.preprocess(withUsualFields, checkedToken))
   .refine(hasOwnNames, rule('name one thing twice', 'list each token once, by a symbol of its own'));
 
 /** The fault of an address with a wrong checksum, which stands at `field` of a file. */

@@ -3,6 +3,7 @@
 import type { Point } from '../crypto/curve/curve.js';
 import type { ExtendedKey, Path } from '../crypto/curve/derivation.js';
 import { type NetworkName, networkOf } from './networks.js';
+import { isSolanaAddress } from './solana/address.js';
 
 export interface Addresses {
   /** `0x` and 40 hex digits, whose case is a checksum (EIP-55). A key on BIP-340 has none. */
@@ -60,13 +61,17 @@ export async function extendedPublicKeysOf(
   return { xpub: xpub!.publicExtendedKey, zpub: zpub!.publicExtendedKey };
 }
 
+export const isSegwit = (text: string): boolean =>
+  /^((bc|tb|bcrt)1[0-9a-z]{11,87}|(BC|TB|BCRT)1[0-9A-Z]{11,87})$/.test(text);
+
 /**
- * An address of Ethereum or Bitcoin in the spelling by which it can be compared: the first and those of SegWit have no
+ * An address of Ethereum, Bitcoin or Solana in the spelling by which it can be compared: the first and those of SegWit have no
  * difference between cases, all others do. `undefined` for a text that cannot be one. Checks no checksum.
  */
 export function plainAddress(text: string): string | undefined {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return text.toLowerCase();
-  if (/^((bc|tb|bcrt)1[0-9a-z]{11,87}|(BC|TB|BCRT)1[0-9A-Z]{11,87})$/.test(text)) return text.toLowerCase();
+  if (isSegwit(text)) return text.toLowerCase();
+  if (isSolanaAddress(text)) return text;
   // Those of the test networks begin with m, n, 2M or 2N, and have one length.
   const isBase58 = /^[1-9A-HJ-NP-Za-km-z]{26,35}$/.test(text);
   return isBase58 && /^([13]|([mn]|2[MN]).{33}$)/.test(text) ? text : undefined;

@@ -1,9 +1,11 @@
 /** What an organisation has listed for its readers. Names, units and functions come from here, never from what is to be signed. */
 
+/** The id of a chain like Ethereum (EIP-155), or Solana, which has none. */
+export type ChainId = number | 'solana';
+
 export interface Token {
-  /** Chain id (EIP-155). */
-  readonly chain: number;
-  /** Of its contract: `0x` and 40 hex digits. */
+  readonly chain: ChainId;
+  /** Of its contract: `0x` and 40 hex digits. On Solana, of its mint. */
   readonly address: string;
   readonly symbol: string;
   /** How many digits of an amount stand behind the point. */

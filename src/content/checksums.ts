@@ -2,14 +2,18 @@
  * The checksums of addresses, which find mistakes in typing: EIP-55 on Ethereum; Base58Check, Bech32 (BIP-173) and Bech32m
  * (BIP-350) on Bitcoin. Files are checked while a party starts, so this loads none of the libraries for wallets.
  */
+
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { bigintToBytes, bytesToBigint, toHex } from '../core/bytes.js';
-import { plainAddress } from './addresses.js';
+import { isSegwit, plainAddress } from './addresses.js';
 import { sha256 } from './kind.js';
+import { isSolanaAddress } from './solana/address.js';
 
 /** Whether `text` has the form of an address and a checksum that does not fit. False for all other texts. */
 export function hasWrongChecksum(text: string): boolean {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return !isEip55(text.slice(2));
+  // An address of Solana has no checksum, and may begin like one of Bitcoin.
+  if (isSolanaAddress(text) && !isSegwit(text)) return false;
   if (/^(bc|tb|bcrt)1[0-9a-z]{11,87}$/i.test(text)) return !isBech32(text);
   return plainAddress(text) !== undefined && base58Payload(text, 21) === undefined;
 }

@@ -11,6 +11,7 @@
  *
  * A new kind is a file beside this one and a line in {@link KINDS}. docs/content.md describes all of them.
  */
+
 import { MpcError } from '../core/errors.js';
 import { block, folded, WIDTH } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
@@ -27,6 +28,7 @@ import { ethereumTypedData } from './ethereum/typed-data.js';
 import { decoded, faultOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
 import { type Context, type Forms, type Kind, type Reading, refusal } from './kind.js';
+import { solana } from './solana/kind.js';
 import { sshCertificate } from './ssh/certificate.js';
 import { ssh } from './ssh.js';
 import { text } from './text.js';
@@ -55,6 +57,7 @@ export const KINDS = {
   'ethereum-authorization': ethereumAuthorization,
   bitcoin,
   'bitcoin-message': bitcoinMessage,
+  solana,
   digest,
 } satisfies Readonly<Record<string, Kind>>;
 
@@ -78,8 +81,9 @@ export const isKindName = (name: string): name is KindName => Object.hasOwn(KIND
  */
 export function plainMessage(name: KindName, message: Uint8Array): Uint8Array {
   const { forms }: Kind = KINDS[name];
-  if (forms === undefined || forms.fits(message)) return message;
-  return decoded(forms, textIn(message)) ?? message;
+  if (forms === undefined) return message;
+  const bytes = forms.fits(message) ? message : (decoded(forms, textIn(message)) ?? message);
+  return forms.inner?.(bytes) ?? bytes;
 }
 
 /** The kind that `message` has the shape of, in any form. For errors only: no kind is ever chosen by looks. */
@@ -131,7 +135,7 @@ export async function readContent(name: KindName, message: Uint8Array, context: 
       'sign a longer or shorter message, or use a key that signs the kind bytes',
     );
   for (const [other, { hash, resembles }] of ALL)
-    if (other !== name && !kind.anything && hash === kind.hash && resembles?.(message))
+    if (other !== name && !kind.anything && !kind.alone && hash === kind.hash && resembles?.(message))
       throw refusal(`the message could be taken for one of kind ${other}`, `sign it as kind ${other}`);
   try {
     return await kind.read(message, context);
@@ -150,11 +154,16 @@ export function checkKinds(names: readonly KindName[], curve: CurveName): void {
   const refuse = (message: string, hint: string) => new MpcError('USAGE', message, { hint });
   if (names.length === 0) throw refuse('a key must sign something', 'name at least one kind');
   for (const [index, name] of names.entries()) {
-    const { anything, hash }: Kind = KINDS[name];
+    const { anything, alone, hash }: Kind = KINDS[name];
     const curves = curvesOf(KINDS[name]);
     if (names.indexOf(name) !== index) throw refuse(`the kind ${name} is named twice`, 'name each kind once');
     if (!curves.includes(curve))
       throw refuse(`a key on ${curve} cannot sign ${name}`, `make a key on ${curves.join(' or ')}`);
+    if (alone && names.some((other) => other !== name))
+      throw refuse(
+        `a key that signs ${name} must sign no other kind: the signature of other bytes could be a payment`,
+        `make a key for ${name} alone`,
+      );
     const rival = names.find((other) => other !== name && (hash === 'none' || KINDS[other].hash === hash));
     if (anything && rival !== undefined)
       throw refuse(

@@ -16,6 +16,7 @@ export const GRAVE_READINGS = {
   'key-headers':
     'a token that tells its receiver where to fetch the key (`jku`, `x5u`), or a request of ACME (`url`)',
   'unbound-logins': 'an SSH login that does not name its server',
+  'durable-nonces': 'a Solana transaction that never expires',
 } as const;
 
 export type GraveReading = keyof typeof GRAVE_READINGS;

@@ -6,7 +6,7 @@ import { quoted } from '../core/untrusted.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import type { Path } from '../crypto/curve/derivation.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
-import type { Catalog } from './catalog.js';
+import type { Catalog, ChainId } from './catalog.js';
 import type { GraveReading } from './grave.js';
 import type { NetworkName } from './networks.js';
 
@@ -44,8 +44,8 @@ export interface Field {
  * they are signed, amounts as decimal numbers in whole units (`"0.05"`), without sign, exponent or superfluous zeros.
  */
 export interface Facts {
-  /** Chain id of what is signed for an Ethereum-like chain. */
-  readonly chain?: number | undefined;
+  /** Chain id of what is signed for an Ethereum-like chain, or `solana`. */
+  readonly chain?: ChainId | undefined;
   /** What moves: `BTC`, the coin of the chain (`ETH`), or the symbol of a listed token. */
   readonly asset?: string | undefined;
   /** What happens to the asset (`transfer`, `transferFrom`, `approve`, `permit`), or the name of the function that is called. */
@@ -142,7 +142,7 @@ export interface Reading {
   readonly grave?: readonly GraveReading[] | undefined;
   /** What rules with `allow` judge in the place of `facts`, each call by itself. Never empty. */
   readonly calls?: readonly InnerCall[] | undefined;
-  /** The Ethereum address of the key that signs. */
+  /** The address of the key that signs, on Ethereum or Solana. */
   readonly signer?: string | undefined;
   /** The derived keys to which change returns. */
   readonly change?: readonly Path[] | undefined;
@@ -165,6 +165,8 @@ export interface Forms {
   readonly fits: (message: Uint8Array) => boolean;
   /** What is taken in place of those bytes, in any encoding and with any line ends. */
   readonly texts: readonly TextForm[];
+  /** The message in bytes that fit, where tools write an empty frame around it. */
+  readonly inner?: (bytes: Uint8Array) => Uint8Array;
 }
 
 /** What a message is finished with. */
@@ -193,6 +195,8 @@ export interface Kind {
   readonly curves?: readonly CurveName[] | undefined;
   /** Whether its messages may be anything, so that no other kind of the same digests is safe beside it. */
   readonly anything?: true;
+  /** Whether a key that signs this kind signs no other. */
+  readonly alone?: true;
   /**
    * Whether somebody who is less strict than the reader might take the message for one of this kind. No other kind of the
    * same digests signs it then.

@@ -189,6 +189,11 @@ export class Key {
     return fromHex(this.#facts.publicKey)!;
   }
 
+  /** The address of a key that signs the kind `solana`. */
+  get solanaAddress(): string | undefined {
+    return this.#facts.solana;
+  }
+
   /** The Ethereum address of a key on secp256k1. */
   get ethereumAddress(): `0x${string}` | undefined {
     return this.#facts.ethereum as `0x${string}` | undefined;

@@ -82,6 +82,7 @@ export interface KeyFacts {
   readonly publicKey: string;
   readonly pem: string;
   readonly path?: string | undefined;
+  readonly solana?: string | undefined;
   readonly ethereum?: string | undefined;
   readonly bitcoin?: string | undefined;
   readonly network?: string | undefined;

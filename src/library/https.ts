@@ -41,6 +41,7 @@ const keyFacts = z.looseObject({
   publicKey: z.string().regex(/^(?:04[0-9a-f]{64})?[0-9a-f]{64}$/),
   pem: z.string(),
   path: z.string().optional(),
+  solana: text,
   ethereum: text,
   bitcoin: text,
   network: text,

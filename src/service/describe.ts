@@ -4,6 +4,7 @@ import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
 import { watchedKeyOf } from '../content/descriptors.js';
 import { signingKeyOf } from '../content/signing-key.js';
+import { solanaAddressOf } from '../content/solana/address.js';
 import { equalBytes, toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
@@ -89,6 +90,7 @@ export async function describePublicKey(
     publicKey: toHex(publicKey.toUncompressed()),
     pem: publicKeyPem(curve, publicKey),
     ...addresses,
+    solana: solanaAddressOf(publicKey, key.terms.kinds),
     ...extended,
     ...watched,
   };
@@ -120,6 +122,7 @@ export function describeKey(key: StoredKey): KeyDescription {
     name: terms.name ?? undefined,
     kinds: [...terms.kinds],
     network: isForBitcoin(used.sharing.curve.name) ? networkOfSharing(used.sharing) : undefined,
+    solana: share === 'pending' ? undefined : solanaAddressOf(used.sharing.publicKey, terms.kinds),
     state: terms.state,
     deletedAt: terms.deletedAt ?? undefined,
     share,

@@ -33,6 +33,8 @@ const publicKey = z.string();
 
 /** The Bitcoin network of a key on secp256k1. */
 const network = z.enum(NETWORK_NAMES).optional();
+/** The address of a key that signs the kind `solana`. */
+const solana = z.string().optional();
 
 /** A descriptor of derived keys. A key without a chain code has none. */
 const ranged = z.string().optional();
@@ -43,6 +45,7 @@ const keyDescription = z.strictObject({
   /** Kinds of content that the key signs. */
   kinds: z.array(z.string()),
   network,
+  solana,
   /** The public key is missing while the key is pending: nobody may use it yet. */
   publicKey: publicKey.optional(),
   /** Only an enabled key signs. */
@@ -245,6 +248,7 @@ export const COMMANDS = {
       /** Addresses of the key on secp256k1. A key on BIP-340 has only `bitcoin`. */
       ethereum: z.string().optional(),
       bitcoin: z.string().optional(),
+      solana,
       /** Extended public keys, for wallets that watch the key and those derived from it. */
       xpub: z.string().optional(),
       zpub: z.string().optional(),

@@ -74,6 +74,12 @@ const isToken: Mark = (hashed) => {
   return claims !== undefined && /^\s*\{\s*(".*"\s*:|\}\s*$)/s.test(latin1(Buffer.from(header, 'base64')));
 };
 
+/** A header with a signer that can pay, and all the accounts that it counts. */
+const isOfSolana: Mark = (hashed) => {
+  const [signers = 0, readOnly = 0, , accounts = 0] = hashed.subarray(hashed[0] === 0x80 ? 1 : 0);
+  return readOnly < signers && signers <= Math.min(accounts, 12) && hashed.length > 32 * accounts + 36;
+};
+
 /** The least by which a lax verifier knows each kind in the bytes that are hashed. `null`: they can be anything. */
 const MARKS: Readonly<Record<KindName, Mark | null>> = {
   bytes: null,
@@ -94,11 +100,12 @@ const MARKS: Readonly<Record<KindName, Mark | null>> = {
   'ethereum-authorization': begins(/^05/),
   bitcoin: (hashed) => latin1(hashed).endsWith('\0\0\0'),
   'bitcoin-message': (hashed) => latin1(hashed).startsWith('\x18Bitcoin Signed Message:\n'),
+  solana: isOfSolana,
   digest: null,
 };
 
 function canShare(one: KindName, other: KindName): boolean {
-  return (['P-256', 'secp256k1'] as const).some((curve) => {
+  return (['P-256', 'secp256k1', 'Ed25519'] as const).some((curve) => {
     try {
       checkKinds([one, other], curve);
       return true;
@@ -151,8 +158,17 @@ async function readersOf(message: Uint8Array): Promise<KindName[]> {
   return readers;
 }
 
+/** A transfer of one lamport. Version 0.2.1, which has judged the corpus, knows no key that could sign it. */
+const OF_SOLANA = Buffer.concat([
+  hex('01000103'),
+  keyFor('solana').publicKey([])!.subarray(1),
+  hex(`${'35'.repeat(32)}${'00'.repeat(32)}${'07'.repeat(32)}01020200010c020000000100000000000000`),
+]);
+
 const samplesOf = (kind: KindName): Uint8Array[] =>
-  Object.values(CORPUS).flatMap((each) => (each.kind === kind ? [each.message] : []));
+  [...Object.values(CORPUS), { kind: 'solana', message: OF_SOLANA }].flatMap((each) =>
+    each.kind === kind ? [each.message] : [],
+  );
 
 test('the table in docs/content.md has a row for every kind, with its hash', () => {
   const page = readFileSync(join(REPOSITORY, 'docs/content.md'), 'utf8');
@@ -174,6 +190,7 @@ test('a kind without a mark shares no key with a kind that it can hold, nor does
         assert.ok(!canShare(kind, other), `${kind}, ${other}`);
   }
   assert.ok(!canShare('dsse', 'text'));
+  for (const other of ALL) assert.ok(!canShare('solana', other) && !canShare(other, 'solana'), other);
   checkKinds(['certificate', 'certificate-request', 'crl', 'ocsp'], 'P-256');
 });
 

@@ -357,6 +357,22 @@ test('a key on Ed25519 is made, signs and verifies by the names of AWS, and by n
   await assert.rejects(kms.sign({ ...order, ...digest }), { name: 'ValidationException' });
 });
 
+test('a message of Solana is read, and signed whole', async () => {
+  const kms = kmsOf(maker(['solana', 'text']));
+  const KeyId = (await kms.createKey({ ...NEW_KEY, KeySpec: 'ECC_NIST_EDWARDS25519' })).KeyMetadata!.KeyId;
+  assert.deepEqual(termsOf(KeyId).kinds, ['solana']);
+  const der = Buffer.from((await kms.getPublicKey({ KeyId })).PublicKey!);
+  const accounts = `${der.subarray(-32).toString('hex')}${'35'.repeat(32)}${'00'.repeat(32)}`;
+  const Message = Buffer.from(
+    `01000103${accounts}${'07'.repeat(32)}01020200010c020000000100000000000000`,
+    'hex',
+  );
+  const order = { KeyId, Message, MessageType: 'RAW', SigningAlgorithm: 'ED25519_SHA_512' } as const;
+  const { Signature } = await kms.sign(order);
+  assert.ok(verify(null, Message, { key: der, format: 'der', type: 'spki' }, Signature!));
+  await assert.rejects(kms.sign({ ...order, Message: Message.subarray(0, -1) }), /is cut off/);
+});
+
 test('a new key signs the kinds of its client', async () => {
   const wallet = kmsOf(maker(['text', 'digest']));
   const made = await wallet.createKey({ CustomerMasterKeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });

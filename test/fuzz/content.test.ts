@@ -259,7 +259,11 @@ test('authorizations', async () => {
   const honest = [hexToBytes(`0x05d70194${'de'.repeat(20)}07`)];
   await fuzz('ethereum-authorization', { ...secp256k1, contracts }, honest, (_, { facts, digests }) => {
     const nonce = BigInt(facts.arguments!.nonce![0]!) as unknown as number;
-    const hash = hashAuthorization({ chainId: facts.chain!, address: getAddress(facts.contract!), nonce });
+    const hash = hashAuthorization({
+      chainId: Number(facts.chain),
+      address: getAddress(facts.contract!),
+      nonce,
+    });
     assert.equal(`0x${toHex(digests[0]!.digest)}`, hash);
   });
 });

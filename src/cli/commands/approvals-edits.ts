@@ -1,6 +1,7 @@
 /** Flags and help of `ecdsa-mpc approvals setup`, and of the commands that make the usual changes of the approval policy. */
 
 import { Command, InvalidArgumentError, Option } from 'commander';
+import type { ChainId } from '../../content/catalog.js';
 import { MpcError } from '../../core/errors.js';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
@@ -23,6 +24,8 @@ function numberOption(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
   throw new InvalidArgumentError('write a whole number');
 }
+
+const chainOption = (text: string): ChainId => (/^sol(ana)?$/i.test(text) ? 'solana' : numberOption(text));
 
 const groupOption = (): Option =>
   new Option('--group <names>', 'groups to join, separated by commas').argParser(listOption);
@@ -130,7 +133,7 @@ function payeeCommands(context: CommandContext): Command[] {
     'add an address to a list of payees',
     'Add an address to a list of payees.',
   )
-    .argument('[address]', 'an address of Ethereum or Bitcoin')
+    .argument('[address]', 'an address of Ethereum, Bitcoin or Solana')
     .argument('[name]', 'what approvers read beside the address')
     .addOption(new Option('--address <address>').hideHelp())
     .option('--name <name>', 'the same as the argument')
@@ -162,12 +165,12 @@ function payeeCommands(context: CommandContext): Command[] {
 function tokenCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-token',
-    'list an ERC-20 token',
-    'List an ERC-20 token, so that its transfers can be read. Only a rule allows them.',
+    'list a token of Ethereum or Solana',
+    'List an ERC-20 token or a token of Solana, so that its transfers can be read. Only a rule allows them.',
   )
     .argument('<symbol>', 'the name of the token for approvers and rules')
-    .requiredOption('--chain <id>', 'the id of the chain; 1 is Ethereum', numberOption)
-    .requiredOption('--address <address>', 'the address of the contract')
+    .requiredOption('--chain <id>', 'the id of the chain, such as 1 for Ethereum, or solana', chainOption)
+    .requiredOption('--address <address>', 'the address of the contract, or of the mint')
     .requiredOption('--decimals <number>', 'digits after the point', numberOption)
     .action(async (symbol: string, { chain, address, decimals }, self: Command) =>
       (await actions()).addToken({ chain, address, symbol, decimals }, self.optsWithGlobals(), context),
@@ -178,7 +181,7 @@ function tokenCommands(context: CommandContext): Command[] {
     'Remove a token that no rule names.',
   )
     .argument('<token>', 'its symbol or address')
-    .option('--chain <id>', 'the id of the chain; needed where several have the token', numberOption)
+    .option('--chain <id>', 'the id of the chain; needed where several have the token', chainOption)
     .action(async (name: string, { chain }, self: Command) =>
       (await actions()).removeToken({ name, chain }, self.optsWithGlobals(), context),
     );

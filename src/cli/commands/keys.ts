@@ -28,7 +28,7 @@ export function keysCommand(context: CommandContext): Command {
     .summary('list the stored keys, export a public key, change what a key signs, or freeze or delete a key')
     .description(
       'List the stored keys of --self, public facts only. With --key or --derive, show one key or a derived ' +
-        'key, with its addresses on Ethereum and Bitcoin, and the descriptors from which a Bitcoin wallet watches it. Works with and without a running daemon.',
+        'key, with its addresses on Ethereum, Bitcoin or Solana, and the descriptors from which a Bitcoin wallet watches it. Works with and without a running daemon.',
     )
     .addOption(keyOption())
     .option('--derive <path>', 'show the key derived at this path, such as 0/5')
@@ -57,8 +57,11 @@ function exportCommand(context: CommandContext): Command {
       'name of the key, or the first digits of its id; may be left out where there is one key',
     )
     .addOption(
-      new Option('--format <format>', 'PEM, a JSON Web Key, a set with that key, or a line of OpenSSH')
-        .choices(['pem', 'jwk', 'jwks', 'ssh'])
+      new Option(
+        '--format <format>',
+        'PEM, a JSON Web Key, a set with that key, a line of OpenSSH, or the address on Solana',
+      )
+        .choices(['pem', 'jwk', 'jwks', 'ssh', 'solana'])
         .default('pem'),
     )
     .option(

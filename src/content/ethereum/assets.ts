@@ -1,7 +1,7 @@
 /** What moves on chains like Ethereum: their own coins, and the tokens that the organisation has listed. */
 import { memoized } from '../../core/memoized.js';
 import { decimal } from '../amount.js';
-import type { Catalog, Contract, Token } from '../catalog.js';
+import type { Catalog, ChainId, Contract, Token } from '../catalog.js';
 
 /** Chains whose names people know, by chain id (EIP-155), with their coins. All have 18 decimals. */
 const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = {
@@ -22,23 +22,24 @@ export const COIN_DECIMALS = 18;
 type Listing = Partial<Pick<Catalog, 'chains'>>;
 
 /** Name and coin of a chain. The list may rename a chain that is built in, but never its coin. */
-function known(chain: number, { chains }: Listing = {}): readonly [name: string, coin: string] | undefined {
+function known(chain: ChainId, { chains }: Listing = {}): readonly [name: string, coin: string] | undefined {
+  if (chain === 'solana') return ['Solana', 'SOL'];
   const listed = chains?.find((entry) => entry.chain === chain);
   return listed === undefined ? CHAINS[chain] : [listed.name, CHAINS[chain]?.[1] ?? listed.coin];
 }
 
-export const chainName = (chain: number, listing?: Listing): string =>
+export const chainName = (chain: ChainId, listing?: Listing): string =>
   known(chain, listing)?.[0] ?? `chain ${chain}`;
 
 /** Name and number of a chain. */
-export const chainText = (chain: number, listing?: Listing): string =>
-  `${chainName(chain, listing)}${known(chain, listing) === undefined ? '' : ` (chain ${chain})`}`;
+export const chainText = (chain: ChainId, listing?: Listing): string =>
+  `${chainName(chain, listing)}${chain === 'solana' || known(chain, listing) === undefined ? '' : ` (chain ${chain})`}`;
 
 /** The symbol of the chain's own coin, if it is known. */
-export const coinOf = (chain: number, listing?: Listing): string | undefined => known(chain, listing)?.[1];
+export const coinOf = (chain: ChainId, listing?: Listing): string | undefined => known(chain, listing)?.[1];
 
 /** What follows an amount of the chain's own coin. */
-export const coinName = (chain: number, listing?: Listing): string =>
+export const coinName = (chain: ChainId, listing?: Listing): string =>
   coinOf(chain, listing) ?? `of the coin of chain ${chain}`;
 
 /** An amount of the chain's own coin, given in its smallest unit (wei). */
@@ -50,7 +51,7 @@ export const gwei = (wei: bigint): string => `${decimal(wei, 9)} gwei`;
 
 export const coinAmount = (wei: bigint): string => decimal(wei, COIN_DECIMALS);
 
-const keyOf = (chain: number, address: string): string => `${chain} ${address.toLowerCase()}`;
+const keyOf = (chain: ChainId, address: string): string => `${chain} ${address.toLowerCase()}`;
 
 /** A call can have thousands of addresses, and a list thousands of items. The first item of an address counts. */
 const indexOf = memoized(

@@ -2,8 +2,10 @@
  * Deletes a key. From then on it signs nothing. When the days of waiting are over, each party erases its share by itself;
  * until then a change of terms that enables the key cancels the deletion.
  */
+
 import { z } from 'zod';
 import { addressesOf } from '../../content/addresses.js';
+import { solanaAddressOf } from '../../content/solana/address.js';
 import { equalBytes } from '../../core/bytes.js';
 import { printId } from '../../protocol/key-share.js';
 import { nameOf } from '../../storage/keystore/terms.js';
@@ -67,10 +69,12 @@ export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest, t
     const { publicKey, parties, shid, history } = inForce(key).sharing;
     const isBackedUp = key.backups.some((backup) => equalBytes(backup.shid, shid));
     const lost = `the shares of ${parties.join(', ')}: nobody can sign with the key or its derived keys any more`;
+    const solana = solanaAddressOf(publicKey, key.terms.kinds);
+    const addresses = solana === undefined ? await addressesOf(publicKey, history?.network) : { solana };
     const fields = [
       { name: 'key', value: name },
       { name: 'what is lost', value: lost },
-      ...Object.entries((await addressesOf(publicKey, history?.network)) ?? {}).map(([chain, value]) => ({
+      ...Object.entries(addresses ?? {}).map(([chain, value]) => ({
         name: `${chain} address`,
         value: `${value}: nobody can move what it holds`,
       })),

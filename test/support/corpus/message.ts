@@ -13,6 +13,8 @@ export const CHAIN_CODE = new Uint8Array(32).fill(9);
 /** The secret key 7, on the curve that such messages need. */
 export const keyFor = (kind: string) =>
   signingKeyOf(
-    curveByName(/^(ethereum|bitcoin)/.test(kind) ? 'secp256k1' : 'P-256').multiplyBase(7n),
+    curveByName(
+      kind === 'solana' ? 'Ed25519' : /^(ethereum|bitcoin)/.test(kind) ? 'secp256k1' : 'P-256',
+    ).multiplyBase(7n),
     CHAIN_CODE,
   );

@@ -9,9 +9,9 @@ import { NPM_ENVIRONMENT } from './npm.js';
 
 /**
  * `.` has Foundry and solc, `hardhat` has Hardhat 2 and 3, `contracts` has the contracts of Uniswap, Safe and others,
- * and `kubernetes` has the types of its API.
+ * `kubernetes` has the types of its API, and `solana` has Solana's libraries and LiteSVM.
  */
-type Folder = '.' | 'contracts' | 'hardhat' | 'kubernetes';
+type Folder = '.' | 'contracts' | 'hardhat' | 'kubernetes' | 'solana';
 
 const ready = new Set<Folder>();
 

@@ -147,6 +147,7 @@ const ownAddresses = ({ addresses, kinds }: ShownKey): [string, string][] =>
 const factsOf = (key: ShownKey, { noProposals }: KeysView): Part => [
   frozenFacts(key, noProposals === undefined),
   ownAddresses(key).map(([chain, text]) => fact(capital(chain), address(text))),
+  key.solana === undefined ? undefined : fact('Solana', address(key.solana)),
   fact('signs', signs(key)),
   fact('held by', key.holders),
   fact('shares', age(key)),

@@ -180,13 +180,13 @@ export const addToken = (visit: Visit): Promise<void> =>
     'Add a token',
     [
       input('Symbol', 'symbol'),
-      chain(),
+      input('Chain id (1 is Ethereum), or solana', 'chain', { value: '1' }),
       input('Address', 'address'),
       input('Decimals', 'decimals', { type: 'number', min: '0' }),
     ],
     (values) => ({
       edit: 'add-token',
-      chain: Number(values.text('chain')),
+      chain: /^sol(ana)?$/i.test(values.text('chain')) ? 'solana' : Number(values.text('chain')),
       address: values.address(),
       symbol: values.text('symbol'),
       decimals: Number(values.text('decimals')),

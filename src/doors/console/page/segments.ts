@@ -39,7 +39,7 @@ export function amount(number: string): string {
   return whole === undefined ? number : whole.replace(/\B(?=(\d{3})+$)/g, ',') + fraction;
 }
 
-const ADDRESS = String.raw`(?<![\w.])(?<address>0x[0-9a-fA-F]{40}|(?:bc|tb|bcrt)1[02-9ac-hj-np-z]{20,87}|(?=\d*[A-Za-z])(?=[A-Za-z]*\d)[1-9A-HJ-NP-Za-km-z]{26,44})(?!\w)`;
+const ADDRESS = String.raw`(?<![\w.])(?<address>0x[0-9a-fA-F]{40}|(?:bc|tb|bcrt)1[02-9ac-hj-np-z]{20,87}|(?=\d*[A-Za-z])(?=[A-Za-z]*\d)[1-9A-HJ-NP-Za-km-z]{26,44}|[1-9A-HJ-NP-Za-km-z]{43,44})(?!\w)`;
 /** The name from the lists. It may have brackets of its own. */
 const NAME = String.raw`(?: \((?<name>(?:[^()]|\([^()]*\))*)\))?`;
 /** A number between a word that leads to an amount and a unit. No id, nonce, chain or time stands so. */
@@ -81,6 +81,7 @@ const WORDED =
 /** The value of a field. A value of typed data may be any text, so an address there gets its groups and nothing else. */
 export function fieldSegments(kind: string, name: string, value: string, isSpelt = false): Segment[] {
   if (!isMoney(kind)) return textSegments(value, isSpelt);
+  if (kind === 'solana') return (name === 'memo' ? textSegments : moneySegments)(value, isSpelt);
   if (WORDED.test(name)) return moneySegments(value, isSpelt);
   const [address] = /^0x[0-9a-fA-F]{40}(?=$| \()/.exec(value) ?? [];
   if (address === undefined) return textSegments(value, isSpelt);

@@ -25,6 +25,7 @@ const HOUR_MILLIS = 3_600_000;
 const text = z.string().max(200);
 const texts = z.array(text).max(1000);
 const chain = z.int().min(1);
+const tokenChain = z.union([chain, z.literal('solana')]);
 
 const editSchema = z.discriminatedUnion('edit', [
   z.strictObject({ edit: z.literal('add-person'), fingerprint: text, groups: texts, asks: texts }),
@@ -36,8 +37,14 @@ const editSchema = z.discriminatedUnion('edit', [
     list: text.optional(),
   }),
   z.strictObject({ edit: z.literal('remove-payee'), payee: text, list: text }),
-  z.strictObject({ edit: z.literal('add-token'), chain, address: text, symbol: text, decimals: z.int() }),
-  z.strictObject({ edit: z.literal('remove-token'), chain, name: text }),
+  z.strictObject({
+    edit: z.literal('add-token'),
+    chain: tokenChain,
+    address: text,
+    symbol: text,
+    decimals: z.int(),
+  }),
+  z.strictObject({ edit: z.literal('remove-token'), chain: tokenChain, name: text }),
   z.strictObject({ edit: z.literal('add-contract'), chain, address: text, name: text, abi: z.string() }),
   z.strictObject({ edit: z.literal('remove-contract'), chain, name: text }),
 ]);

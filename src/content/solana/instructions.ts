@@ -1,0 +1,166 @@
+/** The instructions that the reader knows. Each must have exactly its usual accounts and data, and may spend only what the key owns. */
+import type { MpcError } from '../../core/errors.js';
+import type { Token } from '../catalog.js';
+import { type Context, refusal, utf8 } from '../kind.js';
+import { catalogFile } from '../names.js';
+import { SOLANA } from './address.js';
+import type { Instruction, Message } from './message.js';
+import { ACCOUNT_PROGRAM, associatedAccount, ownerOf, TOKEN_PROGRAM } from './token-accounts.js';
+
+const SYSTEM_PROGRAM = '11111111111111111111111111111111';
+const BUDGET_PROGRAM = 'ComputeBudget111111111111111111111111111111';
+const MEMO_PROGRAMS = [
+  'Memo1UhkJRfHyvLMcVucJwxXeuD728EqVDDwQDxFMNo',
+  'MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr',
+  'Memo4c2pN8afCj432Lb7RMVKi9PbQnnW7ewFFaV3oAH',
+];
+const TOKEN_2022 = 'TokenzQdBNbLqP5VEhdkAS6EPFLC1PHnBqCXEpPxuEb';
+const RECENT_HASHES = 'SysvarRecentB1ockHashes11111111111111111111';
+const RENT = 'SysvarRent111111111111111111111111111111111';
+
+/** The settings of the compute budget, by their first byte, from 1. */
+const SETTINGS = ['heap', 'limit', 'price', 'loaded data'] as const;
+export type Setting = (typeof SETTINGS)[number];
+
+/** `to` is an owner, never a token account. Without a token, the amount is in lamports. */
+export type Step =
+  | { readonly is: 'transfer'; readonly to: string; readonly amount: bigint; readonly token?: Token }
+  | { readonly is: 'creation'; readonly to: string; readonly payer: string; readonly token: Token }
+  | { readonly is: 'nonce'; readonly account: string; readonly authority: string }
+  | { readonly is: 'budget'; readonly setting: Setting; readonly value: bigint }
+  | { readonly is: 'memo'; readonly text: string };
+
+/** An instruction in its message. `own` is the address of the key. */
+interface Place extends Instruction {
+  readonly index: number;
+  readonly message: Message;
+  readonly own: string;
+  readonly context: Context;
+}
+
+const refuse = ({ index }: Place, what: string, hint: string): MpcError =>
+  refusal(`instruction ${index + 1} ${what}`, hint);
+
+/** Whether the data, in hex, and the number of accounts are these. */
+const has = ({ data, accounts }: Instruction, pattern: RegExp, ...counts: readonly number[]): boolean =>
+  pattern.test(data.toString('hex')) && counts.includes(accounts.length);
+
+const isCreation = (instruction: Instruction): boolean =>
+  instruction.program === ACCOUNT_PROGRAM && has(instruction, /^(00|01)?$/, 6, 7);
+
+export async function stepsOf(message: Message, own: string, context: Context): Promise<Step[]> {
+  const steps: Step[] = [];
+  for (const [index, instruction] of message.instructions.entries())
+    steps.push(await stepOf({ ...instruction, index, message, own, context }));
+  return steps;
+}
+
+function stepOf(place: Place): Step | Promise<Step> {
+  const { program, accounts, data } = place;
+  if (program === TOKEN_2022 || (program === ACCOUNT_PROGRAM && accounts.includes(TOKEN_2022)))
+    throw refuse(
+      place,
+      'is for Token-2022, whose tokens can take fees and run programs that the message does not show',
+      'pay in SOL, or in a token of the first token program',
+    );
+  if (program === SYSTEM_PROGRAM && has(place, /^02000000.{16}$/, 2)) {
+    checkOwn(place, accounts[0]!);
+    return { is: 'transfer', to: accounts[1]!, amount: data.readBigUInt64LE(4) };
+  }
+  if (program === SYSTEM_PROGRAM && has(place, /^04000000$/, 3) && accounts[1] === RECENT_HASHES) {
+    if (place.index > 0)
+      throw refuse(place, 'advances a nonce, and is not the first', 'put AdvanceNonceAccount first');
+    return { is: 'nonce', account: accounts[0]!, authority: accounts[2]! };
+  }
+  if (program === TOKEN_PROGRAM && has(place, /^0c.{18}$/, 4)) return tokenTransfer(place);
+  if (program === TOKEN_PROGRAM && data[0] === 3)
+    throw refuse(place, 'is a Transfer, which does not name its token', 'use TransferChecked');
+  if (isCreation(place)) return creation(place);
+  if (program === BUDGET_PROGRAM && has(place, /^(0[124].{8}|03.{16})$/, 0)) {
+    const value = data.length === 9 ? data.readBigUInt64LE(1) : BigInt(data.readUInt32LE(1));
+    return { is: 'budget', setting: SETTINGS[data[0]! - 1]!, value };
+  }
+  if (MEMO_PROGRAMS.includes(program)) return memo(place);
+  throw refuse(
+    place,
+    `of the program ${program} is not known here, or has unusual accounts or data`,
+    'use only transfers of SOL, TransferChecked, the creation of associated accounts, memos, the compute budget and AdvanceNonceAccount',
+  );
+}
+
+function checkOwn(place: Place, payer: string): void {
+  if (payer !== place.own)
+    throw refuse(
+      place,
+      `pays from ${payer}, and the key is ${place.own}`,
+      'put only payments of this key into the transaction, or name another key or path',
+    );
+}
+
+function tokenAt(place: Place, mint: string): Token {
+  const token = place.context.tokens?.find(({ chain, address }) => chain === SOLANA && address === mint);
+  if (token !== undefined) return token;
+  throw refuse(
+    place,
+    `is for the token ${mint}, which is not listed`,
+    `list it in tokens of ${catalogFile(place.context)}, with "chain": "solana", address, symbol and decimals`,
+  );
+}
+
+async function tokenTransfer(place: Place): Promise<Step> {
+  const { data, message, own, context } = place;
+  const [source = '', mint = '', destination = '', authority = ''] = place.accounts;
+  const token = tokenAt(place, mint);
+  if (data[9] !== token.decimals)
+    throw refuse(
+      place,
+      `gives ${token.symbol} ${data[9]} decimals, and the list of tokens ${token.decimals}`,
+      'correct the transaction or the list',
+    );
+  checkOwn(place, authority);
+  if (source !== associatedAccount(own, mint))
+    throw refuse(
+      place,
+      `pays from ${source}, which is not the associated account of the key`,
+      `pay from ${associatedAccount(own, mint)}`,
+    );
+  const created = message.instructions.filter((each) => isCreation(each) && each.accounts[1] === destination);
+  const known = [...created.slice(0, 1).map(({ accounts }) => accounts[2]!), own];
+  const to = await ownerOf(destination, mint, known, context);
+  if (to === undefined)
+    throw refuse(
+      place,
+      `pays to the token account ${destination}, whose owner is not known`,
+      'put the idempotent creation of that associated account before it, or add the owner to a list of the approval policy',
+    );
+  return { is: 'transfer', to, amount: data.readBigUInt64LE(1), token };
+}
+
+function creation(place: Place): Step {
+  const [payer = '', account, to = '', mint = '', system, program, rent = RENT] = place.accounts;
+  const token = tokenAt(place, mint);
+  if (system !== SYSTEM_PROGRAM || program !== TOKEN_PROGRAM || rent !== RENT)
+    throw refuse(
+      place,
+      'creates a token account with unusual programs',
+      "build it with Solana's own library",
+    );
+  if (account !== associatedAccount(to, mint))
+    throw refuse(
+      place,
+      `creates ${account}, which is not the associated account of ${to}`,
+      'derive the account from its owner and the mint',
+    );
+  return { is: 'creation', to, payer, token };
+}
+
+function memo(place: Place): Step {
+  const text = utf8(place.data);
+  if (text === undefined || place.accounts.some((account) => !place.message.signers.includes(account)))
+    throw refuse(
+      place,
+      'is a memo that is not UTF-8, or names an account that does not sign',
+      'write the memo as a text, without accounts',
+    );
+  return { is: 'memo', text };
+}

@@ -1,0 +1,139 @@
+/** Reads a message of Solana: the facts that rules judge, and the words for approvers. */
+import { visible } from '../../core/untrusted.js';
+import { isSegwit } from '../addresses.js';
+import { decimal } from '../amount.js';
+import type { GraveReading } from '../grave.js';
+import {
+  type Context,
+  countOf,
+  type Facts,
+  type Field,
+  one,
+  publicKeyOf,
+  type Reading,
+  refusal,
+  sha256,
+} from '../kind.js';
+import { listedName, withName } from '../names.js';
+import { addressOf, SOLANA } from './address.js';
+import { ACCOUNT_RENT, type Costs, costsOf, sum } from './costs.js';
+import { type Step, stepsOf } from './instructions.js';
+import { type Message, parseMessage } from './message.js';
+
+const SOL = { symbol: 'SOL', decimals: 9 };
+
+/** All that moves of one asset. */
+interface Total {
+  readonly asset: string;
+  readonly to: readonly string[];
+  readonly amount: string;
+}
+
+interface Transaction extends Message {
+  readonly own: string;
+  readonly steps: readonly Step[];
+  readonly costs: Costs;
+  readonly totals: readonly Total[];
+}
+
+export async function readMessage(bytes: Uint8Array, context: Context): Promise<Reading> {
+  const message = parseMessage(bytes);
+  const own = addressOf(publicKeyOf(context).subarray(1));
+  if (!message.signers.includes(own))
+    throw refusal(
+      `the key ${own} is no signer of the message: its signers are ${message.signers.join(', ')}`,
+      'build the transaction for the address of this key, or name another key or path',
+    );
+  const steps = await stepsOf(message, own, context);
+  const [costs, totals] = [costsOf(message, steps, own), totalsOf(steps)];
+  // Lists know such a text in either case, as an address of Bitcoin.
+  const mistaken = totals.flatMap(({ to }) => to).find(isSegwit);
+  if (mistaken !== undefined)
+    throw refusal(
+      `the recipient ${mistaken} has the form of a Bitcoin address`,
+      'pay to an address of Solana',
+    );
+  const transaction = { ...message, own, steps, costs, totals };
+  const grave: GraveReading[] = steps[0]?.is === 'nonce' ? ['durable-nonces'] : [];
+  const shared = { chain: SOLANA, fee: decimal(costs.fee, SOL.decimals) } as const;
+  const parts = totals.map((total): Facts => ({ ...shared, function: 'transfer', ...total }));
+  return {
+    summary: summaryOf(transaction, context),
+    fields: [...fieldsOf(transaction, context)],
+    // No sum spans several assets: each is a call, which rules with `allow` judge by itself.
+    facts: parts.length === 1 ? parts[0]! : shared,
+    calls: parts.length === 1 ? undefined : parts.map((facts) => ({ facts, grave })),
+    grave,
+    signer: own,
+    digests: one(sha256(bytes), context),
+  };
+}
+
+/** The owner of a new account counts as a recipient of its token, also without a transfer: the rent goes there. */
+function totalsOf(steps: readonly Step[]): Total[] {
+  const moves = steps.filter((step) => step.is === 'transfer' || step.is === 'creation');
+  const tokens = new Set(moves.length === 0 ? [undefined] : moves.map(({ token }) => token));
+  return Array.from(tokens, (token) => {
+    const its = moves.filter((move) => move.token === token);
+    const { symbol, decimals } = token ?? SOL;
+    const amount = sum(its.map((move) => (move.is === 'transfer' ? move.amount : 0n)));
+    return { asset: symbol, to: [...new Set(its.map(({ to }) => to))], amount: decimal(amount, decimals) };
+  });
+}
+
+const amountText = (value: bigint, { symbol, decimals } = SOL): string =>
+  `${decimal(value, decimals)} ${symbol}`;
+
+const totalText = (totals: readonly Total[]): string =>
+  totals.map(({ amount, asset }) => `${amount} ${asset}`).join(' and ');
+
+function summaryOf({ steps, totals, own }: Transaction, context: Context): string {
+  const count = steps.filter(({ is }) => is === 'transfer').length;
+  const [first, ...others] = new Set(totals.flatMap(({ to }) => to));
+  const end = ` on Solana${steps[0]?.is === 'nonce' ? ' that never expires' : ''}`;
+  if (first === undefined) return `a transaction without a payment${end}`;
+  const name = first === own ? 'this key' : listedName(first, context);
+  const whom =
+    others.length > 0 ? `${others.length + 1} recipients` : name === undefined ? first : `${first} (${name})`;
+  if (count === 0)
+    return `${countOf(steps.filter(({ is }) => is === 'creation').length, 'token account')} for ${whom}${end}`;
+  const what = totals.length > 2 ? `${totals.length} assets` : totalText(totals);
+  return `${count === 1 ? 'a payment' : `${count} payments`} of ${what} to ${whom}${end}`;
+}
+
+function* fieldsOf(transaction: Transaction, context: Context): Generator<Field> {
+  const { own, steps, costs, totals, signers, blockHash, version } = transaction;
+  const field = (name: string, value: string): Field => ({ name, value });
+  const named = (address: string): string =>
+    address === own ? `${address} (this key)` : withName(address, context);
+  const transfers = steps.filter((step) => step.is === 'transfer');
+  const creations = steps.filter((step) => step.is === 'creation');
+  const [first] = steps;
+  yield field('from', own);
+  for (const { to, amount, token } of transfers)
+    yield* [field('to', named(to)), field('amount', amountText(amount, token))];
+  if (transfers.length > 1) yield field('in all', totalText(totals));
+  for (const token of new Set([...transfers, ...creations].map((step) => step.token)))
+    if (token !== undefined) yield field('token', `${token.symbol} (${token.address})`);
+  for (const { to, token, payer } of creations) {
+    yield field('new account', `for ${token.symbol} of ${named(to)}`);
+    const who = payer === own ? 'this key' : payer;
+    yield field('rent', `at most ${amountText(ACCOUNT_RENT)}, paid by ${who}; the owner can take it`);
+  }
+  yield field('fee', `at most ${amountText(costs.fee)}${costs.rent > 0n ? ', with the rent' : ''}`);
+  if (signers[0] !== own)
+    yield field('fee payer', `${named(signers[0]!)} pays at most ${amountText(costs.network)}`);
+  for (const signer of signers.slice(1)) if (signer !== own) yield field('other signer', named(signer));
+  if (first?.is === 'nonce') {
+    yield field('valid', 'never expires: whoever has the transaction can send it until the nonce advances');
+    yield field('nonce account', first.account);
+    yield field('nonce authority', named(first.authority));
+    yield field('nonce', blockHash);
+  } else yield field('valid', `for about a minute after the block ${blockHash}`);
+  for (const step of steps) if (step.is === 'memo') yield field('memo', visible(step.text));
+  for (const [setting, value] of costs.budget)
+    yield setting === 'price'
+      ? field(setting, `${value} micro-lamports for each of at most ${costs.units} compute units`)
+      : field(setting, `${value} ${setting === 'limit' ? 'compute units' : 'bytes'}`);
+  yield field('chain', `Solana, any of its networks (${version === 0 ? 'version 0' : version} message)`);
+}
