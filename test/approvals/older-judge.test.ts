@@ -137,7 +137,9 @@ test('the recorded verdicts are of this corpus, which has every kind', () => {
     each((name) => OLD[name]?.hash ?? 'not recorded'),
   );
   const read = Object.entries(CORPUS).filter(([name]) => listed[name]!.digests !== undefined);
-  assert.deepEqual(new Set(read.map(([, { kind }]) => kind)), new Set(Object.keys(KINDS)));
+  // Version 0.2.1 has no key on Ed25519. test/content/solana.test.ts gives rules of that time the messages of Solana.
+  const kinds = Object.keys(KINDS).filter((kind) => kind !== 'solana');
+  assert.deepEqual(new Set(read.map(([, { kind }]) => kind)), new Set(kinds));
   assert.deepEqual(
     Object.keys(each((name) => (listed[name]!.digests === undefined ? 'refused' : ''))),
     UNREAD,

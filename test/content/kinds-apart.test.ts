@@ -1,4 +1,5 @@
 // No message is read as two kinds that share a key, and no lax verifier takes it for the other one. docs/content.md has the table.
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -29,6 +30,7 @@ import {
   octets,
   sequence,
 } from '../support/input/revocation.js';
+import { solanaTransfer } from '../support/input/solana.js';
 import { REPOSITORY } from '../support/processes/command.js';
 import { strings } from '../support/programs/ssh.js';
 
@@ -158,12 +160,8 @@ async function readersOf(message: Uint8Array): Promise<KindName[]> {
   return readers;
 }
 
-/** A transfer of one lamport. Version 0.2.1, which has judged the corpus, knows no key that could sign it. */
-const OF_SOLANA = Buffer.concat([
-  hex('01000103'),
-  keyFor('solana').publicKey([])!.subarray(1),
-  hex(`${'35'.repeat(32)}${'00'.repeat(32)}${'07'.repeat(32)}01020200010c020000000100000000000000`),
-]);
+/** Version 0.2.1, which has judged the corpus, knows no key that could sign this message. */
+const OF_SOLANA = solanaTransfer(keyFor('solana').publicKey([])!);
 
 const samplesOf = (kind: KindName): Uint8Array[] =>
   [...Object.values(CORPUS), { kind: 'solana', message: OF_SOLANA }].flatMap((each) =>

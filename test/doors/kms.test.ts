@@ -20,6 +20,7 @@ import { freePort, HOST } from '../network/node.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { always, type Daemons, DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/orders.js';
+import { solanaTransfer } from '../support/input/solana.js';
 import { until } from '../support/until.js';
 
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
@@ -362,11 +363,7 @@ test('a message of Solana is read, and signed whole', async () => {
   const KeyId = (await kms.createKey({ ...NEW_KEY, KeySpec: 'ECC_NIST_EDWARDS25519' })).KeyMetadata!.KeyId;
   assert.deepEqual(termsOf(KeyId).kinds, ['solana']);
   const der = Buffer.from((await kms.getPublicKey({ KeyId })).PublicKey!);
-  const accounts = `${der.subarray(-32).toString('hex')}${'35'.repeat(32)}${'00'.repeat(32)}`;
-  const Message = Buffer.from(
-    `01000103${accounts}${'07'.repeat(32)}01020200010c020000000100000000000000`,
-    'hex',
-  );
+  const Message = solanaTransfer(der);
   const order = { KeyId, Message, MessageType: 'RAW', SigningAlgorithm: 'ED25519_SHA_512' } as const;
   const { Signature } = await kms.sign(order);
   assert.ok(verify(null, Message, { key: der, format: 'der', type: 'spki' }, Signature!));

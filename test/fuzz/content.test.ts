@@ -2,6 +2,7 @@
  * Messages to sign, spoiled: a reader refuses them in words that can be shown, or reads the same in them as an independent
  * library does.
  */
+
 import assert from 'node:assert/strict';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { isIPv6 } from 'node:net';
@@ -43,6 +44,7 @@ import {
   sequence,
   single,
 } from '../support/input/revocation.js';
+import { solanaTransfer } from '../support/input/solana.js';
 import { certificateContent } from '../support/programs/ssh.js';
 
 const isRefusal = refusalWith('CONTENT');
@@ -266,6 +268,10 @@ test('authorizations', async () => {
     });
     assert.equal(`0x${toHex(digests[0]!.digest)}`, hash);
   });
+});
+
+test('solana', async () => {
+  await fuzz('solana', { key: keyOn('Ed25519') }, [solanaTransfer(keyOn('Ed25519').publicKey([])!)]);
 });
 
 test('dsse', async () => {
