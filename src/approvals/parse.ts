@@ -70,6 +70,7 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
     groups: new Map(Object.entries(file.groups)),
     lists: textsIn(file.lists),
     names: namesIn(file.lists),
+    payees: new Set(file.rules.flatMap(({ to = [] }) => to.filter((text) => !text.startsWith('@')))),
     ...catalogOf(file),
     rules: file.rules.map((rule) => withSolanaChain(rule, file)),
     tests: file.tests.map((test) => ({ ...test, request: withSolanaChain(test.request, file) })),

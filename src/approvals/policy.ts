@@ -180,6 +180,8 @@ export interface ApprovalPolicy extends Catalog {
   readonly lists: ReadonlyMap<string, readonly string[]>;
   /** What approvers read beside each address of the lists, by `plainAddress`. */
   readonly names: ReadonlyMap<string, string>;
+  /** The recipients that rules name by their address. */
+  readonly payees: ReadonlySet<string>;
   readonly rules: readonly Rule[];
   readonly tests: readonly PolicyTest[];
 }

@@ -59,6 +59,8 @@ export interface ClusterConfig extends Catalog {
   readonly policyGiven: boolean;
   /** What the lists of the approval policy call addresses, where that policy decides. */
   readonly names?: ReadonlyMap<string, string> | undefined;
+  /** The recipients that the rules of that policy name outside its lists. */
+  readonly payees?: ReadonlySet<string> | undefined;
   /** Absolute path of the list of SSH servers, and their names by fingerprint. */
   readonly knownHostsPath?: string | undefined;
   readonly hosts: ReadonlyMap<string, string>;

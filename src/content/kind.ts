@@ -29,6 +29,8 @@ export interface Context extends Partial<Catalog> {
   readonly path?: Path | undefined;
   /** What the lists of the approval policy call addresses, by `plainAddress`. `undefined`: no such policy decides. */
   readonly names?: ReadonlyMap<string, string> | undefined;
+  /** The recipients that its rules name outside the lists. */
+  readonly payees?: ReadonlySet<string> | undefined;
   /** Names of SSH servers and their authorities by the fingerprints of their keys: see `parseKnownHosts`. */
   readonly hosts?: ReadonlyMap<string, string> | undefined;
 }

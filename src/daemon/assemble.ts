@@ -102,7 +102,8 @@ export function assemble(parts: DaemonParts): Assembled {
     ...{ self, store, settings, policyApprovals, signal, clock, random },
     get cluster(): ClusterConfig {
       const { cluster } = peers;
-      return { ...cluster, ...policyApprovals.catalog, names: policyApprovals.names };
+      const { catalog, names, file } = policyApprovals;
+      return { ...cluster, ...catalog, names, payees: names && file.policy?.payees };
     },
     journal: parts.journal,
     keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),

@@ -169,7 +169,15 @@ function unchecked(sections: object): {
   const maps = { consoles: map(file.consoles), people: map(file.people), groups: map(file.groups) };
   return {
     data: file,
-    policy: { ...file, ...maps, text, hash: '', lists: textsIn(file.lists), names: new Map() },
+    policy: {
+      ...file,
+      ...maps,
+      text,
+      hash: '',
+      lists: textsIn(file.lists),
+      names: new Map(),
+      payees: new Set(),
+    },
   };
 }
 

@@ -27,6 +27,7 @@ import {
   PAYEE,
   price,
   SPONSOR,
+  STRANGER,
   spl,
   USDC,
   walletOf,
@@ -47,7 +48,7 @@ const PAYMENT = { operation: 'sign', chain: 'solana', to: '@payees', fee: '0.003
 const RULES = [
   { name: 'keys', operation: 'keygen', approvals: 0 },
   { ...PAYMENT, name: 'coin', asset: 'SOL', allow: [], perDay: '5' },
-  { ...PAYMENT, name: 'token', asset: 'USDC', allow: [], perDay: '10' },
+  { ...PAYMENT, name: 'token', to: ['@payees', STRANGER], asset: 'USDC', allow: [], perDay: '10' },
   {
     ...PAYMENT,
     name: 'large',
@@ -152,6 +153,8 @@ test('tokens are paid to a new account and to an old one, up to the limit of the
   execute(await signed(recent(create(PAYEE), usdc(PAYEE, 4e6))));
   assert.ok(before - balanceOf(own) <= 2_044_280n);
   execute(await signed(recent(usdc(PAYEE, 5e6), sol(PAYEE, 1))));
+  prepare([builderFor(SPONSOR).create(STRANGER)]);
+  execute(await signed(recent(usdc(STRANGER, 0))));
   assert.equal(tokensOf(PAYEE), 9_000_000n);
   await assert.rejects(
     key.sign({ kind: 'solana', message: recent(usdc(PAYEE, 2e6)) }),

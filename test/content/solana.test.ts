@@ -143,6 +143,7 @@ test('the owner of a token account is derived, or the transfer is refused', asyn
   assert.deepEqual((await read(usdc(OWN, 1))).facts.to, [OWN]);
   assert.deepEqual((await read(create(STRANGER, ''), usdc(STRANGER, 1))).facts.to, [STRANGER]);
   assert.deepEqual((await read(create(STRANGER), usdc(PAYEE, 1))).facts.to, [STRANGER, PAYEE]);
+  assert.ok(await allows([{ to: STRANGER }], [usdc(STRANGER, 1)]));
   await refuses(/owner is not known/, usdc(STRANGER, 1));
   await refuses(/owner is not known/, withAccount(usdc(PAYEE, 1), 2, PAYEE));
   await refuses(/not the associated account of/, withAccount(create(STRANGER), 2, PAYEE));

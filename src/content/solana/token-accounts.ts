@@ -23,10 +23,12 @@ export function associatedAccount(owner: string, mint: string): string {
   }
 }
 
-/** The addresses of the lists by their accounts. Computed once for each policy and token, with pauses: a list can be long. */
-const listedOwners = memoized(async (names: ReadonlyMap<string, string>, mint: string) => {
+type Addresses = NonNullable<Context['names' | 'payees']>;
+
+/** The addresses of a policy by their accounts. Computed once for each policy and token, with pauses: a list can be long. */
+const listedOwners = memoized(async (addresses: Addresses, mint: string) => {
   const owners = new Map<string, string>();
-  for (const owner of names.keys()) {
+  for (const owner of addresses.keys()) {
     if (!isSolanaAddress(owner)) continue;
     owners.set(associatedAccount(owner, mint), owner);
     if (owners.size % 32 === 0) await setImmediate();
@@ -34,15 +36,16 @@ const listedOwners = memoized(async (names: ReadonlyMap<string, string>, mint: s
   return owners;
 });
 
-/** The owner of `account`, if it is among `known` or in a list of the approval policy. */
+/** The owner of `account`, if it is among `known` or in the approval policy. */
 export async function ownerOf(
   account: string,
   mint: string,
   known: readonly string[],
-  { names }: Context,
+  { names, payees }: Context,
 ): Promise<string | undefined> {
   return (
     known.find((owner) => associatedAccount(owner, mint) === account) ??
+    (payees && (await listedOwners(payees, mint)).get(account)) ??
     (names && (await listedOwners(names, mint)).get(account))
   );
 }

@@ -55,8 +55,15 @@ export async function readItem(item: Item, sharing: Sharing, cluster: ClusterCon
   const { publicKey, history, curve } = sharing;
   const derived = path.length === 0 ? undefined : deriveKey(rootKeyOf(sharing), path).publicKey;
   const key = signingKeyOf(publicKey, history?.chainCode, history?.network);
-  const { hosts, names } = cluster;
-  const reading = await readContent(kind, message, { ...catalogOf(cluster), key, path, hosts, names });
+  const { hosts, names, payees } = cluster;
+  const reading = await readContent(kind, message, {
+    ...catalogOf(cluster),
+    key,
+    path,
+    hosts,
+    names,
+    payees,
+  });
   if (reading.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))
     throw refusal(
       'the digest is 0 modulo the order of the curve',
