@@ -41,9 +41,10 @@ test('a party loads no protocol before its peers can connect, and all of it whil
   try {
     await party.prints(/"event":"listening"/);
     const [before = ''] = party.stdout().split(/^.*"event":"listening".*$/m);
-    // The checksums of addresses in cluster.json need Keccak.
+    // The checksums of addresses in cluster.json need Keccak, and the mints of Solana base58.
     assert.deepEqual(packagesIn(before), [
       '@noble/hashes',
+      '@scure/base',
       'bigint-crypto-utils',
       'cborg',
       'commander',
