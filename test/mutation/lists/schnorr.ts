@@ -10,13 +10,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a point outside the subgroup decodes',
     ...group,
-    edits: [['|| !point.isTorsionFree()', '']],
-    named: 'no point outside the subgroup',
-  },
-  {
-    name: 'the identity decodes',
-    ...group,
-    edits: [['|| point.is0()', '']],
+    edits: [['|| !isInSubgroup(point)', '']],
     named: 'no point outside the subgroup',
   },
   {
