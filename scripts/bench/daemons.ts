@@ -102,6 +102,8 @@ export class Daemons implements AsyncDisposable {
   #key: unknown;
   /** The parties whose daemons the clients ask for signatures. */
   askers: readonly string[] = ['alice'];
+  /** Makes the next message. */
+  message = (): Uint8Array => randomBytes(MESSAGE_BYTES);
 
   private constructor(cwd: string, daemons: readonly Running[], links: AsyncDisposable) {
     this.#links = links;
@@ -163,9 +165,9 @@ export class Daemons implements AsyncDisposable {
   }
 
   /** Makes a key with its set-up. The newest key signs. */
-  async keygen(curve: CurveName): Promise<Effort> {
+  async keygen(curve: CurveName, kinds?: readonly string[]): Promise<Effort> {
     const [began, cpu] = [performance.now(), this.cpu];
-    this.#key = (await this.ask({ do: 'keygen', curve })).keyId;
+    this.#key = (await this.ask({ do: 'keygen', curve, kinds })).keyId;
     return { time: performance.now() - began, cpu: this.cpu - cpu };
   }
 
@@ -273,7 +275,7 @@ export class Daemons implements AsyncDisposable {
             {
               do: 'sign',
               key: this.#key,
-              items: [{ message: Buffer.from(randomBytes(MESSAGE_BYTES)).toString('base64') }],
+              items: [{ message: Buffer.from(this.message()).toString('base64') }],
             },
             this.askers[index % this.askers.length],
           );

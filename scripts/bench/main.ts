@@ -5,6 +5,7 @@ import { benchGrowth } from './growth.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
 import { benchScaling } from './scaling.js';
+import { benchSchemes } from './schemes.js';
 import { benchDefaults, benchLeaks, benchService } from './service.js';
 import { benchWaiting } from './waiting.js';
 
@@ -20,8 +21,8 @@ const TABLES: Benches = {
   commands: benchCommands,
   history: benchHistory,
 };
-/** The search for leaks takes an hour, and runs only when it is named. */
-const ALL: Benches = { ...TABLES, leaks: benchLeaks };
+/** These run only when they are named. The search for leaks takes an hour. */
+const ALL: Benches = { ...TABLES, schemes: benchSchemes, leaks: benchLeaks };
 
 const named = process.argv.slice(2);
 const unknown = named.filter((name) => !(name in ALL));
