@@ -7,9 +7,8 @@ import { MpcError } from '../../core/errors.js';
 import { MAX_PATH_LENGTH, type Path } from '../../crypto/curve/derivation.js';
 import { base58Payload } from '../checksums.js';
 import { descriptorChecksum } from '../descriptors.js';
-import { fingerprintOf, HARDENED } from './own-keys.js';
 import type { Origin } from './scripts.js';
-import { uncompressed } from './scripts.js';
+import { fingerprintOf, HARDENED, uncompressed } from './scripts.js';
 
 export interface Cosigner {
   /** Compressed. */

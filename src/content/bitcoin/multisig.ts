@@ -4,8 +4,15 @@ import { curveByName } from '../../crypto/curve/curve.js';
 import { deriveKey, type ExtendedKey, type Path } from '../../crypto/curve/derivation.js';
 import type { Wallet } from '../catalog.js';
 import { type Descriptor, parseDescriptor } from './descriptor.js';
-import { HARDENED, type OwnKeys } from './own-keys.js';
-import { type Derivations, type Lock, locksOfScript, multisigScript, type Origin } from './scripts.js';
+import type { OwnKeys } from './own-keys.js';
+import {
+  type Derivations,
+  HARDENED,
+  type Lock,
+  locksOfScript,
+  multisigScript,
+  type Origin,
+} from './scripts.js';
 
 /** An address of a wallet. */
 export interface SharedScript {

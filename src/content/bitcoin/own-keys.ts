@@ -1,12 +1,17 @@
 /** Finds out which keys of a PSBT are derived from the signing key. Each is derived here: no PSBT is believed. */
-import { equalBytes, viewOf } from '../../core/bytes.js';
+import { equalBytes } from '../../core/bytes.js';
 import { MAX_PATH_LENGTH, type Path } from '../../crypto/curve/derivation.js';
 import { refusal, type SigningKey } from '../kind.js';
-import { type Derivations, encodingsOf, hash160, type Lock, lockOfKey, type Origin } from './scripts.js';
+import {
+  type Derivations,
+  encodingsOf,
+  fingerprintOf,
+  HARDENED,
+  type Lock,
+  lockOfKey,
+  type Origin,
+} from './scripts.js';
 import { lockOfInternalKey, taprootLock, xOnly } from './taproot.js';
-
-/** Steps from this one on are hardened. No key is derived by them here. */
-export const HARDENED = 2 ** 31;
 
 const stepText = (step: number): string => (step < HARDENED ? `${step}` : `${step - HARDENED}h`);
 
@@ -17,8 +22,6 @@ export const pathText = (path: Path): string => ['m', ...path.slice(-12).map(ste
 const MAX_STEPS = 12_000;
 /** How many children of the key are known by their fingerprints. */
 const SUB_ACCOUNTS = 100;
-
-export const fingerprintOf = (publicKey: Uint8Array): number => viewOf(hash160(publicKey)).getUint32(0);
 
 /** A script that the key, or one derived from it, can spend alone. */
 export interface OwnScript {

@@ -1,7 +1,7 @@
 /** The scripts under which a key holds coins, alone or with cosigners. */
 import { ECDH } from 'node:crypto';
 import { ripemd160 } from '@noble/hashes/legacy.js';
-import { concatBytes, equalBytes } from '../../core/bytes.js';
+import { concatBytes, equalBytes, viewOf } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import { sha256 } from '../kind.js';
 
@@ -82,3 +82,8 @@ export const isTaproot = (script: Uint8Array): boolean =>
 
 export const isP2wsh = (script: Uint8Array): boolean =>
   script.length === 34 && script[0] === 0 && script[1] === 32;
+
+/** Steps from this one on are hardened. No key is derived by them here. */
+export const HARDENED = 2 ** 31;
+
+export const fingerprintOf = (publicKey: Uint8Array): number => viewOf(hash160(publicKey)).getUint32(0);
