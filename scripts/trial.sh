@@ -119,7 +119,7 @@ link() { node "$program" console --self "$1"; }
 cat <<END
 
 Your turn:
-1. Open the console of alice, and make a passkey for yourself, on this device, a phone or a security key:
+1. Open the console of alice. Under "People and rules", make a passkey for yourself, on this device, a phone or a security key:
      $(link alice)
 2. Confirm it at the console of bob:
      $(link bob)

@@ -86,8 +86,10 @@ export function unknownCommand(parent: Command, word: string): MpcError {
   const below = parent.commands.flatMap(({ commands }) => commands.filter((each) => each.name() === word));
   const meant =
     didYouMean(word, names) || (below.length === 0 ? '' : `did you mean ${below.map(pathOf).join(' or ')}? `);
+  const listing =
+    pathOf(parent) === 'keys' ? '`ecdsa-mpc keys` lists the keys, and `--key NAME` shows one; ' : '';
   const help = `${`ecdsa-mpc ${pathOf(parent)}`.trimEnd()} --help`;
   return new MpcError('USAGE', `unknown command '${word}'`, {
-    hint: `${meant || `use one of: ${names.join(', ')}; `}see \`${help}\``,
+    hint: `${meant || `use one of: ${names.join(', ')}; ${listing}`}see \`${help}\``,
   });
 }

@@ -17,7 +17,9 @@ const COMMAND = new RegExp(`ecdsa-mpc (?:${OF_ONE_PARTY.join('|')})\\b[^\`;,]*`,
 export function withSelf(text: string, self: PartyName | undefined): string {
   if (self === undefined) return text;
   return text.replace(COMMAND, (command: string, at: number) =>
-    /--self|--help/.test(command) || /^` (at all|there)/.test(text.slice(at + command.length))
+    /--self|--help/.test(command) ||
+    /^` (at all|there)/.test(text.slice(at + command.length)) ||
+    / at \S+ with `$/.test(text.slice(0, at))
       ? command
       : `${command} --self ${self}`,
   );

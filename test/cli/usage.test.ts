@@ -26,6 +26,7 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   ['sgin --key x', "unknown command 'sgin'", /^did you mean sign\? /],
   ['--message x stauts', "unknown command 'stauts'", /^did you mean status\? /],
   ['freeze treasury', "unknown command 'freeze'", /^did you mean keys freeze\? /],
+  ['keys treasury', "unknown command 'treasury'", /`--key NAME` shows one/],
   ['keys freez treasury', "unknown command 'freez'", /^did you mean freeze\? /],
   ['requests cancle', "unknown command 'cancle'", /^did you mean cancel\? /],
   ['help sgin', "unknown command 'sgin'", /^did you mean sign\? /],

@@ -21,6 +21,7 @@ test('other commands stay as they are', () => {
     'see `ecdsa-mpc keys --help`',
     'run `ecdsa-mpc refresh` at all parties',
     'at alice, by a person: see `ecdsa-mpc keys` there',
+    'recover the newest backups at charlie with `ecdsa-mpc backup recover FOLDER`',
     'see all faults with `ecdsa-mpc audit verify audit.log`',
   ])
     assert.equal(withSelf(hint, 'bob'), hint);

@@ -45,6 +45,8 @@ if (TORTURE)
       const faults: string[] = [];
       const ann = await Approver.arrive('ann', faults);
       await ann.open(links[0]!);
+      await ann.page.getByRole('link', { name: 'Make or confirm a passkey' }).click();
+      await ann.page.getByLabel('New passkey for').waitFor();
       await ann.makePasskey();
       await ann.open(links[1]!);
       await ann.confirmPasskey();

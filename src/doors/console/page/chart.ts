@@ -58,7 +58,7 @@ function plot({ span, bars }: Chart, { label, height, most, words, marks }: Plot
   const drawn = bars.flatMap((bar, at) => {
     const x = (part: number): number => (100 * (at + part)) / bars.length;
     const isLast = at === bars.length - 1;
-    const hasLabel = (bars.length - 1 - at) % Math.ceil(bars.length / 4) === 0;
+    const hasLabel = (bars.length - 1 - at) % Math.ceil(bars.length / 3) === 0;
     const place = { x: `${x(isLast ? 1 : 0.5)}%`, y: height + 18, 'text-anchor': isLast ? 'end' : 'middle' };
     const tip = `${labelOf(span, bar)}: ${number(bar.signed)} signed, ${number(bar.unsigned)} not; median ${duration(bar.median)}`;
     return [

@@ -108,7 +108,7 @@ function form({ query, state: { status, approvals } }: Visit): HTMLElement {
     element(
       'div',
       { class: 'inline' },
-      field('Search', input('text', { type: 'search', placeholder: 'Note, name, amount, reason or id' })),
+      field('Search', input('text', { type: 'search', placeholder: 'Note, name, amount' })),
       element('button', { class: 'first' }, 'Search'),
       used.length === 0 ? undefined : element('a', { class: 'button', href: addressOf('history') }, 'Clear'),
     ),

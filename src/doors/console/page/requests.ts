@@ -27,6 +27,7 @@ export const REQUESTS: Page<void> = {
           'plain',
           `Passkeys decide only on freezes here: the settings of this daemon say “${state.status.approval}”.`,
         ),
+    passkeyNotice(state),
     search(state),
     state.requests.length === 0
       ? empty(state.find === '' ? 'No requests are open.' : 'No open request has that text.')
@@ -43,6 +44,17 @@ export const REQUESTS: Page<void> = {
       location.assign(addressOf('requests', { find: form.querySelector('input')!.value.trim() })),
   },
 };
+
+/** A link leads to this page, also for a person who has come to make or confirm a passkey. */
+const passkeyNotice = ({ person }: ConsoleState): Part =>
+  person === undefined
+    ? notice(
+        'plain',
+        'New here? ',
+        element('a', { href: addressOf('people') }, 'Make or confirm a passkey'),
+        '.',
+      )
+    : undefined;
 
 function summary({ person, waiting, waitingForMe }: ConsoleState): string | undefined {
   if (waiting === 0) return undefined;
