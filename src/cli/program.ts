@@ -92,6 +92,11 @@ export async function runProgram(program: Command, args: readonly string[]): Pro
     throw new MpcError('USAGE', 'the command line is not UTF-8', {
       hint: 'use a UTF-8 terminal, or write the message into a file and name the file with --message-file',
     });
+  // Who types only the program's name wants to learn it, and not to start a ceremony as the folder's one party.
+  if (args.length === 0 && !process.env.ECDSA_MPC_SELF)
+    throw new MpcError('USAGE', '--self is missing', {
+      hint: 'see the commands with ecdsa-mpc --help; for the ceremony say for example --self alice, or run all parties on this machine: ecdsa-mpc demo',
+    });
   try {
     await program.parseAsync(args, { from: 'user' });
     return 0;

@@ -46,7 +46,10 @@ function keyLines({ keys, moreKeys = 0 }: Status): string[] {
     field('Key', [`${key.name ?? key.keyId}, ${policyWords(key.policy)}`, ...remarksOf(key)].join('; '));
   if (keys.length <= FEW_KEYS) return byName(keys).map(lineOf);
   const unusual = byName(keys.filter((key) => remarksOf(key).length > 0));
-  const more = unusual.length > FEW_KEYS ? `, of which ${unusual.length} or more need attention` : '';
+  const more =
+    unusual.length > FEW_KEYS
+      ? `, of which ${unusual.length}${moreKeys > 0 ? ' or more' : ''} need attention`
+      : '';
   return [
     field('Keys', `${keys.length + moreKeys}${more}: see \`ecdsa-mpc keys\``),
     ...unusual.slice(0, FEW_KEYS).map(lineOf),

@@ -95,9 +95,12 @@ test('every file that declares rounds has its place in the table', () => {
     'cli/ceremony/ceremony.ts',
     // Its round has no secret and no proof: test/daemon/freezes/resharing.test.ts falsifies it.
     'party/freezes/carry.ts',
+    // Its round has only a party's own word on its keys: test/daemon/lots/processes.test.ts runs it.
+    'party/lots/one-shot.ts',
     'party/operations/terms.ts',
     'protocol/agree-on-sharing.ts',
     'protocol/dealing.ts',
+    'protocol/deliver-shares.ts',
     'protocol/import.ts',
     'protocol/multiplication/ot.ts',
     'protocol/multiplication/paillier.ts',
@@ -106,6 +109,7 @@ test('every file that declares rounds has its place in the table', () => {
     'protocol/reshare.ts',
     'protocol/setup.ts',
     'protocol/share-proof.ts',
+    'protocol/sign-schnorr.ts',
     'protocol/sign.ts',
   ]);
 });

@@ -158,7 +158,7 @@ test('from the first file to a change that people approve', async () => {
   const text = readFileSync(join(folder, 'second.json'), 'utf8');
   assert.deepEqual(Object.keys(JSON.parse(text).people), ['ann', 'bea']);
   assert.equal(JSON.parse(text).previous, first);
-  assert.deepEqual(await says('bob', 'show'), [text, `hash ${second}\nalice: the same\n`]);
+  assert.deepEqual(await says('bob', 'show'), [text, `\nhash ${second}\nalice: the same\n`]);
 
   await says('alice', 'init', 'third.json');
   const proposed = daemons.command('alice', 'approvals', 'propose', 'third.json', '--json');

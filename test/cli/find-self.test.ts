@@ -41,6 +41,7 @@ test('one private TLS key names the party, unless the command line points at the
   actsAs(await run('requests --state waiting'), 'bob');
   assert.match((await run('certs check')).stdout, /bob-cert\.pem is valid/);
   isRefused(await run('keygen --state state/alice'), /several parties: alice, bob\n/);
+  isRefused(await command([], { cwd: run.cwd }), /--self is missing\nhint: see the commands/);
   assert.ok(!existsSync(join(run.cwd, 'state')));
 });
 

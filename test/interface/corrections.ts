@@ -15,4 +15,8 @@ export const CORRECTIONS: readonly Correction[] = [
     difference: /^audit show: opened\.format was 2, and is \d+$/,
     reason: 'The number names the format of the audit log, which has further records.',
   },
+  {
+    difference: /^approvals check messages\.json --self alice: approvals-check\.warnings was /,
+    reason: 'A rule that one console can meet gets a warning.',
+  },
 ];

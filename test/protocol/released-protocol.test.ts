@@ -19,6 +19,7 @@ import { header, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
 import { type AnyRound, confirmRound } from '#src/protocol/session/run.js';
 import { confirmedSetupRounds } from '#src/protocol/setup.js';
 import { signRounds } from '#src/protocol/sign.js';
+import { schnorrRounds } from '#src/protocol/sign-schnorr.js';
 import { allScenarios } from '../support/cheats/scenarios.js';
 import { testMultiplication } from '../support/protocol/protocols.js';
 import { checkFormat } from '../support/released/released-formats.js';
@@ -47,6 +48,7 @@ const rounds: readonly AnyRound[] = [
   }),
   ...reshareRounds({ old: { curve }, policy } as Parameters<typeof reshareRounds>[0]),
   ...signRounds(curve, 1),
+  ...schnorrRounds(curveByName('Ed25519'), 1),
 ];
 
 const placeOf = ({ step, name }: AnyRound): string => `${step}/${name}`;

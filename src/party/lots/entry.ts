@@ -8,6 +8,7 @@ import { equalBytes } from '../../core/bytes.js';
 import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
 import { formatPolicy, type Policy } from '../../crypto/access/policy.js';
+import { policyWords } from '../../crypto/access/policy-words.js';
 import { printId } from '../../protocol/key-share.js';
 import { decodedField, epochField, policyField } from '../../protocol/stored-sharing.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
@@ -57,13 +58,8 @@ export function unlessDamaged(
 
 const nameIn = ({ name, key }: LotEntry): string => name ?? printId(key);
 
-/** Such as `2 of alice, bob, charlie`. A policy with groups is written as its formula. */
-function wordsOf(policy: Policy): string {
-  const names = policy.children.flatMap((child) => (child.kind === 'leaf' ? [child.name] : []));
-  return names.length < policy.children.length
-    ? formatPolicy(policy)
-    : `${policy.threshold} of ${names.join(', ')}`;
-}
+/** Such as `2 of alice, bob, charlie`. */
+const wordsOf = (policy: Policy): string => policyWords(formatPolicy(policy));
 
 /** Keys to which the same happens. */
 interface Group {
@@ -78,8 +74,8 @@ function groupsOf(entries: readonly LotEntry[], store: Keystore): readonly Group
     const [stored] = resharing === null ? [] : unlessDamaged(store, key);
     const rows =
       resharing === null
-        ? [{ name: 'held by', value: formatPolicy(before) }]
-        : [...holderRows(before, { ...resharing, parties }, outsidersOf(stored, []))];
+        ? [{ name: 'held by', value: wordsOf(before) }]
+        : [...holderRows(before, { ...resharing, parties }, outsidersOf(stored, []), wordsOf)];
     if (resharing?.newcomers.length) {
       const { kinds, state } = resharing.terms;
       rows.push({ name: 'terms of those who get a share', value: `signs ${kinds.join(' ')}, ${state}` });

@@ -236,13 +236,14 @@ export function holderRows(
     newcomers,
   }: Pick<ReshareRequest, 'policy' | 'parties' | 'lost' | 'newcomers'>,
   tried: readonly PartyName[],
+  format: (policy: Policy) => string = formatPolicy,
 ): readonly Field[] {
   const [parties, then] = [leaves(before), leaves(policy)];
   const leaving = parties.filter((name) => !then.includes(name));
   const isAbsent = (name: PartyName): boolean => !present.includes(name) && !lost.includes(name);
   return fieldsOf([
-    ['held now by', [formatPolicy(before)]],
-    ['held then by', [formatPolicy(policy)]],
+    ['held now by', [format(before)]],
+    ['held then by', [format(policy)]],
     ['leaves, and erases its share', leaving.filter((name) => present.includes(name))],
     ['not here, and keeps an old share', parties.filter(isAbsent)],
     [

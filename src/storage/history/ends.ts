@@ -156,8 +156,9 @@ export class Ends {
       state: end.state,
       code: end.code,
       reason: end.reason,
-      quorum: draft.quorum,
-      receivers: draft.receivers,
+      // A party that was not needed knows only a quorum that was proposed.
+      quorum: end.unneeded ? undefined : draft.quorum,
+      receivers: end.unneeded ? undefined : draft.receivers,
       unneeded: end.unneeded,
       by: draft.by,
       rule: draft.rule,

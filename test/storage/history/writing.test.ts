@@ -96,6 +96,7 @@ test('each end has its state, and an open request has no line', async () => {
   ];
   logAt(folder)(MAY, ...STARTED, ...ends.flatMap((end, at) => [asksToPay(at + 1), ...end]));
   const { entries } = await found(folder);
+  for (const { quorum, unneeded } of entries) assert.equal(quorum === undefined, unneeded === true);
   assert.deepEqual(
     entries.reverse().map(({ state, code, unneeded }) => [state, code ?? unneeded]),
     [

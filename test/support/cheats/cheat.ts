@@ -39,7 +39,7 @@ export interface Cheat {
 
 export const MESSAGE_LIMIT = 1 << 24;
 const ECHO = ' echo';
-const RIDES_ON: Readonly<Record<string, string>> = { 'presign/open': 'commit' };
+const RIDES_ON: Readonly<Record<string, string>> = { 'presign/open': 'commit', 'schnorr/ready': 'nonces' };
 
 export const keyOf = ({ step, round }: MessagePlace): string => `${step}/${round}`;
 

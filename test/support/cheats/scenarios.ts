@@ -9,6 +9,8 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import type { Signature } from '#src/crypto/curve/ecdsa.js';
+import type { CurveOf } from '#src/crypto/curve/names.js';
+import { suiteOf } from '#src/crypto/schnorr/suites.js';
 import { agreeOnNumber, numberRound, storedRound } from '#src/party/operations/terms.js';
 import { type AgreedSharing, agreeOnSharing, agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { dkg, dkgRounds } from '#src/protocol/dkg.js';
@@ -27,7 +29,8 @@ import {
   setupRounds,
 } from '#src/protocol/setup.js';
 import { signRounds } from '#src/protocol/sign.js';
-import { runParties, type TestParty, valuesOf } from '../protocol/memory-network.js';
+import { schnorrRounds } from '#src/protocol/sign-schnorr.js';
+import { runParties, type TestParty, valueAt, valuesOf } from '../protocol/memory-network.js';
 import {
   copyOf,
   keygenAt,
@@ -36,6 +39,7 @@ import {
   signItemsAt,
   testMultiplication,
 } from '../protocol/protocols.js';
+import { schnorrItem, signSchnorrAt } from '../protocol/schnorr.js';
 import { verify } from '../protocol/signatures.js';
 import { either, TORTURE } from '../torture.js';
 
@@ -375,6 +379,29 @@ async function signing({
   };
 }
 
+/** Two signatures by FROST, of which one is under a derived key. */
+async function signingBySchnorr(
+  name: CurveOf<'schnorr'>,
+): Promise<Scenario<readonly Signature[] | undefined>> {
+  const group = curveByName(name);
+  const made = await runParties(three, (party) => keygenAt(party, group, policyOf(three)));
+  const { sharing } = valueAt(made, 'alice');
+  const items = [schnorrItem(sharing), schnorrItem(sharing, 5n)];
+  return {
+    name: `signing (${name})`,
+    parties: three,
+    rounds: schnorrRounds(group, items.length),
+    act: (party) => signSchnorrAt(party, valueAt(made, party.self), items, { receivers: ['alice', CHEAT] }),
+    settle: (ended) => {
+      for (const [party, signatures] of ended) {
+        if (party === 'alice') assert.ok(signatures, 'a receiver ended well without signatures');
+        for (const [b, { bytes }] of (signatures ?? []).entries())
+          assert.ok(suiteOf(group).verify(bytes, items[b]!.M, items[b]!.K));
+      }
+    },
+  };
+}
+
 async function refreshing({ multiplication }: Kind): Promise<Scenario<Sharing>> {
   const shares = valuesOf(await runParties(two, (party) => keygenAt(party, curve, policyOf(two))));
   const old = shares[0]!.sharing;
@@ -419,5 +446,7 @@ export async function allScenarios(): Promise<readonly Scenario[]> {
     importing(),
     resharing(shares),
     ...withKinds.flat(),
+    await signingBySchnorr('Ed25519'),
+    await signingBySchnorr('BIP-340'),
   ] as unknown as readonly Scenario[];
 }

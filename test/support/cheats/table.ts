@@ -65,6 +65,7 @@ const NOBODY_NAMED = [
   // ψ_ij is tied to nothing but the signature that comes out.
   /^presign\/open\.direct\.items\.\d+\.psi$/,
   /^sign\/partial signature\./,
+  /^schnorr\/ready\./,
 ];
 
 /** A party's own word on what it has stored. It may say what it likes, as long as it says the same to all. */
