@@ -1,9 +1,9 @@
 //! Makes a key of 2 of 3. Then, for each number on standard input, makes so many signatures one after the other, and prints a line.
-//! Both signers live in one thread, and pass their messages in memory.
+//! Both signers live in this process, and pass their messages in memory.
 use sl_dkls23::{keygen::utils::gen_keyshares, sign};
 use sl_mpc_mate::coord::SimpleMessageRelay;
 
-#[tokio::main(flavor = "current_thread")]
+#[tokio::main(flavor = "multi_thread", worker_threads = 1)]
 async fn main() {
     let shares = gen_keyshares(2, 3, None).await;
     for line in std::io::stdin().lines() {
