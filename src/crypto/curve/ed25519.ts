@@ -9,7 +9,7 @@ import { createPrivateKey, createPublicKey, diffieHellman, type KeyObject } from
 import { normalizeZ } from '@noble/curves/abstract/curve.js';
 import type { EdwardsPoint } from '@noble/curves/abstract/edwards.js';
 import { ed25519 } from '@noble/curves/ed25519.js';
-import { bigintToBytes, concatBytes } from '../../core/bytes.js';
+import { bigintToBytes, concatBytes, fromHex } from '../../core/bytes.js';
 import type { Group } from './group.js';
 import { ED25519_PREFIX } from './public-key.js';
 
@@ -21,7 +21,7 @@ const multiply = (point: EdwardsPoint, k: bigint): EdwardsPoint =>
 const littleEndian = (value: bigint): Buffer => Buffer.from(bigintToBytes(value, 32).reverse());
 
 /** What stands before the 32 bytes of a private key (RFC 8410 §7). */
-const PKCS8_OF_X25519 = Buffer.from('302e020100300506032b656e04220420', 'hex');
+const PKCS8_OF_X25519 = fromHex('302e020100300506032b656e04220420')!;
 
 /** The key of X25519 with the scalar 5q − 1, which clamping leaves as it is: a multiple of 8 between 2^254 and 2^255. */
 let projection: KeyObject | undefined;
