@@ -186,12 +186,12 @@ test('from the first file to a change that people approve', async () => {
   assert.deepEqual(await says('bob', 'suspend', 'ann'), ['approvals of ann count no more\n', '']);
   const shown = async () => (await says('alice', 'show'))[1]!.replace(/[0-9a-f]{64}/, 'HASH');
   await until(async () => /suspended/.test(await shown()), 'alice learns of the suspension');
-  assert.equal(await shown(), 'hash HASH\nbob: the same\nsuspended: ann\n');
+  assert.equal(await shown(), '\nhash HASH\nbob: the same\nsuspended: ann\n');
   const again = await says('alice', 'suspend', 'ann', '--off');
   assert.deepEqual(again, ['approvals of ann count again at alice\n', '']);
-  assert.equal(await shown(), 'hash HASH\nbob: the same\n');
+  assert.equal(await shown(), '\nhash HASH\nbob: the same\n');
   await says('alice', 'suspend', '--off', '--ignore', 'bob,bob', 'ann');
-  assert.equal(await shown(), 'hash HASH\nbob: the same\nignored: suspensions of ann by bob\n');
+  assert.equal(await shown(), '\nhash HASH\nbob: the same\nignored: suspensions of ann by bob\n');
   const { people } = JSON.parse((await says('alice', 'show', '--json'))[0]!);
   assert.deepEqual([people[0].ignored, people[1].ignored], [['bob'], []]);
   assert.deepEqual(await says('bob', 'suspend', 'ann', '--off'), [
