@@ -75,7 +75,7 @@ test('each operator decides once, and sees the keys with their holders before an
       messages[0]!.summary,
       /1 key held by 2 of alice, bob, charlie, then by 2 of alice, bob, dave/,
     );
-    assert.match(messages[0]!.summary, /then by 3 of alice, bob, dave.*Keys: one, two$/);
+    assert.match(messages[0]!.summary, /then by all of alice, bob, dave.*Keys: one, two$/);
     assert.ok(messages[0]!.fields.some(({ value }) => value.startsWith('dave SHA256:')));
   }
   assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
