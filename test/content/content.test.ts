@@ -68,7 +68,8 @@ test('libraries are loaded when a message needs them, not with the table of kind
   const options = ['--import', hooks, '--input-type=module', '--eval', source];
   const output = execFileSync(process.execPath, options, { encoding: 'utf8' });
   assert.ok(modulesIn(output).includes('content/x509/certificate'));
-  assert.deepEqual(packagesIn(output), []);
+  // Files name addresses of Solana, so every party needs this one small file at its start.
+  assert.deepEqual(packagesIn(output), ['@scure/base']);
 });
 
 test('kinds have names of their own only', () => {

@@ -146,7 +146,7 @@ test('a client of AWS sees that a key is disabled, or to be deleted', async () =
     await assert.rejects(kms.send(new SignCommand(order)), { name });
   }
   const { stdout } = await daemons.run('alice', 'status');
-  assert.match(stdout, /\nKey: .*, deleted on \d{4}-\d\d-\d\d, no valid backup\n/);
+  assert.match(stdout, /\nKey: +spare, .*; deleted on \d{4}-\d\d-\d\d\n/);
 });
 
 test('errors have the names that clients of AWS know', async () => {

@@ -159,9 +159,11 @@ test('public-key', async () => {
 });
 
 test('keys, status', async () => {
+  const { sharesSince = '' } = COMMANDS.keys.result.parse(await carryOut('keys')).keys[0]!;
   const expected = {
     ...{ ...key, kinds: ['bytes'], parties: ['alice', 'bob'], backups: [] },
     ...{ state: 'enabled', share: 'complete', onceWhole: false },
+    sharesSince: new Date(sharesSince).toISOString(),
   };
   assert.deepEqual(await carryOut('keys'), { event: 'keys', party: 'alice', keys: [expected] });
   assert.deepEqual(await carryOut('status'), await status());

@@ -104,7 +104,13 @@ test('a status has the links, operations, requests, keys, presignatures and the 
     reservations: [{ key, request: 'another', from: 'charlie', since: status.reservations[0]!.since }],
     requests: 2,
     waitingHere: 1,
-    keys: JSON.parse(JSON.stringify(keystore.keys().map(describeKey))),
+    keys: JSON.parse(
+      JSON.stringify(
+        keystore
+          .keys()
+          .map((each) => ({ ...describeKey(each), sharesSince: new Date(status.keys[0]!.sharesSince!) })),
+      ),
+    ),
     backups: { keys: 1, complete: 0, missing: [{ key, parties: PARTIES }] },
     presignatures: [{ key, quorum: ['alice', 'bob'], ready: 0, wanted: 2 }],
     audit: { n, hash },
