@@ -146,7 +146,9 @@ test('a key that the other holders have erased is to be deleted, and signs nothi
   assert.deepEqual(daemon.epochs.stale(9), []);
 });
 
-test('holders agree only if they are two or more, and could sign together or are all others', () => {
+test('holders agree only if they are two or more, and could sign together or are all others', async () => {
+  // The key is made in the background, and must be there before its folder goes.
+  await shared.make();
   const all = ['alice', 'bob', 'charlie', 'dave', 'erin'];
   const held = (name: string): Held => ({
     terms: { ...TREASURY, name },
