@@ -147,7 +147,7 @@ export class KilledParties {
       0,
     );
     const found = names.filter(
-      (name) => !['keystore.json', 'audit.log'].includes(name) && !locks.includes(name),
+      (name) => !['keystore.json', 'audit.log', 'losses'].includes(name) && !locks.includes(name),
     );
     assert.equal(found.length, needed, names.join(' '));
   }
