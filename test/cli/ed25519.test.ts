@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { importJWK, jwtVerify } from 'jose';
+import { Secret } from '#src/core/bytes.js';
 import { connect, SchnorrSignature } from '#src/library/connect.js';
 import { DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
@@ -229,6 +230,21 @@ test('an export is the scalar, says that it is no seed, and is read back as the 
   assert.match(exported.stdout, /It is no seed/);
   assert.match(textOf('whole'), /^[0-9a-f]{64}\n$/);
   assert.match(await refusal('import', 'whole', '--curve=Ed25519', '--scalar'), new RegExp(keyId));
+});
+
+test('an order to import must call its key a scalar, and takes no chain code', async () => {
+  using privateKey = Secret.fromBigint(7n, 32);
+  const order = { privateKey, curve: 'Ed25519' } as const;
+  await assert.rejects(daemons.request('alice', 'import', order), /is a scalar, and no seed/);
+  const withCode = { ...order, isScalar: true, chainCode: '01'.repeat(32) };
+  await assert.rejects(daemons.request('alice', 'import', withCode), /takes no chain code/);
+});
+
+test('the ceremony refuses a cluster on Ed25519', async () => {
+  const { cwd } = await makeFolder('ceremony', PARTIES, { curve: 'Ed25519' });
+  const { status, stderr } = await command(['--self=alice', '--connect-timeout=1s'], { cwd });
+  assert.match(stderr, /the ceremony shows ECDSA/);
+  assert.equal(status, 2);
 });
 
 test('the audit logs agree', async () => {
