@@ -14,42 +14,44 @@ import {
   signSchnorrAgain,
   storedSchnorrDescriptor,
 } from '../../protocol/sign-schnorr.js';
-import type { ReadMessage } from '../operations/operation.js';
+import { usableOf } from '../key-ring.js';
+import type { KeyContext, ReadMessage } from '../operations/operation.js';
 import { openSession } from '../session.js';
 import { readItems } from './messages.js';
-import { keyAt, type Scheme, signingTerms, termsOf } from './scheme.js';
+import { type Asked, keyAt, type Scheme, signingTerms, termsOf } from './scheme.js';
 
 export const schnorr: Scheme = {
   hasPresignatures: false,
 
   async sign(context, asked) {
-    const { keys, session, name, shared, beforeShares, keeperOf } = context;
+    const { keys, session, name, beforeShares, keeperOf } = context;
     const { key: keyId, quorum, receivers } = asked;
-    const use = { operation: 'sign', parties: quorum, terms: termsOf(asked), shared };
-    using state = await keys.open(context, keyId, use);
-    const { sharing } = state.share;
+    const sharings = await sharingsOffered(context, asked);
+    // All sharings of a key have the same public key and chain code.
+    const [newest] = sharings as readonly [Sharing];
     const items = itemsOf(
-      sharing,
-      context.messages ?? (await readItems(asked.items, sharing, session.cluster)),
+      newest,
+      context.messages ?? (await readItems(asked.items, newest, session.cluster)),
     );
-    context.presigned?.();
+    const digests = items.map(({ digest }) => digest);
     const plan = {
       id: `${name} signature`,
       operation: 'sign',
       parties: quorum,
       keyId,
-      sharings: [sharing],
-      rounds: schnorrRounds(sharing.curve, items.length),
-      terms: { ...signingTerms(asked), ...schnorrDescriptor(items) },
+      sharings,
+      rounds: schnorrRounds(newest.curve, items.length),
+      terms: Object.assign(signingTerms(asked), schnorrDescriptor(items)),
     };
-    const digests = items.map(({ digest }) => digest);
-    const signatures = await openSession(session, plan, (run) =>
-      signSchnorr(run, state.share, items, (names) => {
+    return await openSession(session, plan, async (run) => {
+      using share = keys.store.loadShare(keyId, run.sharing!.shid);
+      const { sharing } = share;
+      const signatures = await signSchnorr(run, share, items, (names) => {
         const facts = { keyId, epoch: sharing.epoch, quorum, receivers, digests, presignatures: names };
         return { receivers, beforeShares: () => beforeShares?.(facts), keeper: keeperOf?.(facts) };
-      }),
-    );
-    return { sharing, receivers, signatures };
+      });
+      return { sharing, receivers, signatures };
+    });
   },
 
   again(sharing, messages, { shares, presignatures: names }) {
@@ -65,6 +67,18 @@ export const schnorr: Scheme = {
     };
   },
 };
+
+/**
+ * The sharings among which the hellos choose, newest first. A signing beside others may confirm nothing, and FROST needs no set-up: so
+ * only a signing that has the key alone settles first (docs/protocol.md §9).
+ */
+async function sharingsOffered(context: KeyContext, asked: Asked): Promise<readonly Sharing[]> {
+  const { keys, shared } = context;
+  if (shared) return usableOf(keys.stored(asked.key)).map(({ sharing }) => sharing);
+  const use = { operation: 'sign', parties: asked.quorum, terms: termsOf(asked) };
+  using state = await keys.open(context, asked.key, use);
+  return [state.share.sharing];
+}
 
 function itemsOf(sharing: Sharing, messages: readonly ReadMessage[]): SchnorrItem[] {
   const { signsWhole } = suiteOf(sharing.curve);
