@@ -89,7 +89,7 @@ test('export writes the whole key for OpenSSL, which signs with it under the sam
   const { status, stdout, stderr } = await exportKey(`${digits}\n`, ...all);
   assert.equal(status, 0, stderr);
   assert.match(stderr, /Whoever has this file can sign alone, for ever/);
-  assert.equal(stdout, `✓ The key ${toHex(keyId)} is in whole.pem\n`);
+  assert.match(stdout, new RegExp(`^✓ The key ${toHex(keyId)} is in whole.pem\n.*--xprv.*\n$`));
   assert.equal(statSync(pathOf('whole.pem')).mode & 0o777, 0o600);
 
   const openssl = (...args: string[]): string =>

@@ -226,6 +226,8 @@ test('an export is the scalar, says that it is no seed, and is read back as the 
   );
   assert.equal(verified.status, 0, verified.stderr);
   const files = ['alice.backup', 'bob.backup', '--recovery-key=safe.pem', '--out=whole'];
+  const extended = await command(['backup', 'export', ...files, '--xprv'], { cwd });
+  assert.match(extended.stderr, /a key on Ed25519 has no extended private key/);
   const exported = await command(['backup', 'export', ...files], { cwd, input: `${keyId.slice(0, 8)}\n` });
   assert.match(exported.stdout, /It is no seed/);
   assert.match(textOf('whole'), /^[0-9a-f]{64}\n$/);

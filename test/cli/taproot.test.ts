@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
+import { HDKey } from '@scure/bip32';
 import { networks, Psbt, payments } from 'bitcoinjs-lib';
 import { toHex } from '#src/core/bytes.js';
 import { signPsbt } from '#src/library/bitcoinjs.js';
@@ -212,6 +213,20 @@ test('backups are verified and recovered, and their export is imported as the sa
   assert.equal(toHex(schnorr.getPublicKey(Buffer.from(d, 'base64url'))), toHex(key.internalKey!));
   assert.match(await refusal('import', 'whole'), /has this private key on BIP-340/);
   assert.match(await refusal('import', 'whole', '--curve=BIP-340'), new RegExp(key.id));
+  assert.match(exported.stdout, /does not lead to derived keys.*--xprv/);
+});
+
+test('the export with --xprv has the private keys of all addresses of the wallet', async () => {
+  const files = ['alice.backup', 'bob.backup', '--recovery-key=safe.pem', '--out=wallet', '--xprv'];
+  const input = `${key.id.slice(0, 8)}\n`;
+  const exported = await command(['backup', 'export', ...files], { cwd: daemons.cwd, input });
+  assert.equal(exported.status, 0, exported.stderr);
+  const { publicExtendedKey, privateKey } = HDKey.fromExtendedKey(
+    readFileSync(pathOf('wallet'), 'utf8').trim(),
+    networks.regtest.bip32,
+  );
+  assert.deepEqual([publicExtendedKey, privateKey?.length], [key.xpub, 32]);
+  assert.match(await refusal('import', 'wallet', '--curve=BIP-340'), new RegExp(key.id));
 });
 
 test('the audit logs agree', async () => {

@@ -1,10 +1,7 @@
 /** `ecdsa-mpc backup export`: the whole key, from the backups of a quorum. */
 
-import { fromHex, Secret, toHex } from '../../core/bytes.js';
-import { invariant, MpcError, type PartyName } from '../../core/errors.js';
-import type { CurveName, Point } from '../../crypto/curve/curve.js';
-import { privateKeyPem } from '../../crypto/curve/pem.js';
-import { reducedScalar } from '../../crypto/schnorr/seed.js';
+import type { Secret } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { isTrusteeBackup } from '../../protocol/backup/opening.js';
@@ -13,6 +10,7 @@ import { quorumOf, rebuildKey } from '../../protocol/backup/whole-key.js';
 import { printId } from '../../protocol/key-share.js';
 import { checkNewFile, SECRET, writeNewFile } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
+import { formOf } from '../exported-key.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 import { inFile, readBackup, readRecoveryKey } from './backup-files.js';
@@ -21,11 +19,12 @@ import { openWithTrustees } from './backup-open.js';
 interface ExportOptions extends SharedOptions {
   readonly recoveryKey: readonly string[];
   readonly out: string;
+  readonly xprv?: boolean;
 }
 
 export async function exportKey(
   files: readonly string[],
-  { recoveryKey, out, json }: ExportOptions,
+  { recoveryKey, out, json, xprv = false }: ExportOptions,
   signal: AbortSignal,
 ): Promise<void> {
   checkNewFile(out);
@@ -34,6 +33,7 @@ export async function exportKey(
   const quorum = quorumOf(backups);
   const { subject } = backups[0]!;
   const keyId = printId(subject.keyId);
+  const form = await formOf(subject, xprv);
   using answers = new Answers(signal);
   await confirm(keyId, out, answers);
 
@@ -47,38 +47,17 @@ export async function exportKey(
       );
     }
     using x = rebuildKey(subject, shares);
-    using file =
-      subject.curve.name === 'Ed25519' ? scalarFile(x, subject.publicKey) : privateKeyPem(subject.curve, x);
+    using file = form.write(x);
     writeNewFile(out, file.bytes, SECRET);
   } finally {
     for (const share of shares.values()) share.dispose();
   }
   const network = subject.history?.network;
-  const form = FORMS[subject.curve.name];
-  if (json) return printJson({ exported: true, keyId, out, network, note: form });
+  if (json) return printJson({ exported: true, keyId, out, network, note: form.note });
   printLine(`✓ The key ${keyId} is in ${out}`);
-  if (form !== undefined) printLine(`  ${form}`);
+  if (form.note !== undefined) printLine(`  ${form.note}`);
   if (network !== undefined)
     printLine(`  The file does not name the key's network: import it with --network ${network}`);
-}
-
-/** What the user must know of a file, by the curve of its key. */
-const FORMS: Readonly<Partial<Record<CurveName, string>>> = {
-  Ed25519:
-    'The file has the scalar of the key in hex, little-endian. It is no seed: a program that reads it as one gets another key. ' +
-    'Import it with --curve Ed25519 --scalar',
-  'BIP-340':
-    'The file has the internal key of Taproot, as a key on secp256k1. Import it with --curve BIP-340',
-};
-
-/** A key that parties have made has no seed, and a PEM file holds one. The file is read back as `import` reads it. */
-function scalarFile(x: Secret, X: Point): Secret {
-  using littleEndian = Secret.own(Uint8Array.from(x.bytes).reverse());
-  const text = toHex(littleEndian.bytes);
-  using written = Secret.own(fromHex(text)!);
-  using read = reducedScalar(written.bytes);
-  invariant(X.curve.multiplyBase(read.toBigint()).equals(X), 'the exported scalar is that of another key');
-  return Secret.own(new TextEncoder().encode(`${text}\n`));
 }
 
 /** The share in the backup, opened with the matching key of `keys`, or by its trustees. */

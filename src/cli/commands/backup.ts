@@ -207,6 +207,10 @@ function exportCommand({ signal }: CommandContext): Command {
     .argument('<files...>', 'backup files, one of each party')
     .option('--recovery-key <files...>', 'PEM private recovery keys of these backups, in any order', [])
     .requiredOption('--out <file>', 'where to write the key; a file that does not exist yet')
+    .option(
+      '--xprv',
+      'write an extended private key, which also leads to the derived keys; for secp256k1 and BIP-340',
+    )
     .action(async (files: string[], _options, self: Command) =>
       (await import('../actions/backup-export.js')).exportKey(files, self.optsWithGlobals(), signal),
     );

@@ -1,0 +1,65 @@
+/** The files that `backup export` writes. private-key-file.ts reads each of them. */
+import { networkOf } from '../content/networks.js';
+import { fromHex, Secret, toHex } from '../core/bytes.js';
+import { invariant, MpcError } from '../core/errors.js';
+import type { Point } from '../crypto/curve/curve.js';
+import { privateKeyPem } from '../crypto/curve/pem.js';
+import { reducedScalar } from '../crypto/schnorr/seed.js';
+import type { Backup } from '../protocol/backup/backup-file.js';
+
+export interface KeyFileForm {
+  /** The content of the file for the private key x, which the caller disposes. */
+  readonly write: (x: Secret) => Secret;
+  /** What the user must know of the file. */
+  readonly note: string | undefined;
+}
+
+const SCALAR =
+  'The file has the scalar of the key in hex, little-endian. It is no seed: a program that reads it as one gets another key. ' +
+  'Import it with --curve Ed25519 --scalar';
+const TAPROOT =
+  'The file has the internal key of Taproot, as a key on secp256k1. Import it with --curve BIP-340';
+const NO_CHAIN_CODE =
+  'The file does not lead to derived keys, such as the addresses of a wallet: --xprv writes one that does';
+
+/** The form of the file for a key. Throws `USAGE` if the key has no extended private key, and one is wanted. */
+export async function formOf(
+  { curve, publicKey, history }: Backup['subject'],
+  isExtended: boolean,
+): Promise<KeyFileForm> {
+  const isForWallets = curve.name === 'secp256k1' || curve.name === 'BIP-340';
+  const notes = curve.name === 'BIP-340' ? [TAPROOT] : [];
+  if (!isExtended) {
+    if (curve.name === 'Ed25519') return { write: (x) => scalarFile(x, publicKey), note: SCALAR };
+    if (isForWallets && history !== undefined) notes.push(NO_CHAIN_CODE);
+    return { write: (x) => privateKeyPem(curve, x), note: notes.join('. ') || undefined };
+  }
+  const hint = 'leave out --xprv';
+  if (!isForWallets)
+    throw new MpcError('USAGE', `a key on ${curve.name} has no extended private key`, { hint });
+  if (history === undefined)
+    throw new MpcError('USAGE', 'these backups have no chain code, and so their key has no derived keys', {
+      hint,
+    });
+  const { HDKey } = await import('@scure/bip32');
+  const versions = networkOf(history).xpub;
+  const write = (x: Secret): Secret => {
+    const key = new HDKey({ versions, privateKey: Uint8Array.from(x.bytes), chainCode: history.chainCode });
+    const file = lineOf(key.privateExtendedKey);
+    key.wipePrivateData();
+    return file;
+  };
+  return { write, note: notes[0] };
+}
+
+const lineOf = (text: string): Secret => Secret.own(new TextEncoder().encode(`${text}\n`));
+
+/** A key that parties have made has no seed, and a PEM file holds one. The file is read back as `import` reads it. */
+function scalarFile(x: Secret, X: Point): Secret {
+  using littleEndian = Secret.own(Uint8Array.from(x.bytes).reverse());
+  const text = toHex(littleEndian.bytes);
+  using written = Secret.own(fromHex(text)!);
+  using read = reducedScalar(written.bytes);
+  invariant(X.curve.multiplyBase(read.toBigint()).equals(X), 'the exported scalar is that of another key');
+  return lineOf(text);
+}
