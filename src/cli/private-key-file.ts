@@ -4,7 +4,9 @@
  */
 
 import { createPrivateKey, type KeyObject } from 'node:crypto';
+import type { KindName } from '../content/content.js';
 import { NETWORKS } from '../content/networks.js';
+import { bytesOf } from '../content/solana/address.js';
 import { equalBytes, Secret, toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { jsonSlip } from '../core/json-slips.js';
@@ -29,6 +31,8 @@ export interface PrivateKeyFile extends Disposable {
   readonly chainCode?: string;
   /** The Bitcoin network, if the file names one. `testnet` stands for all test networks. */
   readonly network?: WrittenNetwork;
+  /** What the key signs unless the user says otherwise, if the file shows its use. */
+  readonly kinds?: readonly KindName[];
   /** What the user must know before they destroy the file. */
   readonly warning?: string | undefined;
 }
@@ -59,9 +63,10 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
       throw unreadable(`the file has ${count} private keys`, 'give a file with only the key that you mean');
     const word = unwrapped(text);
     if (/^(?:0x)?[0-9a-f]{64}$/i.test(word)) return found(Secret.own(savedHex(word)!));
+    if (/^\[\d/.test(word)) return solanaKey(listedPair(word));
+    if (isBase58Pair(word)) return solanaKey(bytesOf(word));
     if (/^[xztv]prv/.test(word)) return await extendedKey(word);
     if (looksLikeWif(word)) return bitcoinKey(word);
-    if (/^\[\d/.test(word)) return solanaKey(word);
     if (word.startsWith('{')) return await ethereumKey(keystoreIn(text, path), ask);
     if (text.includes('-----BEGIN OPENSSH PRIVATE KEY-----')) {
       const { key, curve } = await opensshKey(text, (attempt) => unlocked(ask, 'the OpenSSH key', attempt));
@@ -104,7 +109,7 @@ async function unlocked<T>(
 
 const found = (
   privateKey: Secret,
-  more: Pick<PrivateKeyFile, 'curve' | 'chainCode' | 'network' | 'warning'> = {},
+  more: Pick<PrivateKeyFile, 'curve' | 'chainCode' | 'network' | 'kinds' | 'warning'> = {},
 ): PrivateKeyFile => ({
   privateKey,
   ...more,
@@ -177,19 +182,31 @@ function openKey(
 export const SEED =
   'only the one key of this seed is imported. Keys that a wallet derives from the seed do not come along, and an export gives no seed back';
 
+const WHOLE_PAIR = 'copy the whole key as solana-keygen or the wallet has written it';
+
 /** What solana-keygen writes: the seed and the public key, as a JSON list of 64 bytes. */
-function solanaKey(word: string): PrivateKeyFile {
+function listedPair(word: string): Uint8Array {
   const numbers = /^\[\d{1,3}(?:,\d{1,3}){63}\]$/.test(word) ? word.slice(1, -1).split(',').map(Number) : [];
-  const hint = 'copy the whole file as solana-keygen has written it';
   if (numbers.length === 0 || numbers.some((byte) => byte > 255))
-    throw unreadable('the file is not a key pair of Solana, which is a list of 64 bytes', hint);
-  using pair = Secret.own(Uint8Array.from(numbers));
+    throw unreadable('the file is not a key pair of Solana, which is a list of 64 bytes', WHOLE_PAIR);
+  const pair = Uint8Array.from(numbers);
   numbers.fill(0);
+  return pair;
+}
+
+/** Wallets of Solana export the same 64 bytes in base58. */
+const isBase58Pair = (word: string): boolean =>
+  /^[1-9A-HJ-NP-Za-km-z]{86,88}$/.test(word) && /[^0-9a-f]/i.test(word);
+
+/** Wipes `bytes`. As `bytes`, the default kind, the key would sign payments that nobody reads. */
+function solanaKey(bytes: Uint8Array): PrivateKeyFile {
+  using pair = Secret.own(bytes);
   const x = scalarOfSeed(pair.bytes.subarray(0, 32));
   const publicKey = curveByName('Ed25519').multiplyBase(x.toBigint()).toUncompressed();
-  if (equalBytes(publicKey, pair.bytes.subarray(32))) return found(x, { curve: 'Ed25519', warning: SEED });
+  if (equalBytes(publicKey, pair.bytes.subarray(32)))
+    return found(x, { curve: 'Ed25519', kinds: ['solana'], warning: SEED });
   x.dispose();
-  throw unreadable('the key pair is damaged: its public key is not that of its seed', hint);
+  throw unreadable('the key pair is damaged: its public key is not that of its seed', WHOLE_PAIR);
 }
 
 const MASTER_KEY =

@@ -129,6 +129,8 @@ export interface Digest {
   readonly digest: Uint8Array;
   /** Of the derived key that signs it; empty: the key itself. */
   readonly path: Path;
+  /** The bytes that are hashed and signed, where the message has more than these. */
+  readonly part?: Uint8Array;
 }
 
 /** A message that was read completely. */

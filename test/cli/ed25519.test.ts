@@ -8,12 +8,15 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { importJWK, jwtVerify } from 'jose';
+import { addressOf } from '#src/content/solana/address.js';
+import { withClaim } from '#src/content/ssh/login.js';
 import { Secret } from '#src/core/bytes.js';
 import { connect, SchnorrSignature } from '#src/library/connect.js';
 import { DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { edwardsKey, loginContent, string, strings } from '../support/programs/ssh.js';
 
 reuseProcesses();
 
@@ -60,7 +63,7 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     backup: { to: join(cwd, 'safe.pub.pem') },
     approval: 'auto',
-    approveAlso: ['import', 'reshare', 'delete'],
+    approveAlso: ['import', 'reshare', 'delete', 'unbound-logins'],
     sshAgent: self === 'alice' ? { socket: 'agent.sock' } : undefined,
   }));
   await daemons.startAll();
@@ -149,6 +152,17 @@ test('ssh-keygen signs a file and a certificate through the agent', async () => 
   assert.match(await shell('ssh-keygen -L -f user-cert.pub'), /Signing CA: ED25519/);
 });
 
+test('a login that names no server is signed without the claim that the agent adds', async () => {
+  const key = await (await connect({ socket: daemons.socketOf('alice') })).key('signer');
+  const [server, session] = [edwardsKey(), Buffer.alloc(32, 9)];
+  const login = loginContent(strings('ssh-ed25519', key.point), undefined, {
+    algorithm: string('ssh-ed25519'),
+  });
+  const claimed = withClaim(login, { hostKey: server.blob, signature: server.sign(session) });
+  for (const message of [login, claimed])
+    assert.ok(verify(null, login, key.publicKey, (await key.sign({ kind: 'ssh', message })).bytes));
+});
+
 test('the package gives 64 bytes, and no DER', async () => {
   const key = await (await connect({ socket: daemons.socketOf('alice') })).key('signer');
   const messages = ['one', 'two', 'three'];
@@ -187,6 +201,15 @@ test('keys of OpenSSL, OpenSSH and Solana are imported, and bare digits only as 
   writeFileSync(pathOf('id.json'), JSON.stringify([...solana.seed, ...solana.point]));
   await run('import', 'id.json', '--name=solana');
   assert.equal(await pemOf('solana'), solana.publicPem);
+  assert.equal(
+    await run('keys', 'export-public', 'solana', '--format=solana'),
+    `${addressOf(solana.point)}\n`,
+  );
+
+  const wallet = pair();
+  writeFileSync(pathOf('wallet.txt'), `${addressOf(Buffer.concat([wallet.seed, wallet.point]))}\n`);
+  await run('import', 'wallet.txt', '--name=wallet', '--kinds=text');
+  await assertSigns('wallet', wallet.publicPem);
 
   writeFileSync(pathOf('bare.hex'), bare.seed.toString('hex'));
   assert.match(

@@ -165,6 +165,23 @@ test('the fee has signatures, priority and rent, as far as the key pays them', a
   );
 });
 
+test('the summary begins with a fee that is out of proportion', async () => {
+  // With a million units, the price is the priority fee in lamports.
+  const summaryOf = async (fee: number, payment: Instruction) =>
+    (await read(limit(1_000_000), price(fee - 5000), payment)).summary;
+  assert.match(
+    await summaryOf(1e8, usdc(PAYEE, 1)),
+    /^WARNING: a fee of up to 0.1 SOL for a payment of 0.000001 USDC/,
+  );
+  assert.match(await summaryOf(1e7, sol(PAYEE, 1e7 - 1)), /^WARNING: a fee of up to 0.01 SOL for a payment/);
+  for (const [fee, payment] of [
+    [1e8 - 1, usdc(PAYEE, 1)],
+    [1e7, sol(PAYEE, 1e7)],
+    [1e7 - 1, sol(PAYEE, 1)],
+  ] as const)
+    assert.match(await summaryOf(fee, payment), /^a payment/);
+});
+
 test('instructions that are not known, or not as usual, are refused', async () => {
   const own = keyOf(OWN);
   const transfer = sol(PAYEE, 1);

@@ -33,7 +33,7 @@ export async function importKey(
   context: CommandContext,
 ): Promise<void> {
   const self = requireSelf(options);
-  const { name, policy, kinds } = options;
+  const { name, policy } = options;
   const named =
     options.network === undefined ? undefined : (orderedNetwork(options.network).network ?? MAIN_NETWORK);
   await asParty(self, options, async (emit) => {
@@ -41,6 +41,7 @@ export async function importKey(
     await requireDaemon(options, self);
     using read = await inFile(file, () => readPrivateKey(file, terminalPrompt(context.signal)));
     const { chainCode, warning = options.seed ? SEED : undefined } = read;
+    const kinds = options.kinds ?? read.kinds;
     const curve = curveOf(file, read.curve, options.curve);
     using privateKey = scalarOf(file, read, curve, options);
     if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`);

@@ -43,7 +43,7 @@ export function importCommand(context: CommandContext): Command {
       '--policy <json>',
       'who can sign, written as in the cluster file (default: the policy of that file)',
     )
-    .addOption(kindsOption('bytes; bitcoin on BIP-340'))
+    .addOption(kindsOption('bytes; bitcoin on BIP-340; solana for a key pair of Solana'))
     .addOption(networkOption('testnet if the file has a key of a test network, else mainnet'))
     .addOption(noteOption())
     .action(async (file: string, _options, self: Command) =>

@@ -6,7 +6,7 @@ import type { Wallet } from '../catalog.js';
 import { type Context, type Digest, refusal } from '../kind.js';
 import { catalogFile } from '../names.js';
 import { Multisig } from './multisig.js';
-import { type OwnKeys, pathText } from './own-keys.js';
+import { notOfKey, type OwnKeys } from './own-keys.js';
 import { isP2wsh, isTaproot, type Lock, lockOfKey } from './scripts.js';
 import { SIGHASH_DEFAULT, taprootDigestOf } from './taproot.js';
 import { taprootOwner } from './taproot-inputs.js';
@@ -129,16 +129,11 @@ function foreign(
           `${which} spends from a script of no wallet in the list \`wallets\``,
           `list the descriptor of the multisig wallet in ${file}`,
         );
-  const path = bip32Derivation.find(([publicKey]) => lockOfKey(publicKey, script))?.[1].path;
-  return path === undefined
-    ? refusal(
-        `${which} does not spend from this key`,
-        'spend P2WPKH or P2PKH outputs of this key; for derived keys, add their BIP-32 paths (PSBT_IN_BIP32_DERIVATION)',
-      )
-    : refusal(
-        `${which} does not spend from this key: no end of its path ${pathText(path)} leads to its key`,
-        'sign with the key that the wallet watches; give the wallet the descriptor that `keys` prints, with its origin',
-      );
+  return notOfKey(
+    which,
+    bip32Derivation.find(([publicKey]) => lockOfKey(publicKey, script)),
+    'spend P2WPKH or P2PKH outputs of this key; for derived keys, add their BIP-32 paths (PSBT_IN_BIP32_DERIVATION)',
+  );
 }
 
 const lacksPrevious = (which: string, why: string): Error =>

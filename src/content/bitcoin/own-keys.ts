@@ -16,7 +16,16 @@ import { lockOfInternalKey, taprootLock, xOnly } from './taproot.js';
 const stepText = (step: number): string => (step < HARDENED ? `${step}` : `${step - HARDENED}h`);
 
 /** The end of a path that a PSBT names, for errors. */
-export const pathText = (path: Path): string => ['m', ...path.slice(-12).map(stepText)].join('/');
+const pathText = (path: Path): string => ['m', ...path.slice(-12).map(stepText)].join('/');
+
+/** The refusal of an input of another key. `named` is the entry of the PSBT for the key of the coin; without one, `hint` applies. */
+export const notOfKey = (which: string, named: Derivations[number] | undefined, hint: string): Error =>
+  named === undefined
+    ? refusal(`${which} does not spend from this key`, hint)
+    : refusal(
+        `${which} does not spend from this key: no end of its path ${pathText(named[1].path)} leads to its key`,
+        'sign with the key that the wallet watches; give the wallet the descriptor that `keys` prints, with its origin',
+      );
 
 /** The most steps of derivation for one PSBT. A step takes up to a millisecond. */
 const MAX_STEPS = 12_000;

@@ -1,6 +1,6 @@
 /** The inputs that a key on BIP-340 signs: key-path spends of Taproot without scripts. */
 import { refusal } from '../kind.js';
-import { type OwnKeys, type OwnScript, pathText } from './own-keys.js';
+import { notOfKey, type OwnKeys, type OwnScript } from './own-keys.js';
 import { isTaproot } from './scripts.js';
 import { lockOfInternalKey, namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';
 import type { PsbtInput } from './transaction.js';
@@ -21,8 +21,14 @@ export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string
       `${which} has ${more}: only the key path of Taproot without scripts is signed`,
       'spend coins of the descriptor tr(KEY) that `keys` prints (BIP-86), without scripts and without an annex',
     );
-  const own = keys.ownerOf(script, taprootDerivations(input));
-  if (own === undefined) throw foreign(input, script, which);
+  const derivations = taprootDerivations(input);
+  const own = keys.ownerOf(script, derivations);
+  if (own === undefined)
+    throw notOfKey(
+      which,
+      derivations.find(([named]) => lockOfInternalKey(named, script)),
+      'spend Taproot outputs of this key without scripts; for derived keys, add their BIP-32 paths (PSBT_IN_TAP_BIP32_DERIVATION)',
+    );
   if (namesOtherKey(input, own.lock))
     throw refusal(
       `${which} names another internal key than that of its coin`,
@@ -35,17 +41,4 @@ export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string
 function moreInWitness({ finalScriptWitness = [] }: PsbtInput): string | undefined {
   if (finalScriptWitness.length < 2) return undefined;
   return finalScriptWitness.at(-1)![0] === ANNEX ? 'an annex' : 'the witness of a leaf script';
-}
-
-function foreign(input: PsbtInput, script: Uint8Array, which: string): Error {
-  const path = taprootDerivations(input).find(([named]) => lockOfInternalKey(named, script))?.[1].path;
-  return path === undefined
-    ? refusal(
-        `${which} does not spend from this key`,
-        'spend Taproot outputs of this key without scripts; for derived keys, add their BIP-32 paths (PSBT_IN_TAP_BIP32_DERIVATION)',
-      )
-    : refusal(
-        `${which} does not spend from this key: no end of its path ${pathText(path)} leads to its key`,
-        'sign with the key that the wallet watches; give the wallet the descriptor that `keys` prints, with its origin',
-      );
 }

@@ -83,7 +83,8 @@ function messageOf(cursor: Cursor): Message {
       `the message of Solana has version ${version}`,
       'build a legacy message, or one of version 0',
     );
-  if (signersIn(bytes) === undefined) throw malformed('has no valid header, or is cut off');
+  if (signersIn(bytes) === undefined)
+    throw malformed('has no valid header, or is too short for its accounts');
   const [signers = 0] = cursor.take(3);
   const size = 1 + SIGNATURE_BYTES * signers + bytes.length;
   if (size > MAX_BYTES)

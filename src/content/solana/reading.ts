@@ -58,7 +58,7 @@ export async function readMessage(bytes: Uint8Array, context: Context): Promise<
   const shared = { chain: SOLANA, fee: decimal(costs.fee, SOL.decimals) } as const;
   const parts = totals.map((total): Facts => ({ ...shared, function: 'transfer', ...total }));
   return {
-    summary: summaryOf(transaction, context),
+    summary: withFee(summaryOf(transaction, context), transaction),
     fields: [...fieldsOf(transaction, context)],
     // No sum spans several assets: each is a call, which rules with `allow` judge by itself.
     facts: parts.length === 1 ? parts[0]! : shared,
@@ -86,6 +86,17 @@ const amountText = (value: bigint, { symbol, decimals } = SOL): string =>
 
 const totalText = (totals: readonly Total[]): string =>
   totals.map(({ amount, asset }) => `${amount} ${asset}`).join(' and ');
+
+/** Summaries name a fee from 0.1 SOL on, and from 0.01 SOL on if the fee is more than the SOL that is paid. */
+const HIGH_FEE = 100_000_000n;
+
+function withFee(what: string, { costs: { fee }, steps }: Transaction): string {
+  const paid = sum(
+    steps.map((step) => (step.is === 'transfer' && step.token === undefined ? step.amount : 0n)),
+  );
+  const isHigh = fee >= HIGH_FEE || (paid > 0n && fee > paid && fee >= HIGH_FEE / 10n);
+  return isHigh ? `WARNING: a fee of up to ${amountText(fee)} for ${what}` : what;
+}
 
 function summaryOf({ steps, totals, own }: Transaction, context: Context): string {
   const count = steps.filter(({ is }) => is === 'transfer').length;

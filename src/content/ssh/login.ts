@@ -101,7 +101,7 @@ export function readLogin(message: Uint8Array, context: Context): Reading {
     ],
     facts: { user, ...facts },
     grave,
-    digests: one(sha256(signed), context),
+    digests: one(sha256(signed), context).map((each) => (claim ? { ...each, part: signed } : each)),
   };
 }
 

@@ -1,8 +1,9 @@
 /** Which terms the other holders of a recovered key agree on. Each holder can only claim its terms. */
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
+import { recoveredTerms } from '../../party/backups/recovered-terms.js';
 import type { Sharing } from '../../protocol/key-share.js';
-import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
+import type { KeyTerms } from '../../storage/keystore/terms.js';
 import type { ControlBody } from '../control-messages.js';
 
 export type Held = ControlBody<'terms-held'>['keys'][number]['held'];
@@ -18,14 +19,12 @@ const textOf = (held: string | { readonly terms: KeyTerms }): string =>
     ? held
     : JSON.stringify([held.terms.name, held.terms.kinds.toSorted(), held.terms.state, !held.terms.deletedAt]);
 
-const DEFAULT = textOf({ terms: DEFAULT_TERMS });
-
 /**
  * The holders that tell the same, if one of them must be honest: they are at least two, and could sign together or are all other
  * holders. The word of the peers that the operator has `trusted` counts, too. Undefined if no such group exists, or several.
  */
 export function agreementOf(
-  { parties, policy }: Pick<Sharing, 'parties' | 'policy'>,
+  { curve, parties, policy }: Pick<Sharing, 'curve' | 'parties' | 'policy'>,
   self: PartyName,
   told: ReadonlyMap<PartyName, Held>,
   trusted: readonly PartyName[],
@@ -33,7 +32,7 @@ export function agreementOf(
   const others = parties.filter((name) => name !== self);
   // Where all holders have lost the terms, the default ones hold. Some may have found that out already.
   const isLost = (held?: Held): boolean =>
-    held === 'lost' || (held !== undefined && textOf(held) === DEFAULT);
+    held === 'lost' || (held !== undefined && textOf(held) === textOf({ terms: recoveredTerms(curve.name) }));
   const lost = others.filter((peer) => told.get(peer) === 'lost');
   const mayTell = others.length >= 2 || others.every((peer) => trusted.includes(peer));
   if (mayTell && lost.length > 0 && others.every((peer) => isLost(told.get(peer))))

@@ -145,6 +145,7 @@ export class Recovery {
     const agreed = this.#agreementOn(stored)?.told[0];
     if (agreed === 'none')
       return 'the other holders have erased their shares, so the share here is to be deleted, too';
+    if (agreed === 'lost') return 'all holders have lost them; give them with `ecdsa-mpc keys terms`';
     if (typeof agreed === 'object')
       return `another key has the name ${agreed.terms.name} here; rename that key, and restart the daemon`;
     const told = this.#told.get(printId(stored.keyId));
@@ -175,13 +176,7 @@ export class Recovery {
     const { store, keys, clock } = this.#context;
     const { keyId } = stored;
     const now = clock.now();
-    if (told[0] === 'lost') {
-      // Holders that had not recovered their shares yet have looked as if they had erased them.
-      const terms = this.#losses.seemsErased(printId(keyId))
-        ? { ...stored.terms, state: 'enabled' as const, deletedAt: null }
-        : stored.terms;
-      return void keys.changeTerms(keyId, terms, parties);
-    }
+    if (told[0] === 'lost') return void this.#takeDefaults(stored, parties);
     const held = told.filter((each) => typeof each === 'object');
     if (held[0] === undefined) {
       if (stored.terms.deletedAt !== null) return;
@@ -201,6 +196,17 @@ export class Recovery {
     for (const { shid, since } of held) store.backdateSharing(keyId, shid, since);
     keys.changeTerms(keyId, { ...latest[0]!.terms, number }, parties);
     this.#told.delete(printId(keyId));
+  }
+
+  /** All holders have lost the terms. On Ed25519 the kind `bytes` can pay, so such a key goes on waiting for `keys terms`. */
+  #takeDefaults({ keyId, terms, curve }: StoredKey, parties: readonly PartyName[]): void {
+    const { keys } = this.#context;
+    const key = printId(keyId);
+    // Holders that had not recovered their shares yet have looked as if they had erased them.
+    const revived = this.#losses.seemsErased(key) && ({ state: 'enabled', deletedAt: null } as const);
+    if (curve.name !== 'Ed25519') return void keys.changeTerms(keyId, { ...terms, ...revived }, parties);
+    if (revived) keys.changeState(keyId, revived, parties);
+    if (this.#losses.isHeld(key)) this.#losses.release(key);
   }
 
   #tell(peer: PartyName, keyIds: readonly Uint8Array[]): void {

@@ -79,6 +79,11 @@ export class Losses {
     this.#change({ terms: { ...this.#file.terms, [key]: wasEnabled ? 'erased' : 'held' } });
   }
 
+  /** The key may sign, though its terms have not come back. */
+  release(key: string): void {
+    this.#change({ terms: { ...this.#file.terms, [key]: 'usable' } });
+  }
+
   /** A share of the key is about to be recovered. The first share in a state folder shows that the folder was lost. */
   note(key: string, isHeld: boolean, now: Date): void {
     const { terms, folder } = this.#file;

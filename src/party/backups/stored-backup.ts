@@ -18,6 +18,7 @@ import type { EventSink } from '../events.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
 import type { backupField } from './backup-field.js';
 import { lossesOf } from './losses.js';
+import { recoveredTerms } from './recovered-terms.js';
 import { BackupMaker, backupText } from './recovery.js';
 
 /** Where a backup goes. */
@@ -101,7 +102,7 @@ export function storeRecovered(
   checkSameNetwork(keystore, sharing);
   using share = makeKeyShare(sharing, keystore.party, x.clone());
   lossesOf(keystore).note(printId(sharing.keyId), isHeld, keystore.clock.now());
-  keystore.addSharing(share, 'backup');
+  keystore.addSharing(share, 'backup', undefined, recoveredTerms(sharing.curve.name));
   // The label tells when the backup was made, and the share is no younger.
   const seconds = /^backup-.+-(\d{10})$/.exec(subject.label)?.[1];
   if (seconds !== undefined)

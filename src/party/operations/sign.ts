@@ -11,6 +11,7 @@ import { describeSignature, signatureField } from '../../crypto/signatures/descr
 import { printId } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
+import { checkNoPayment } from '../backups/recovered-terms.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
 import { checkUnfrozen, frozenLast } from '../freezes/check.js';
 import { inForce, newestOf } from '../key-ring.js';
@@ -139,10 +140,12 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
       throw refused('the receivers are not members of the quorum, or are named out of order');
     if (receiver !== undefined && receivers.join() !== receiversOf(quorum, receiver).join())
       throw refused('the receivers are not those that the request names');
-    const { kinds } = party.store.key(keyId)!.terms;
+    const stored = party.store.key(keyId)!;
+    const { kinds } = stored.terms;
     const other = items.find(({ kind }) => !kinds.includes(kind));
     if (other !== undefined)
       throw refused(`the key signs ${kinds.join(', ')} at ${party.store.party}, not ${other.kind}`);
+    checkNoPayment(party.store, inForce(stored).sharing, items);
     return signers;
   },
 

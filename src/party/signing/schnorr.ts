@@ -83,14 +83,14 @@ async function sharingsOffered(context: KeyContext, asked: Asked): Promise<reado
 function itemsOf(sharing: Sharing, messages: readonly ReadMessage[]): SchnorrItem[] {
   const { signsWhole } = suiteOf(sharing.curve);
   return messages.flatMap(({ message, digests }) =>
-    digests.map(({ digest, path }) => {
+    digests.map(({ digest, path, part = message }) => {
       // Signers and logs name the digest, so it must stand for what is signed.
       invariant(
-        !signsWhole || equalBytes(digest, messageDigest(message)),
+        !signsWhole || equalBytes(digest, messageDigest(part)),
         'a digest is not that of its message',
       );
       const { publicKey, offset } = keyAt(sharing, path);
-      return { ...targetOf(publicKey, offset), digest, M: signsWhole ? message : digest };
+      return { ...targetOf(publicKey, offset), digest, M: signsWhole ? part : digest };
     }),
   );
 }

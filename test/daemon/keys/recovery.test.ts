@@ -14,6 +14,7 @@ import { lossesOf } from '#src/party/backups/losses.js';
 import { storeRecovered } from '#src/party/backups/stored-backup.js';
 import { type OrderOf, operationOf } from '#src/party/operations/table.js';
 import { sharesSince } from '#src/party/share-age.js';
+import { keyAt } from '#src/party/signing/scheme.js';
 import { printId } from '#src/protocol/key-share.js';
 import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
 import { PAYEE } from '../../support/approvals/approvals.js';
@@ -32,6 +33,7 @@ import {
   settled,
   signContent,
 } from '../../support/daemons/daemons.js';
+import { solanaTransfer } from '../../support/input/solana.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -40,8 +42,8 @@ after(() => shared[Symbol.dispose]());
 
 const TREASURY: KeyTerms = { ...DEFAULT_TERMS, name: 'treasury', kinds: ['ethereum'], number: 3 };
 
-async function start(terms: KeyTerms = TREASURY, settings: DaemonSettings = {}) {
-  const { daemons, sharing } = await shared.make();
+async function start(terms: KeyTerms = TREASURY, settings: DaemonSettings = {}, from = shared) {
+  const { daemons, sharing } = await from.make();
   const { keyId } = sharing;
   await daemons.startAll(settings);
   for (const self of PARTIES) daemons.at(self).keystore.changeTerms(keyId, terms);
@@ -135,6 +137,36 @@ test('when all holders have lost their machines, the key signs bytes', async () 
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
 });
 
+test('a key on Ed25519 whose terms all holders have lost signs bytes, and no payment before it has terms', async () => {
+  using edwards = new DaemonsWithKey(PARTIES, 2, curveByName('Ed25519'));
+  const { daemons, sharing, key, replace } = await start({ ...TREASURY, kinds: ['solana'] }, {}, edwards);
+  for (const self of PARTIES) await replace(self);
+  await daemons.startAll();
+  await until(() => PARTIES.every((self) => !lossesOf(daemons.at(self).keystore).isHeld(key)), 'the release');
+  const { daemon, context } = daemons.at('alice');
+  assert.match(daemon.recovery.problems()[0]!, /all holders have lost them/);
+  const sign = (message: Uint8Array, path?: string) =>
+    daemon.ask(
+      operationOf('sign').requestOf({ key, items: [{ message, path }] }, { ...context, client: undefined }),
+      nobody(),
+    );
+  const paymentAt = (path: number[]) => solanaTransfer(keyAt(sharing, path).publicKey.toBytes());
+  await sign(Buffer.from('hello'));
+  await assert.rejects(async () => await sign(paymentAt([])), /could be a payment on Solana/);
+  await assert.rejects(async () => await sign(paymentAt([0, 5]), '0/5'), /could be a payment on Solana/);
+  for (const self of PARTIES) daemons.at(self).context.keys.changeTerms(sharing.keyId, DEFAULT_TERMS);
+  await sign(paymentAt([]));
+});
+
+test('a key on BIP-340 whose terms all holders have lost signs its one kind', async () => {
+  using taproot = new DaemonsWithKey(PARTIES, 2, curveByName('BIP-340'));
+  const { daemons, replace, termsAt, isBack } = await start({ ...TREASURY, kinds: ['bitcoin'] }, {}, taproot);
+  for (const self of PARTIES) await replace(self);
+  await daemons.startAll();
+  await until(() => PARTIES.every(isBack), 'the default terms');
+  for (const self of PARTIES) assert.deepEqual(termsAt(self).kinds, ['bitcoin']);
+});
+
 test('a key that the other holders have erased is to be deleted, and signs nothing', async () => {
   const { daemons, sharing, replace, termsAt } = await start();
   await replace('alice');
@@ -161,7 +193,7 @@ test('holders agree only if they are two or more, and could sign together or are
       Object.entries(names).map(([peer, name]) => [peer, name === 'lost' ? name : held(name)] as const),
     );
     const policy = parsePolicy({ threshold, of: parties }, parties);
-    return agreementOf({ parties, policy }, 'alice', told, [])?.parties;
+    return agreementOf({ curve: curveByName('secp256k1'), parties, policy }, 'alice', told, [])?.parties;
   };
   assert.equal(agreed(2, 2, { bob: 'x' }), undefined);
   assert.equal(agreed(2, 2, { bob: 'lost' }), undefined);

@@ -4,6 +4,7 @@ import type { Mutant } from '../mutant.js';
 const session = { file: 'protocol/sign-schnorr', test: 'protocol/sign-schnorr' };
 const vectors = { file: 'crypto/schnorr/frost', test: 'crypto/schnorr/frost', named: 'RFC 9591' };
 const group = { file: 'crypto/curve/ed25519', test: 'crypto/curve/ed25519' };
+const recovered = { test: 'daemon/keys/recovery', named: 'a key on Ed25519 whose terms' };
 const life = { test: 'cli/ed25519' };
 
 export const mutants: readonly Mutant[] = [
@@ -94,6 +95,32 @@ export const mutants: readonly Mutant[] = [
     file: 'content/content',
     edits: [['curves = ECDSA_CURVES', "curves = [...ECDSA_CURVES, 'Ed25519']"]],
     named: 'the forms of ECDSA',
+  },
+  {
+    name: 'Ed25519 takes the claim for a part of the login',
+    ...life,
+    file: 'content/ssh/login',
+    edits: [['part: signed', 'part: message']],
+    named: 'a login that names no server',
+  },
+  {
+    name: 'a key pair of Solana signs any bytes',
+    ...life,
+    file: 'cli/actions/import',
+    edits: [['?? read.kinds', '']],
+    named: 'keys of OpenSSL, OpenSSH and Solana',
+  },
+  {
+    name: 'a recovered key on Ed25519 signs payments as bytes',
+    ...recovered,
+    file: 'party/backups/recovered-terms',
+    edits: [['items.some(namesKey)', 'false']],
+  },
+  {
+    name: 'a key on Ed25519 whose terms are lost gets the kind bytes for good',
+    ...recovered,
+    file: 'daemon/keys/recovery',
+    edits: [["curve.name !== 'Ed25519'", 'true']],
   },
   {
     name: 'a key pair of Solana is not compared with its public key',

@@ -63,6 +63,11 @@ export const mutants: readonly Mutant[] = [
     ['a durable nonce is not grave', "['durable-nonces']", '[]'],
     ['the assets of a durable message are not grave', '({ facts, grave })', '({ facts, grave: [] })'],
   ),
+  ...of('content/solana/reading', 'a fee that is out of proportion', [
+    'a summary hides a high fee of Solana',
+    'fee >= HIGH_FEE ||',
+    '',
+  ]),
   ...of('content/solana/reading', 'a rule for another chain', [
     'a token of Solana passes for Bitcoin',
     'chain: SOLANA,',

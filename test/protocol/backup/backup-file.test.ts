@@ -72,6 +72,7 @@ const THRESHOLD = parsePolicy({ threshold: 2, of: ['bob', { or: ['alice', 'dave'
 for (const [curve, policy] of [
   ['P-256', undefined],
   ['secp256k1', THRESHOLD],
+  ['Ed25519', THRESHOLD],
 ] as const) {
   for (const scheme of SCHEMES) {
     test(`${scheme}, ${curve}: made, read as text, verified, recovered`, async () => {
