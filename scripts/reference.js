@@ -1,4 +1,4 @@
-// Writes the generated parts of docs/reference.md and docs/api.md anew: `make reference`. They come from the program itself, so that they
+// Writes the generated parts of docs/reference.md and of other pages anew: `make reference`. They come from the program itself, so that they
 // cannot say anything else than it does. A test fails when the page is not current.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -213,7 +213,7 @@ const PAGES = {
     events,
     'exit-status': exitStatus,
   },
-  'api.md': { orders },
+  'control-socket.md': { orders },
   'approvals.md': {
     file: () => fieldTable(approvalPolicySchema, ['tokens', 'rules', 'tests']),
     people: () => fieldTable(personSchema),

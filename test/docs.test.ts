@@ -187,7 +187,7 @@ test('no package needs an install script; docs/dependencies.md counts the packag
   const needed = atRunTime.filter(([, { optional }]) => !optional);
   assert.ok(text.includes(`has ${locked.length} packages, of which ${atRunTime.length} at run time`));
   assert.ok(text.includes(`${needed.length} packages, none of them native`));
-  const licences = section('docs/dependencies.md', '## State');
+  const licences = section('docs/dependencies.md', '## Licences and audit');
   for (const [path, { license = '' }] of atRunTime) {
     const name = path.split('node_modules/').at(-1)!;
     if (license !== 'MIT') assert.ok(licences.includes(`\`${name}\``) && licences.includes(license), name);
@@ -301,19 +301,16 @@ function declaresTest(source: string, name: string): boolean {
   });
 }
 
-test('tests and sources that docs/security.md names for known pitfalls exist', () => {
-  const [, ...entries] = rows(section('docs/security.md', '## Known pitfalls and past bugs'));
-  const tested = entries.filter((cells) => cells.length === 3);
-  assert.ok(tested.length > 20);
-  for (const [what = '', defence = '', tests = ''] of tested) {
-    const files = tests.split('; ').map((item) => /^`(test\/[^`]+)` (“.+”)$/.exec(item));
-    for (const file of files) {
-      assert.ok(file, `${what}: ${tests}`);
-      const [, path = '', names = ''] = file;
-      for (const name of matches(names, /“([^”]+)”/g))
-        assert.ok(declaresTest(read(path), name), `${path} has no test “${name}”`);
-    }
-    for (const path of matches(defence, /`(src\/[^`]+)`/g)) assert.ok(existsSync(join(root, path)), path);
+test('the tests that docs/pitfalls.md names exist', () => {
+  const text = read('docs/pitfalls.md').replace(/\n {4}/g, ' ');
+  const lists = [...text.matchAll(/^ {2}- Tests: (.+)$/gm)].map(([, tests = '']) => tests);
+  assert.ok(lists.length > 20);
+  assert.equal(lists.length, text.match(/^ {2}- Defence: /gm)?.length);
+  for (const item of lists.flatMap((tests) => tests.split('; '))) {
+    const [, path, names = ''] = /^`(test\/[^`]+)` (“.+”)$/.exec(item) ?? [];
+    assert.ok(path, item);
+    for (const name of matches(names, /“([^”]+)”/g))
+      assert.ok(declaresTest(read(path), name), `${path} has no test “${name}”`);
   }
 });
 

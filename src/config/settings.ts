@@ -299,7 +299,7 @@ export const settingsSchema = (folder: string) =>
       .array(z.enum(GRAVE))
       .default([])
       .describe(
-        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](deciding.md#grave-readings), what changes who has a key, and a whole [lot](keys.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
+        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](deciding.md#grave-readings), what changes who has a key, and a whole [lot](resharing.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
       ),
     notify: programField
       .transform((command) => programOf(command, folder, NOTIFY_MILLIS))
@@ -355,7 +355,7 @@ export const settingsSchema = (folder: string) =>
     )
       .optional()
       .describe(
-        'the daemon asks for a refresh of all keys whose shares are older, such as `"30d"`; see docs/backups.md. Set `backup.folder` at every party',
+        'the daemon asks for a refresh of all keys whose shares are older, such as `"30d"`; see docs/resharing.md. Set `backup.folder` at every party',
       ),
     monitor: z
       .preprocess((value) => (typeof value === 'string' ? { address: value } : value), monitorSchema(folder))

@@ -5,7 +5,7 @@
  *     const key = await service.key('treasury');
  *     const { der } = await key.sign({ kind: 'text', message: 'hello' });
  *
- * With `{ url, accessKeyId, secretAccessKey }` it goes over HTTPS, as a client with rights of its own (docs/api.md).
+ * With `{ url, accessKeyId, secretAccessKey }` it goes over HTTPS, as a client with rights of its own (docs/clients.md).
  */
 
 import { fromHex } from '../core/bytes.js';

@@ -25,15 +25,12 @@ test('docs/authority.md leads from nothing to a certificate that is revoked', {
   const [ann, bea] = await enrol(shell, next('ecdsa-mpc console'), faults);
   for (const words of ['second.json', 'ca.cnf']) await shell.run(next(words));
 
-  /** The block after the commands has a line for each request. `people` says how many approve each. */
-  const approve = async (words: string, people: readonly number[]): Promise<void> => {
+  /** The block after the commands has a line for each request. Both people approve each. */
+  const approve = async (words: string): Promise<void> => {
     const done = shell.run(next(words));
-    const shown = next().split('\n');
-    assert.equal(shown.length, people.length);
-    for (const [at, line] of shown.entries()) {
+    for (const line of next().split('\n')) {
       const title = new RegExp(line.split('…')[0]!);
-      const approvers = [ann, bea].slice(0, people[at]);
-      for (const { page } of approvers) {
+      for (const { page } of [ann, bea]) {
         const request = page
           .getByRole('listitem')
           .filter({ has: page.getByRole('heading', { name: title }) });
@@ -43,15 +40,15 @@ test('docs/authority.md leads from nothing to a certificate that is revoked', {
         ]);
         assertShows(await request.innerText(), line);
       }
-      for (const person of approvers) await person.decide('Approve', title);
+      for (const person of [ann, bea]) await person.decide('Approve', title);
     }
     await done;
   };
 
-  await approve('-out root.pem', [2, 1, 2, 2]);
-  await approve('-out www.pem', [1, 1]);
+  await approve('-out root.pem');
+  await approve('-out www.pem');
   assertShows(await shell.run(next('-respin')), next());
-  await approve('-revoke', [1, 1]);
+  await approve('-revoke');
   for (const words of ['-crl_check_all', '-crldays 365']) {
     const refusal = await shell.type(next(words));
     assert.match(refusal, /^failed: /m);

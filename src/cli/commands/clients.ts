@@ -95,7 +95,7 @@ export function clientsCommand(context: CommandContext): Command {
     .summary('choose which programs may use the daemon over the network')
     .description(
       "Choose which programs may use the daemon of --self over the network. `api` in the daemon's settings " +
-        'gives the address; see docs/api.md.',
+        'gives the address; see docs/clients.md.',
     )
     .addCommand(add)
     .addCommand(list)
