@@ -46,5 +46,6 @@ function lineOf<N extends OperationName>(name: N, order: OrderOf<N>): object {
 
 const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>
   new MpcError('USAGE', `the command is not valid: ${printable(`${path.join('.')} ${message}`.trim())}`, {
-    hint: path.at(-1) === 'kind' ? `name one of ${Object.keys(KINDS).join(', ')}` : 'see docs/control-socket.md',
+    hint:
+      path.at(-1) === 'kind' ? `name one of ${Object.keys(KINDS).join(', ')}` : 'see docs/control-socket.md',
   });
