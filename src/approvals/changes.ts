@@ -3,7 +3,6 @@ import { plainAddress } from '../content/addresses.js';
 import type { Contract, ListedFunction } from '../content/catalog.js';
 import { chainText } from '../content/ethereum/assets.js';
 import type { Field } from '../content/kind.js';
-import type { Policy } from '../crypto/access/policy.js';
 import { consolesOf, listedOf } from './checks.js';
 import { type Difference, type Item, itemDifferences, type Sets, setDifferences } from './differences.js';
 import type { ListItem } from './lists.js';
@@ -180,13 +179,9 @@ export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readon
 }
 
 /** What is dangerous about the change itself, and what the authors of `after` may not have meant, unless it held before. */
-export function newWarnings(
-  before: ApprovalPolicy,
-  after: ApprovalPolicy,
-  signers?: Policy,
-): readonly string[] {
-  const known = new Set(warningsOf(before, signers));
-  return [...dangersOf(before, after), ...[...warningsOf(after, signers)].filter((each) => !known.has(each))];
+export function newWarnings(before: ApprovalPolicy, after: ApprovalPolicy): readonly string[] {
+  const known = new Set(warningsOf(before));
+  return [...dangersOf(before, after), ...[...warningsOf(after)].filter((each) => !known.has(each))];
 }
 
 function fewerIn(rule: Rule, old: Rule): 'people' | 'consoles' | undefined {

@@ -50,9 +50,13 @@ const SUMS: ReadonlySet<Refusal['field']> = new Set([
 /** `isAimed`: the rule names the contract of the request, so it is about the request even if the asset is not known. */
 function weightOf(field: Refusal['field'], isAimed: boolean): number {
   if (field === 'operation') return Number.POSITIVE_INFINITY;
+  if (field === 'kind' || field === 'key') return 2 * MAX_REASONS;
   if (field === 'allow') return isAimed ? 1 : 5;
   return SUBJECT.has(field) && !(isAimed && field === 'asset') ? MAX_REASONS : 1;
 }
+
+/** In how many ways a rule at this distance is about other requests. Another kind or key counts twice. */
+export const remoteness = (distance: number): number => Math.floor(distance / MAX_REASONS);
 
 export interface Explanation {
   /** The first reasons, each once. */

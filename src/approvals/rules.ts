@@ -19,6 +19,7 @@ import {
   explain,
   isEmpty,
   type Refusal,
+  remoteness,
   requestRefusals,
 } from './refusals.js';
 
@@ -67,7 +68,7 @@ export interface Judgement {
   /** Where those rules have limits per day. */
   readonly counts: readonly Count[];
   readonly verdicts: readonly RuleVerdict[];
-  /** The verdicts of the rules that come nearest to allowing the request, the nearest first. */
+  /** The verdicts of the rules that come nearest to allowing the request, the nearest first. Rules about other requests are left out. */
   readonly nearest: readonly RuleVerdict[];
   /** People who could still approve the request. */
   readonly people: readonly string[];
@@ -139,9 +140,13 @@ function approvedBy(
 function notApproved(judged: readonly Verdict[]): Judgement {
   const people = [...new Set(judged.flatMap((each) => each.people))];
   const decision = people.length > 0 ? 'waiting' : 'rejected';
-  const ofOperation = judged.filter(({ distance = 0 }) => Number.isFinite(distance));
+  const sorted = judged
+    .filter(({ distance = 0 }) => Number.isFinite(distance))
+    .toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
+  // A rule that differs in one way, such as its function, may still be the rule that the asker had in mind.
+  const most = Math.max(1, remoteness(sorted[0]?.distance ?? 0));
   const nearest =
-    ofOperation.length === 0 ? judged : ofOperation.toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
+    sorted.length === 0 ? judged : sorted.filter(({ distance = 0 }) => remoteness(distance) <= most);
   return {
     decision,
     rules: [],

@@ -1,6 +1,5 @@
 /** What an approval policy allows and its authors may not have meant. */
 import { OPERATION_ROWS } from '../config/operations.js';
-import type { Policy, PolicyNode } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 import { warningsOfCalls } from './call-warnings.js';
 import { approversOf, consolesOf, isForBitcoin, listedOf } from './checks.js';
@@ -11,11 +10,8 @@ import type { ApprovalPolicy, Rule } from './policy.js';
 
 export const NO_PEOPLE = 'people is empty: nobody can approve anything';
 
-/**
- * Sentences for people, without full stops. Takes little time, also for a file that a peer proposes. `signers` says who signs
- * by the cluster file, if there is one at hand.
- */
-export function* warningsOf(policy: ApprovalPolicy, signers?: Policy): Generator<string> {
+/** Sentences for people, without full stops. Takes little time, also for a file that a peer proposes. */
+export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
   if (policy.people.size === 0) {
     yield NO_PEOPLE;
     for (const rule of policy.rules)
@@ -26,7 +22,7 @@ export function* warningsOf(policy: ApprovalPolicy, signers?: Policy): Generator
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
     const warnings = [
-      ...warningsOfRule(rule, policy, signers),
+      ...warningsOfRule(rule, policy),
       ...warningsWithoutPeople(rule),
       ...warningsOfSideDoor(rule, policy),
       ...warningsOfOneConsole(rule),
@@ -50,15 +46,14 @@ function* namesakes(names: readonly string[]): Generator<string> {
   }
 }
 
-function* warningsOfRule(rule: Rule, policy: ApprovalPolicy, signers: Policy | undefined): Generator<string> {
-  const { operation, approvals, amount, perDay, fee, feesPerDay, kind } = rule;
+function* warningsOfRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+  const { approvals, amount, perDay, fee, feesPerDay, kind } = rule;
   const people = approversOf(rule, policy).length;
   const consoles = consolesOf(rule);
   if (approvals > people) yield `can never be met: it needs ${approvals} people, and ${people} can approve`;
   else if (consoles > policy.consoles.size)
     yield `can never be met: it needs ${consoles} consoles, and there are ${policy.consoles.size}`;
-  else if (operation === 'sign' && consoles > fewestOf(signers))
-    yield `can never be met with a key that ${fewestOf(signers)} parties sign: it needs ${consoles} consoles, and a request is shown only at the consoles of its signers`;
+
   for (const [, texts] of listedOf(rule))
     if (
       texts.length > 0 &&
@@ -110,14 +105,6 @@ function* warningsOfSsh({
     yield 'has a name with a comma, which no principal has: put several names into a JSON list';
   if (hours !== undefined && (days ?? minutes) === undefined)
     yield 'allows certificates that never end: hours says when to sign; add days or minutes';
-}
-
-/** The size of the smallest quorum. Any key needs two parties. */
-function fewestOf(node: PolicyNode | undefined): number {
-  if (node === undefined) return 2;
-  if (node.kind === 'leaf') return 1;
-  const sizes = node.children.map(fewestOf).toSorted((a, b) => a - b);
-  return sizes.slice(0, node.threshold).reduce((sum, size) => sum + size, 0);
 }
 
 function* warningsWithoutPeople(rule: Rule): Generator<string> {

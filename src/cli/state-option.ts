@@ -1,17 +1,10 @@
 /** `--state` names the state folder for the whole program. Commands that list requests also take the state of a request there. */
+
 import { type Command, Option } from 'commander';
 import { MpcError } from '../core/errors.js';
+import { REQUEST_STATES } from '../core/request-states.js';
 
-export const STATE_NAMES: readonly string[] = [
-  'waiting',
-  'running',
-  'done',
-  'rejected',
-  'cancelled',
-  'expired',
-  'failed',
-  'undecided',
-];
+export const STATE_NAMES: readonly string[] = REQUEST_STATES;
 
 /**
  * Gives `command` the filter `--state`. The program takes that flag first. So a hook leaves only the folder to the

@@ -1,4 +1,5 @@
 /** What the package needs of a way to a daemon. The types stand alone, so that a user's compiler reads no inner ones. */
+import type { REQUEST_STATES } from '../core/request-states.js';
 
 export interface Door {
   publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts>;
@@ -19,17 +20,6 @@ export interface Door {
 
 /** The hint of the error when a daemon stays away while its lasting request is open. */
 export const WAIT_AGAIN = 'the request goes on: when the daemon is back, call `service.wait` with its id';
-
-export const REQUEST_STATES = [
-  'waiting',
-  'running',
-  'done',
-  'rejected',
-  'cancelled',
-  'expired',
-  'failed',
-  'undecided',
-] as const;
 
 /** A request is open while it is `waiting` or `running`. All other states are final: see docs/requests.md. */
 export type RequestState = (typeof REQUEST_STATES)[number];

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { CollectedBytes } from '../core/collected-bytes.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
+import { REQUEST_STATES } from '../core/request-states.js';
 import { printable } from '../core/untrusted.js';
 import { CURVE_NAMES } from '../crypto/curve/names.js';
 import { AWAY_MILLIS, keepAsking } from '../doors/keep-asking.js';
@@ -16,7 +17,6 @@ import {
   type HttpsAddress,
   type KeyFacts,
   type LastingRequest,
-  REQUEST_STATES,
   type RequestFilter,
   type Signed,
   type SignOrder,

@@ -106,6 +106,8 @@ const requestDescription = z.strictObject({
   until: time.optional(),
   /** The id of another request that has reserved or locked the key. This request waits for its end. */
   keyTakenBy: z.string().optional(),
+  /** The approval policy of this party waits for people to approve. */
+  waitsForPeople: z.literal(true).optional(),
   operation: z.string(),
   summary: z.string(),
   key: z.string().optional(),

@@ -451,6 +451,16 @@ test('a refusal begins with the rule that is about the request, however many oth
   );
 });
 
+test('a refusal leaves out the rules for other kinds and keys, unless no rule is nearer', () => {
+  const others = [
+    { ...CALLS, kind: 'text' },
+    { ...CALLS, key: 'other' },
+  ];
+  const named = (rules: object[]) => whyNot(judgeBy(policyOf(rules), [call()])).match(/rule \d/g);
+  assert.deepEqual(named([...others, { ...CALLS, contract: SAFE }]), ['rule 2']);
+  assert.deepEqual(named(others), ['rule 0', 'rule 1']);
+});
+
 test('a test of the policy needs no signer to speak of @own', () => {
   const rule = { ...CALLS, account: ['@own', SAFE], arguments: { receiver: '@own' } };
   const example = (receiver: string, expect: string) => ({

@@ -2,13 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { warningsOf } from '#src/approvals/warnings.js';
-import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { Authenticator, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
-function warnings(change: (file: PolicyFile) => void, signers?: Policy): string[] {
+function warnings(change: (file: PolicyFile) => void): string[] {
   const file = policyFile();
   change(file);
-  return [...warningsOf(parseApprovalPolicy(JSON.stringify(file), 'approvals.json'), signers)];
+  return [...warningsOf(parseApprovalPolicy(JSON.stringify(file), 'approvals.json'))];
 }
 /** Warnings with one more rule. */
 const ofRule = (fields: Record<string, unknown>): string[] =>
@@ -164,22 +163,12 @@ test('operations on a key that need fewer people than its signatures', () => {
   assert.deepEqual(ofRule({ operation: 'refresh', approvals: 1 }), []);
 });
 
-test('more consoles than a signature has signers', () => {
-  const parties = ['alice', 'bob', 'charlie'];
-  const of = (signers: unknown, operation = 'sign') =>
-    warnings(
-      ({ rules }) => rules.push({ name: 'new', operation, key: 'other', approvals: 2, consoles: 3 }),
-      signers === undefined ? undefined : parsePolicy(signers, parties),
-    );
-  const warning =
-    '"new" can never be met with a key that 2 parties sign: it needs 3 consoles, and a request is shown only at the consoles of its signers';
-  for (const signers of [
-    undefined,
-    { threshold: 2, of: parties },
-    { and: ['alice', { or: ['bob', 'charlie'] }] },
-  ])
-    assert.deepEqual(of(signers), [warning]);
-  assert.deepEqual([of({ and: parties }), of(undefined, 'refresh')], [[], []]);
+test('a rule may need more consoles than a signature has signers, since every holder shows the request', () => {
+  const rule = { name: 'new', operation: 'sign', key: 'other', approvals: 2, consoles: 3 };
+  assert.deepEqual(
+    warnings(({ rules }) => rules.push(rule)),
+    [],
+  );
 });
 
 test('a rule that allows other certificates, or a deletion by name, is of use', () => {

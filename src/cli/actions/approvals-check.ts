@@ -4,10 +4,7 @@ import { readApprovalPolicy } from '../../approvals/flaws.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { summaryOf } from '../../approvals/summary.js';
 import { NO_PEOPLE, warningsOf } from '../../approvals/warnings.js';
-import { loadCluster } from '../../config/cluster.js';
-import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
-import type { Policy } from '../../crypto/access/policy.js';
 import { readText } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printFolded, printJson, printLine } from '../ui.js';
@@ -18,25 +15,13 @@ export async function checkFile(file: string, options: SharedOptions): Promise<v
   const { hash, previous, tests } = policy;
   // The first file cannot have people yet: they enrol under it.
   const isFirst = previous === null && policy.people.size === 0;
-  const warnings = [...warningsOf(policy, signersOf(options))].filter(
-    (each) => !(isFirst && each === NO_PEOPLE),
-  );
+  const warnings = [...warningsOf(policy)].filter((each) => !(isFirst && each === NO_PEOPLE));
   if (options.json)
     return printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
   printLine(`hash ${hash}, ${tests.length === 1 ? '1 test holds' : `${tests.length} tests hold`}`);
   for (const line of summaryOf(policy)) printFolded(line);
   for (const warning of warnings) printFolded(warning, 'warning: ');
   if (isFirst) printLine(`the people come next: ecdsa-mpc approvals setup NAME… --file ${file}`);
-}
-
-/** The signing policy of the cluster file, if there is one: the check also works without a cluster file. */
-function signersOf({ config }: SharedOptions): Policy | undefined {
-  try {
-    return loadCluster(config).policy;
-  } catch (error) {
-    if (error instanceof MpcError) return undefined;
-    throw error;
-  }
 }
 
 /** The approval policy in a file, if it is sound and its tests hold. */

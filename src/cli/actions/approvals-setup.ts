@@ -246,8 +246,7 @@ class Setup {
     const { options } = this;
     // A title is a peer's text, and could read like any other line.
     for (const line of [...summaryOf(policy, 'rule: '), ...listsOf(policy)]) this.#tellFolded(line);
-    for (const warning of warningsOf(policy, loadCluster(options.config).policy))
-      this.#tellFolded(`warning: ${warning}`);
+    for (const warning of warningsOf(policy)) this.#tellFolded(`warning: ${warning}`);
     this.#tell('Ask each person whether the console has shown this fingerprint:');
     for (const [fingerprint, person] of fingerprintsIn(policy)) this.#tell(`  ${fingerprint} ${person}`);
     this.#tell('Ask each other operator whether the command shows this hash:');

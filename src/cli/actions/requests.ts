@@ -181,10 +181,11 @@ const contentLines = ({ contents, more, cut }: RequestDescription): string[] => 
   ...(more === undefined ? [] : [`  - and ${more} more: \`ecdsa-mpc requests ID\` shows all`]),
 ];
 
-function stateText({ state, waitingFor, until, keyTakenBy }: RequestDescription): string {
+function stateText({ state, waitingFor, until, keyTakenBy, waitsForPeople }: RequestDescription): string {
   if (until !== undefined) return `approved until ${until}`;
   if (keyTakenBy !== undefined) return `approved, waits until the request ${keyTakenBy} is done with the key`;
-  return state === 'waiting' ? `waits for ${names(waitingFor)}` : state;
+  if (state !== 'waiting') return state;
+  return waitsForPeople ? 'waits for people to approve at the consoles' : `waits for ${names(waitingFor)}`;
 }
 
 const names = (parties: readonly PartyName[]): string => parties.join(', ');

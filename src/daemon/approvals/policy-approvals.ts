@@ -209,10 +209,7 @@ export class PolicyApprovals {
   /** The file `text` as a change of the one in force here, in words. */
   readChange(text: string): ReturnType<typeof readingOfChange> {
     const [before, after] = [this.#policy(), this.file.next(text)];
-    return readingOfChange(
-      changesOf(before, after),
-      newWarnings(before, after, this.#context.cluster.policy),
-    );
+    return readingOfChange(changesOf(before, after), newWarnings(before, after));
   }
 
   /** What counts for a limit per day of a rule in force, as a decimal number. */

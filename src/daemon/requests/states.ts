@@ -1,10 +1,8 @@
 /** The states of a request. One table of transitions serves the initiator and the participants. */
 import type { MpcError } from '../../core/errors.js';
-import { FAILED_STATES } from '../../storage/audit/record.js';
+import { END_STATES, type FAILED_STATES, REQUEST_STATES } from '../../core/request-states.js';
 
-/** The ends of a request. `undecided`: a share of the signature has left, and the request is not known to be done. */
-export const END_STATES = ['done', ...FAILED_STATES, 'undecided'] as const;
-export const REQUEST_STATES = ['waiting', 'running', ...END_STATES] as const;
+export { END_STATES, REQUEST_STATES };
 
 export type EndState = (typeof END_STATES)[number];
 export type FailedState = (typeof FAILED_STATES)[number];

@@ -72,8 +72,7 @@ export const shortId = hex(16);
 /** A rejection may have a reason, which the passkey has signed, too. */
 export const personalDecision = { ...personalApproval, reason: reason.min(1).max(200).optional() };
 
-/** The ends of a request that has no result, and for which no share has left. */
-export const FAILED_STATES = ['rejected', 'cancelled', 'expired', 'failed'] as const;
+export { FAILED_STATES } from '../../core/request-states.js';
 
 /** What a request asks for. From format 4 on, request-id.ts computes the id from these fields. */
 export const request = {

@@ -1,12 +1,14 @@
 /** One line of the history: all that a party knows of a request that has ended. Lines are JSON in ASCII. */
+
 import { z } from 'zod';
 import { compiled } from '../../core/codec.js';
 import { jsonOf } from '../../core/json.js';
+import { END_STATES } from '../../core/request-states.js';
 import { asciiJson } from '../../core/untrusted.js';
 
 export const HISTORY_VERSION = 1;
 
-export const END_STATES = ['done', 'rejected', 'cancelled', 'expired', 'failed', 'undecided'] as const;
+export { END_STATES };
 export type EndState = (typeof END_STATES)[number];
 
 const time = z.string().length(24);

@@ -47,6 +47,11 @@ test('a waiting `sign` names the people, and how many of them are still needed',
   await signing.prints(/Waiting for people: ".*" waits for 2 more.*: ann, bea, cleo\n/);
   const short = /Request (\w{16}) /.exec(signing.stdout())![1]!;
   assert.match((await daemons.run('bob', 'approvals', 'explain', short)).stdout, /^waiting\n/);
+  for (const self of ['alice', 'bob'])
+    assert.match(
+      (await daemons.run(self, 'requests')).stdout,
+      /waits for people to approve at the consoles, since/,
+    );
   await decide('alice', 'ann');
   await signing.prints(/waits for 1 more.*: bea, cleo; waits for an approval at another console/);
   await decide('bob', 'cleo');

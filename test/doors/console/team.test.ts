@@ -77,6 +77,12 @@ test('a payment reads well, and a person without a sign-in approves it among 200
   await assertUsable(page);
   await ann.decide('Approve', /1,250,000.5/);
   await page.getByRole('region', { name: 'Waiting for others' }).getByText('ann has approved').waitFor();
+  const decided = page.getByRole('listitem').filter({ hasText: 'ann has approved' });
+  assert.deepEqual(await decided.getByRole('button').allTextContents(), ['Reject…']);
+  // The news may cover these buttons, until the next touch.
+  await page.locator('.news:not(:empty)').waitFor();
+  await page.getByRole('heading', { name: 'Requests', level: 1 }).click();
+  assert.equal(await page.locator('.news').textContent(), '');
 
   await ben.open((await team.daemons.order('bob', 'console', {})).link);
   await ben.page.getByRole('button', { name: 'Approve' }).click();

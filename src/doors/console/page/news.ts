@@ -20,6 +20,9 @@ export function tell(text: string): void {
   }, NEWS_MILLIS);
 }
 
+// On a phone the news can cover buttons, so the next touch clears them.
+document.addEventListener('pointerdown', () => tell(''));
+
 let known: ReadonlyMap<string, Request> | undefined;
 /** When the newest request came that was shown. */
 let newest = '';

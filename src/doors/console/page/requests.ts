@@ -96,8 +96,13 @@ function decisions({ id, state, explanation }: Request, { person, forMe }: Conso
   // Nobody can approve what they cannot read.
   if (state !== 'waiting' || explanation === undefined || !read.has(id)) return undefined;
   const isWanted = person === undefined || forMe.includes(id);
+  const hasApproved = explanation.given.some(
+    (each) => each.person === person && each.decision === 'approved',
+  );
   return buttons(
-    button('Approve…', 'approved', id, { class: isWanted ? 'first' : undefined }),
+    hasApproved && !isWanted
+      ? undefined
+      : button('Approve…', 'approved', id, { class: isWanted ? 'first' : undefined }),
     button('Reject…', 'rejected', id, { class: 'danger' }),
   );
 }

@@ -66,13 +66,11 @@ export interface PolicyView extends ReturnType<typeof partsOf> {
   readonly warnings: readonly string[];
 }
 
-const warningsIn = memoized((context: DaemonContext) =>
-  memoized((policy: ApprovalPolicy) => [...warningsOf(policy, context.cluster.policy)]),
-);
+const warningsIn = memoized((policy: ApprovalPolicy) => [...warningsOf(policy)]);
 
 export const viewOf = (policy: ApprovalPolicy, context: DaemonContext): PolicyView => ({
   ...partsOf(policy),
-  warnings: [...context.policyApprovals.file.warnings, ...warningsIn(context)(policy)],
+  warnings: [...context.policyApprovals.file.warnings, ...warningsIn(policy)],
   rules: policy.rules.map((rule) => ({
     name: rule.name,
     approvals: rule.approvals,
