@@ -212,6 +212,7 @@ test('instructions that are not known, or not as usual, are refused', async () =
   await refuses(/is not the first/, transfer, advance());
   await refuses(/budget twice/, price(9_000_000), price(1));
   await refuses(/not UTF-8/, memo(Buffer.of(0xff)));
+  await refuses(/an account that does not sign/, { ...memo('hello'), keys: [reference] });
   await refuses(/form of a Bitcoin address/, sol(`BCRT1${'Q'.repeat(39)}`, 1));
 });
 

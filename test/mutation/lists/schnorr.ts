@@ -104,6 +104,20 @@ export const mutants: readonly Mutant[] = [
     named: 'a login that names no server',
   },
   {
+    name: 'an order to import may hold a seed',
+    ...life,
+    file: 'party/operations/import',
+    edits: [['asked.isScalar !== true', 'false']],
+    named: 'an order to import',
+  },
+  {
+    name: 'a key on Ed25519 takes a chain code',
+    ...life,
+    file: 'party/operations/import',
+    edits: [["name === 'Ed25519' && chainCode !== null", 'false']],
+    named: 'an order to import',
+  },
+  {
     name: 'a key pair of Solana signs any bytes',
     ...life,
     file: 'cli/actions/import',

@@ -42,6 +42,7 @@ export const mutants: readonly Mutant[] = [
     ['tokens may leave any account', 'source !== associatedAccount(own, mint)'],
     ['a nonce may be advanced later', 'place.index > 0'],
     ['any program may create an account', 'program !== TOKEN_PROGRAM'],
+    ['a memo may name any account', '!place.message.signers.includes(account)'],
   ),
   ...of('content/solana/instructions', 'the owner of a token account', [
     'a creation may name any owner',
