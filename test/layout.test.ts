@@ -58,7 +58,12 @@ const RESERVED: readonly (readonly [module: RegExp, ...owners: string[]])[] = [
   [/^bigint-crypto-utils$/, 'crypto/math'],
   [/^(@peculiar\/x509|reflect-metadata)$/, 'certificates'],
   [/^(micro-eth-signer|@scure\/(base|btc-signer)|@peculiar\/asn1-.*)$/, 'content'],
-  [/^(micro-eth-signer\/keystore\.js|@scure\/bip32)$/, 'content', 'cli/private-key-file.ts'],
+  [
+    /^(micro-eth-signer\/keystore\.js|@scure\/bip32)$/,
+    'content',
+    'cli/private-key-file.ts',
+    'cli/exported-key.ts',
+  ],
   [/^(commander|listr2|read)$/, 'cli'],
   [/^prom-client$/, 'doors/metrics.ts'],
   [/^(viem|ethers|bitcoinjs-lib)/, 'library'],

@@ -1,18 +1,24 @@
 /** What a recovered key signs until its terms have come back. A backup holds no terms. */
 import { defaultKindsOn } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
+import { deriveKey, type Path } from '../../crypto/curve/derivation.js';
 import type { CurveName } from '../../crypto/curve/names.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
-import type { Item } from '../signing/messages.js';
-import { keyAt } from '../signing/scheme.js';
+import { rootKeyOf } from '../root-key.js';
 import { lossesOf } from './losses.js';
 
 export const recoveredTerms = (curve: CurveName): KeyTerms => ({
   ...DEFAULT_TERMS,
   kinds: defaultKindsOn(curve),
 });
+
+interface Item {
+  readonly kind: string;
+  readonly path: Path;
+  readonly message: Uint8Array;
+}
 
 /**
  * A key on Ed25519 may have signed `solana` before it was lost, and `bytes` would then pay past all readers and rules. Every
@@ -23,7 +29,9 @@ export function checkNoPayment(store: Keystore, sharing: Sharing, items: readonl
   if (sharing.curve.name !== 'Ed25519' || !lossesOf(store).lacksTerms(key)) return;
   const namesKey = ({ kind, message, path }: Item): boolean =>
     kind === 'bytes' &&
-    Buffer.from(message).includes(Buffer.from(keyAt(sharing, path).publicKey.toUncompressed()));
+    Buffer.from(message).includes(
+      Buffer.from(deriveKey(rootKeyOf(sharing), path).publicKey.toUncompressed()),
+    );
   if (items.some(namesKey))
     throw new MpcError(
       'DISAGREEMENT',

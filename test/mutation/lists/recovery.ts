@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a recovered key stays deleted when its holders are back',
     file: 'daemon/keys/recovery',
-    edits: [['this.#losses.seemsErased(printId(keyId))', 'false']],
+    edits: [['this.#losses.seemsErased(key)', 'false']],
     test,
     named: 'before their recovery',
   },
