@@ -6,7 +6,7 @@
  * OpenSSL multiplies on this curve by hashed seeds only. So noble multiplies by secrets, which it blinds.
  */
 import { createPrivateKey, createPublicKey, diffieHellman, type KeyObject } from 'node:crypto';
-import { normalizeZ } from '@noble/curves/abstract/curve.js';
+import { mulAddUnsafe, normalizeZ } from '@noble/curves/abstract/curve.js';
 import type { EdwardsPoint } from '@noble/curves/abstract/edwards.js';
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { bigintToBytes, concatBytes, fromHex } from '../../core/bytes.js';
@@ -65,4 +65,5 @@ export const ED25519: Group = {
   multiplyBasePublic: (scalars) => scalars.map((k) => group.BASE.multiplyUnsafe(k)),
   multiplyAll: (points: readonly EdwardsPoint[], scalars) => points.map((P, i) => multiply(P, scalars[i]!)),
   multiplyAllPublic: (points, scalars) => points.map((P, i) => P.multiplyUnsafe(scalars[i]!)),
+  sumOfMultiples: (points: EdwardsPoint[], scalars: bigint[]) => mulAddUnsafe(group, points, scalars),
 };

@@ -43,6 +43,7 @@ import {
 } from './manifest.js';
 import { type KeystoreOptions, prepareFolder, unlockFolder } from './opening.js';
 import { mayFollow, notedAfter, replacedBy, withoutRecord } from './replaced.js';
+import { isShareOf } from './share-check.js';
 import { DEFAULT_TERMS, type KeyTerms } from './terms.js';
 
 export type { BackupRecord, ListedSharing, SetupInfo, SharingInfo } from './manifest.js';
@@ -220,8 +221,7 @@ export class Keystore implements Disposable {
     const file = shareFile(keyId, shid);
     const x = this.#files.readSecret(keyId, file);
     const expected = sharing.publicShares.get(this.party);
-    if (x.bytes.length === 32 && expected?.equals(sharing.curve.multiplyBase(x.toBigint())))
-      return makeKeyShare(sharing, this.party, x);
+    if (expected !== undefined && isShareOf(expected, x)) return makeKeyShare(sharing, this.party, x);
     x.dispose();
     throw this.#files.damaged(file);
   }

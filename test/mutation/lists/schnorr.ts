@@ -143,4 +143,11 @@ export const mutants: readonly Mutant[] = [
     edits: [['equalBytes(publicKey, pair.bytes.subarray(32))', 'true']],
     named: 'keys of OpenSSL, OpenSSH and Solana',
   },
+  {
+    name: 'any share is taken once the right one has been read',
+    file: 'storage/keystore/share-check',
+    edits: [['equalBytes(known, digest)', 'true']],
+    test: 'storage/keystore/share-check',
+    named: 'a wrong share is refused',
+  },
 ];
