@@ -4,5 +4,5 @@ import { connect } from 'ecdsa-mpc';
 const [socket, name, message] = process.argv.slice(2);
 const service = await connect({ socket });
 const key = await service.key(name);
-const { der } = await key.sign({ message });
-console.log(Buffer.from(der).toString('hex'));
+const signature = await key.sign({ message });
+console.log(Buffer.from(key.curve === 'Ed25519' ? signature.compact : signature.der).toString('hex'));

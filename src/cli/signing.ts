@@ -99,8 +99,8 @@ export class Signing {
       this.#writer = signatureWriter(format);
       return this.order;
     }
-    const { keyId, kinds, publicKey } = await findKey(this.#options.key, this.#options.derive);
-    const kind = kindOf(this.order.items[0]!, kinds);
+    const { keyId, kinds, curve, publicKey } = await findKey(this.#options.key, this.#options.derive);
+    const kind = kindOf(this.order.items[0]!, kinds, curve);
     const order = this.#orderOf(keyId, kind);
     const messages = order.items.map(({ message }) => message);
     this.#writer = signedWriter(kind, messages, publicKey);

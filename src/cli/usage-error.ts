@@ -45,6 +45,26 @@ function meantOption(what: string, command: Command): string {
   return similar.length === 0 ? '' : `did you mean ${similar.map((name) => `--${name}`).join(' or ')}? `;
 }
 
+/** The curves and kinds that people mean by other words. */
+const MEANT = new Map([
+  ['taproot', ['BIP-340', 'bitcoin']],
+  ['p2tr', ['BIP-340', 'bitcoin']],
+  ['schnorr', ['BIP-340', 'Ed25519']],
+  ['eddsa', ['Ed25519']],
+  ['edwards25519', ['Ed25519']],
+  ['curve25519', ['Ed25519']],
+  ['solana', ['Ed25519']],
+  ['bitcoin', ['secp256k1', 'BIP-340']],
+  ['ethereum', ['secp256k1']],
+  ['secp256r1', ['P-256']],
+  ['prime256v1', ['P-256']],
+]);
+
+function meantWord(typed: string, choices: readonly string[]): string {
+  const meant = MEANT.get(typed.toLowerCase())?.filter((name) => choices.includes(name)) ?? [];
+  return meant.length === 0 ? didYouMean(typed, choices) : `did you mean ${meant.join(' or ')}? `;
+}
+
 /** The value may be a list, separated by commas. */
 function meantChoice(what: string, advice: string): string {
   const [, typed = ''] = /'([^']*)' is invalid/.exec(what) ?? [];
@@ -52,7 +72,7 @@ function meantChoice(what: string, advice: string): string {
   return (
     typed
       .split(',')
-      .map((each) => didYouMean(each.trim(), choices))
+      .map((each) => meantWord(each.trim(), choices))
       .find(Boolean) ?? ''
   );
 }

@@ -62,7 +62,13 @@ const checkedToken = tokenSchema.check(({ value: { chain, address }, issues }) =
 /** The list in a file, for its schema. List tokens of ERC-20 only: the same calls move the items of collections. */
 export const tokenList = z
   .array(z.preprocess(withUsualFields, checkedToken))
-  .refine(hasOwnNames, rule('name one thing twice', 'list each token once, by a symbol of its own'));
+  .refine(
+    hasOwnNames,
+    rule(
+      'name one thing twice',
+      'list each token once, by a symbol of its own; the coin of a chain needs no entry',
+    ),
+  );
 
 /** The fault of an address with a wrong checksum, which stands at `field` of a file. */
 export const checksumFault = (field: string, address: string): Fault => ({

@@ -69,7 +69,7 @@ export const DEFAULT_KINDS: readonly KindName[] = ['bytes'];
 export const defaultKindsOn = (curve: CurveName): KindName[] =>
   curve === 'BIP-340' ? ['bitcoin'] : [...DEFAULT_KINDS];
 
-const curvesOf = ({ curves = ECDSA_CURVES }: Kind): readonly CurveName[] => curves;
+export const curvesOf = ({ curves = ECDSA_CURVES }: Kind): readonly CurveName[] => curves;
 
 const ALL = Object.entries(KINDS) as readonly (readonly [KindName, Kind])[];
 

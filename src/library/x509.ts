@@ -22,7 +22,7 @@ const signers = new WeakMap<object, Key>();
 
 /** Throws `USAGE` for a key that is not on P-256. */
 export async function certificateKeysOf(key: Key): Promise<CertificateKeys> {
-  checkArgument(key.curve === 'P-256', `Web Crypto has no keys on ${key.curve}`, 'use a key on P-256');
+  checkArgument(key.curve === 'P-256', `this adapter takes no key on ${key.curve}`, 'use a key on P-256');
   const { subtle } = webcrypto;
   const spki = createPublicKey(key.publicKey).export({ type: 'spki', format: 'der' });
   const publicKey = await subtle.importKey('spki', spki, ALGORITHM, true, ['verify']);

@@ -193,9 +193,19 @@ test('a change can be detached, only shown, or collected in a draft', async () =
 
   await fails(run('alice', 'add-party', 'dave'), /the console of "dave" is not known/);
   const token = ['USDC', '--chain=1', `--address=${PAYEE}`, '--decimals=6'];
+  const [usdc, usdt] = [
+    'EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v',
+    'Es9vMFrzaCERmJfrF4H2FYD4KCoNkY11McCe8BenwNYB',
+  ];
+  await fails(run('alice', 'add-token', 'USDC', `--address=${usdc}`, '--decimals=6'), /has no chain/);
+  await fails(run('alice', 'add-token', 'USDC', '--chain=solana', '--decimals=6'), /has no address/);
   for (const args of [
     ['add-party', 'dave', 'http://localhost:9004'],
     ['add-token', ...token],
+    ['add-token', 'USDC', '--chain=solana', `--address=${usdc}`, '--decimals=6'],
+    ['add-token', 'USDT', `--mint=${usdt}`, '--decimals=6'],
+    ['add-payee', 'GZXLnbRHdqWc9ZAFikCcfJHuFvUEAnVhieLx6kTvqUhf', 'Shop'],
+    ['add-payee', 'bc1p5cyxnuxmeuwuvkwfem96lqzszd02n6xdcjrs20cac6yqjjwudpxqkedrcr', 'Cold store'],
   ])
     await succeeds(run('alice', ...args, '--file=next.json'));
   await succeeds(run('alice', 'propose', 'next.json', '--detach'));
@@ -203,7 +213,13 @@ test('a change can be detached, only shown, or collected in a draft', async () =
   const { text, consoles } = await known('charlie');
   assert.equal(text, readFileSync(join(daemons.cwd, 'next.json'), 'utf8'));
   assert.equal(consoles.dave, 'http://localhost:9004');
-  assert.match(text!, /"symbol": ?"USDC"/);
+  const { tokens, lists } = JSON.parse(text!);
+  assert.deepEqual(tokens, [
+    { chain: 1, address: PAYEE, symbol: 'USDC', decimals: 6 },
+    { chain: 'solana', address: usdc, symbol: 'USDC', decimals: 6 },
+    { chain: 'solana', address: usdt, symbol: 'USDT', decimals: 6 },
+  ]);
+  assert.match(JSON.stringify(lists.payees), /GZXLnbRH\w+\W+name\W+Shop.*bc1p\w+\W+name\W+Cold store/);
 
   await daemons.stopAll();
   await fails(run('alice', 'remove-party', 'dave'), /no daemon of alice is up/);

@@ -54,7 +54,8 @@ const open = (
   request: string,
   confirmation = 'yes\n',
   key: readonly string[] = ['--recovery-key', `${name}.key.pem`],
-) => command(['backup', 'open', 'alice.backup', ...key, '--request', request], { cwd, input: confirmation });
+  file = 'alice.backup',
+) => command(['backup', 'open', file, ...key, '--request', request], { cwd, input: confirmation });
 
 /** Runs `backup` with `args` and this first input, and has `help` answer the request that it shows. */
 async function withTrustees(
@@ -103,6 +104,19 @@ test('two trustees open the backup, each with one command that says what it is f
   for (const key of oneTimeKeys) assert.ok(shown.includes(key), 'both sides show the one-time key');
   assert.equal(readFileSync(join(cwd, 'alice.share'), 'utf8'), `${toHex(shared.x)}\n`);
 });
+
+for (const curve of ['Ed25519', 'BIP-340'] as const)
+  test(`trustees open the backup of a share on ${curve}`, async () => {
+    const [share] = allShares(curve, BOTH) as [Shared];
+    const trustees = recipientFromText(readRecipientText(join(cwd, 'trustees.json')));
+    const file = `${curve}.backup`;
+    writeFileSync(join(cwd, file), backupToText(backupOf(share, trustees)));
+    await withTrustees(['recover', file, '--out', `${curve}.share`], '', async (request) => {
+      const answer = async (name: string) => (await open(name, request, 'yes\n', undefined, file)).stdout;
+      return (await answer('ann')) + (await answer('ben'));
+    });
+    assert.equal(readFileSync(join(cwd, `${curve}.share`), 'utf8'), `${toHex(share.x)}\n`);
+  });
 
 test('a backup, keys, requests and answers that have been through Windows and mail open it', async () => {
   const wide = (text: string): Buffer => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');

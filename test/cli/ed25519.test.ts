@@ -13,6 +13,7 @@ import { withClaim } from '#src/content/ssh/login.js';
 import { Secret } from '#src/core/bytes.js';
 import { connect, SchnorrSignature } from '#src/library/connect.js';
 import { DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
+import { loseAndRecover } from '../support/daemons/lost-share.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
@@ -116,6 +117,8 @@ test('the forms of ECDSA, its kinds, and messages as long as a hash are refused 
       await refusal('keygen', '--curve=Ed25519', `--kinds=${kind}`),
       /a key on Ed25519 cannot sign/,
     );
+  const { hint } = errorIn(await daemons.run('alice', 'sign', `--digest=${'ab'.repeat(32)}`, '--json'));
+  assert.match(hint!, /^no key on Ed25519 signs digest: give a whole message/);
   assert.equal(requests(), before);
 });
 
@@ -136,7 +139,7 @@ test('jose verifies tokens under the exported key, by both names of the algorith
   }
 });
 
-test('ssh-keygen signs a file and a certificate through the agent', async () => {
+test('ssh-keygen signs a file and a certificate, and git a commit, through the agent', async () => {
   const line = (await shell('ssh-add -L')).trim();
   assert.match(line, /^ssh-ed25519 \S+ signer$/);
   const exported = await run('keys', 'export-public', '--key=signer', '--format=ssh');
@@ -146,6 +149,19 @@ test('ssh-keygen signs a file and a certificate through the agent', async () => 
   await shell('echo one > release && ssh-keygen -Y sign -n file -f signer.pub release');
   const said = await shell('ssh-keygen -Y verify -f signers -I us -n file -s release.sig < release');
   assert.match(said, /Good "file" signature for us with ED25519/);
+  const settings = [
+    'user.name=us',
+    'user.email=us',
+    'gpg.format=ssh',
+    `user.signingkey=${pathOf('signer.pub')}`,
+  ];
+  const git = ['git', ...settings, `gpg.ssh.allowedSignersFile=${pathOf('signers')}`].join(' -c ');
+  assert.match(
+    await shell(
+      `git init -q work && cd work && ${git} commit -S --allow-empty -m one && ${git} verify-commit HEAD`,
+    ),
+    /Good "git" signature for us with ED25519/,
+  );
   await shell(
     "ssh-keygen -q -t ecdsa -N '' -f user && ssh-keygen -U -s signer.pub -I id -n deploy -V +1h user.pub",
   );
@@ -173,6 +189,16 @@ test('the package gives 64 bytes, and no DER', async () => {
     assert.ok(signature instanceof SchnorrSignature);
     assert.throws(() => signature.der, { code: 'USAGE' });
   }
+});
+
+test('a frozen party gives no share, and a recovered share signs', async () => {
+  const { pem, keyId } = await daemons.order('alice', 'public-key', { key: 'signer' });
+  await daemons.order('bob', 'freeze', { key: 'signer' });
+  const sign = ['sign', '--key=signer', '--kind=text', '--message=hello'];
+  assert.match(await refusal(...sign, '--quorum=alice,bob'), /frozen at bob/);
+  await daemons.order('bob', 'freeze', { key: 'signer', on: false });
+  await loseAndRecover(daemons, 'bob', keyId);
+  await assertSigns('signer', pem, '--quorum=alice,bob');
 });
 
 test('the key signs after a refresh and after a resharing to nested gates', async () => {

@@ -12,12 +12,15 @@ import { networks, Psbt, payments } from 'bitcoinjs-lib';
 import { toHex } from '#src/core/bytes.js';
 import { signPsbt } from '#src/library/bitcoinjs.js';
 import { connect, type Key } from '#src/library/connect.js';
+import { policyWith } from '../support/approvals/people.js';
 import { DaemonProcesses, errorIn } from '../support/daemons/daemon-processes.js';
+import { loseAndRecover } from '../support/daemons/lost-share.js';
 import { finalised } from '../support/input/psbts.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { lacksWallets, startWallets } from '../support/programs/bitcoin-wallets.js';
+import { until } from '../support/until.js';
 
 reuseProcesses();
 
@@ -184,6 +187,11 @@ test('one private key is not imported on both curves, also if it is negated', as
   }
 });
 
+test('a recovered share pays', async () => {
+  await loseAndRecover(daemons, 'bob', key.id);
+  await assertPays('--quorum=alice,bob');
+});
+
 test('the key pays after a refresh and after a resharing to nested gates', async () => {
   await run('refresh', '--key=vault');
   await assertPays();
@@ -227,6 +235,26 @@ test('the export with --xprv has the private keys of all addresses of the wallet
   );
   assert.deepEqual([publicExtendedKey, privateKey?.length], [key.xpub, 32]);
   assert.match(await refusal('import', 'wallet', '--curve=BIP-340'), new RegExp(key.id));
+});
+
+test('rules judge the payee, and the sum of the day leaves out the change', async () => {
+  const rule = { name: 'payouts', operation: 'sign', asset: 'tBTC', to: PAYEE, path: ['m', '0/*', '1/*'] };
+  const text = policyWith({ ...rule, perDay: '0.0015', fee: '0.00001', approvals: 0 });
+  for (const self of PARTIES) {
+    await daemons.order(self, 'install-approvals', { text });
+    const settings = join(daemons.stateOf(self), 'settings.json');
+    writeFileSync(settings, readFileSync(settings, 'utf8').replace('"auto"', '"policy"'));
+    daemons.at(self).child.kill('SIGHUP');
+    await until(async () => (await daemons.status(self)).approval === 'policy', `rules decide at ${self}`);
+  }
+  const toStranger = (await draft()).addOutput({
+    address: (await key.derive('9')).bitcoinAddress!,
+    value: 500n,
+  });
+  await assert.rejects(signPsbt(toStranger, key), /the recipient bcrt1p\w+ is not/);
+  await assertPays();
+  await assertPays();
+  await assert.rejects(signPsbt(await draft(), key), /would make 0\.0021 in 24 hours/);
 });
 
 test('the audit logs agree', async () => {

@@ -60,6 +60,14 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   ],
   ['run foo', "too many arguments for 'run'", /expected 0/],
   ['backup foo', "unknown command 'foo'", /--help/],
+  ...Object.entries({ ed25519: 'Ed25519', bip340: 'BIP-340', Taproot: 'BIP-340', secp256r1: 'P-256' }).map(
+    ([typed, meant]) =>
+      [
+        `keygen --curve ${typed}`,
+        `option '--curve <curve>' argument '${typed}' is invalid`,
+        new RegExp(`^did you mean ${meant}\\? `),
+      ] as const,
+  ),
   ['backup verfy x', "unknown command 'verfy'", /did you mean verify\?/],
   ['--tiemout 3s', "unknown option '--tiemout'", /did you mean --timeout\?/],
   ['demo --mesage x', "unknown option '--mesage'", /did you mean --message\?/],

@@ -79,6 +79,7 @@ const RULES = [
   },
   { ...CERTIFICATES, name: 'backups', names: [USER, 'backup'], minutes: 10, forceCommand: 'whoami' },
   { ...CERTIFICATES, name: 'servers', type: 'host', names: '*.example.com', days: 90 },
+  { ...CERTIFICATES, name: 'on Ed25519', key: 'edwards', names: USER, days: 1 },
   { ...LOGINS, name: 'web', key: 'certified', user: USER, host: 'web.example.com' },
   { ...LOGINS, name: 'forge', key: 'plain', allow: 'unbound-logins', user: 'git', claimedHost: 'forge' },
   { ...LOGINS, name: 'libraries', allow: 'unbound-logins', user: USER },
@@ -243,6 +244,19 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
       copyFileSync(at('plain.pub'), at('authorized_keys'));
       assert.equal(await login(), 'in\n');
     });
+
+  test('a key on Ed25519 logs in, also with a certificate that it has issued', async () => {
+    const kinds = ['ssh', 'ssh-certificate'] as const;
+    await daemons.request('alice', 'keygen', { name: 'edwards', curve: 'Ed25519', kinds: [...kinds] });
+    const [line = ''] = /^ssh-ed25519 \S+ edwards\n/m.exec(await run('ssh-add', '-L')) ?? [];
+    for (const file of ['edwards.pub', 'authorized_keys']) writeFileSync(at(file), line);
+    const own = ['-oIdentitiesOnly=yes', '-iedwards.pub'];
+    assert.equal(await toWeb(...own), 'in\n');
+    writeFileSync(at('authorized_keys'), `cert-authority ${line}`);
+    await assert.rejects(toWeb(...own), /Permission denied/);
+    await run('ssh-keygen', '-s', 'edwards.pub', '-U', '-I', 'own', '-n', USER, '-V', '+1h', 'edwards.pub');
+    assert.equal(await toWeb(...own, '-oCertificateFile=edwards-cert.pub'), 'in\n');
+  });
 
   test('the history has the facts, and the logs are sound', async () => {
     await daemons.atRest();

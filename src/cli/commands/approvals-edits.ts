@@ -169,12 +169,21 @@ function tokenCommands(context: CommandContext): Command[] {
     'List an ERC-20 token or a token of Solana, so that its transfers can be read. Only a rule allows them.',
   )
     .argument('<symbol>', 'the name of the token for approvers and rules')
-    .requiredOption('--chain <id>', 'the id of the chain, such as 1 for Ethereum, or solana', chainOption)
-    .requiredOption('--address <address>', 'the address of the contract, or of the mint')
+    .option('--chain <id>', 'the id of the chain, such as 1 for Ethereum, or solana', chainOption)
+    .option('--address <address>', 'the address of the contract, or of the mint')
+    .addOption(
+      new Option('--mint <address>', 'the same as --chain solana with --address')
+        .conflicts('address')
+        .implies({ chain: 'solana' }),
+    )
     .requiredOption('--decimals <number>', 'digits after the point', numberOption)
-    .action(async (symbol: string, { chain, address, decimals }, self: Command) =>
-      (await actions()).addToken({ chain, address, symbol, decimals }, self.optsWithGlobals(), context),
-    );
+    .action(async (symbol: string, { chain, mint, address = mint, decimals }, self: Command) => {
+      if (chain === undefined || address === undefined)
+        throw new MpcError('USAGE', `the token has no ${address === undefined ? 'address' : 'chain'}`, {
+          hint: 'give --chain and --address, or --mint for a token of Solana',
+        });
+      await (await actions()).addToken({ chain, address, symbol, decimals }, self.optsWithGlobals(), context);
+    });
   const remove = editing(
     'remove-token',
     'remove a token that no rule names',

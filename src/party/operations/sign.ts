@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
-import { type KindName, kindByLooks, plainMessage } from '../../content/content.js';
+import { curvesOf, KINDS, type KindName, kindByLooks, plainMessage } from '../../content/content.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { MAX_PATH_LENGTH, parsePath } from '../../crypto/curve/derivation.js';
@@ -129,7 +129,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
       receivers: [...receivers],
       // One-shot commands have no initiator who could choose.
       ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
-      items: items.map((item) => orderedItem(item, kindOf(item, kinds))),
+      items: items.map((item) => orderedItem(item, kindOf(item, kinds, sharing.curve.name))),
     };
   },
 
@@ -197,10 +197,14 @@ export const defaultKind = (kinds: readonly string[]): KindName =>
   kinds.length === 1 ? (kinds[0] as KindName) : 'bytes';
 
 /** The kind of an item for a key that signs `kinds`. Throws `USAGE` unless the key signs it. */
-export function kindOf({ kind, message }: z.output<typeof itemOrder>, kinds: readonly string[]): KindName {
+export function kindOf(
+  { kind, message }: z.output<typeof itemOrder>,
+  kinds: readonly string[],
+  curve: string,
+): KindName {
   const chosen = kind ?? defaultKind(kinds);
   if (kinds.includes(chosen)) return chosen;
-  throw kind === undefined ? unnamedKind(kinds, kindByLooks(message)) : otherKinds(kind, kinds);
+  throw kind === undefined ? unnamedKind(kinds, kindByLooks(message)) : otherKinds(kind, kinds, curve);
 }
 
 /** The orders of all doors pass here, so that peers, approvers and logs get a message in its plain bytes only. */
@@ -215,10 +219,14 @@ const unnamedKind = (kinds: readonly string[], likely: KindName | undefined): Mp
     hint: `name the kind of the message with --kind${likely === undefined ? '' : `; it looks like ${likely}`}`,
   });
 
-const otherKinds = (kind: string, kinds: readonly string[]): MpcError =>
-  new MpcError('USAGE', `the key does not sign ${kind}, only ${kinds.join(', ')}`, {
-    hint: 'name one of these kinds with --kind, use another key, or change what this key signs: `ecdsa-mpc keys terms`',
+function otherKinds(kind: KindName, kinds: readonly string[], curve: string): MpcError {
+  const curves: readonly string[] = curvesOf(KINDS[kind]);
+  return new MpcError('USAGE', `the key does not sign ${kind}, only ${kinds.join(', ')}`, {
+    hint: curves.includes(curve)
+      ? 'name one of these kinds with --kind, use another key, or change what this key signs: `ecdsa-mpc keys terms`'
+      : `no key on ${curve} signs ${kind}: give a whole message of a kind that the key signs, or use a key on ${curves.join(' or ')}`,
   });
+}
 
 /** Kind, SHA-256 and length of the message, and the path of a derived key. */
 const describeItem = ({ kind, path, message }: Item): string =>

@@ -115,7 +115,7 @@ export function filterOf(written: WrittenFilter, now: Date): Filter {
       'payee',
       (payee) => (payee.startsWith('0x') ? /^0x[0-9a-f]{40}$/ : /^[0-9a-z]{20,120}$/).test(payee),
       'not a whole address',
-      'give one address of Ethereum or Bitcoin, in any case',
+      'give one address of Ethereum, Bitcoin or Solana, in any case',
     ),
   };
 }

@@ -6,7 +6,13 @@ import { readContent } from '#src/content/content.js';
 import { withLoss } from '#src/content/ethereum/shown.js';
 import { visible } from '#src/core/untrusted.js';
 import { hasOwnEscapes } from '#src/doors/console/escapes.js';
-import { fieldSegments, moneySegments, plainOf, textSegments } from '#src/doors/console/page/segments.js';
+import {
+  fieldSegments,
+  moneySegments,
+  plainOf,
+  splitAtAddresses,
+  textSegments,
+} from '#src/doors/console/page/segments.js';
 import { PAYEE } from '../../support/corpus/ethereum.js';
 import { keyFor } from '../../support/corpus/message.js';
 
@@ -111,4 +117,14 @@ test('a line about money loses and gains nothing but separators', () => {
   fc.assert(
     fc.property(fc.string({ unit }), (line) => plainOf(moneySegments(line)).replaceAll(',', '') === line),
   );
+});
+
+test('a change of the policy shows the addresses of every chain in groups', () => {
+  for (const address of [
+    PAYEE,
+    'bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080',
+    'bc1p5cyxnuxmeuwuvkwfem96lqzszd02n6xdcjrs20cac6yqjjwudpxqkedrcr',
+    'EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v',
+  ])
+    assert.deepEqual(splitAtAddresses(`Adds ${address} (Acme)`), ['Adds ', address, ' (Acme)']);
 });

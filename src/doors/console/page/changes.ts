@@ -1,13 +1,12 @@
 /** A change of the approval policy, as the daemon has put it into words: the warnings first, then each change. */
 import { address, notice } from './components.js';
 import { element, type Part } from './elements.js';
+import { splitAtAddresses } from './segments.js';
 import { capital } from './words.js';
 
 /** A line of the daemon, with its addresses and fingerprints in groups. */
 export const grouped = (line: string): Part =>
-  line
-    .split(/\b(0x[0-9a-fA-F]{40}|[0-9a-f]{64}|(?:bc|tb)1[0-9a-z]{30,87})\b/)
-    .map((part, at) => (at % 2 === 0 ? part : address(part)));
+  splitAtAddresses(line).map((part, at) => (at % 2 === 0 ? part : address(part)));
 
 export const bullets = (lines: readonly Part[]): Part =>
   lines.length === 0

@@ -46,6 +46,12 @@ const NAME = String.raw`(?: \((?<name>(?:[^()]|\([^()]*\))*)\))?`;
 const AMOUNT = String.raw`(?<=^|: |\b(?:of|most|least|take|fee|and|up to|with|for|tip) )(?<amount>\d+(?:\.\d+)?)(?= (?:[\w.-]*[A-Z][\w.-]*[A-Z]|gwei|units of|of the coin|in the smallest))`;
 const PIECES = new RegExp(`${ADDRESS}${NAME}|${AMOUNT}`, 'g');
 
+/** A line about the approval policy. Every second part is an address or a fingerprint. */
+export const splitAtAddresses = (line: string): string[] =>
+  line.split(
+    /\b(0x[0-9a-fA-F]{40}|[0-9a-f]{64}|(?:bc|tb|bcrt)1[0-9a-z]{30,87}|[1-9A-HJ-NP-Za-km-z]{43,44})\b/,
+  );
+
 /** Words of a reader about money. All from the first double quote to the last is somebody else's text. */
 export function moneySegments(line: string, isSpelt = false): Segment[] {
   const [first, last] = [line.indexOf('"'), line.lastIndexOf('"')];
