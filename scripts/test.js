@@ -133,7 +133,10 @@ stream.on('test:fail', (data) => {
 
 const millis = new Map();
 stream.on('test:complete', (data) => {
-  if (isOfFile(data)) millis.set(data.file, data.details.duration_ms);
+  if (!isOfFile(data)) return;
+  millis.set(data.file, data.details.duration_ms);
+  // The report keeps the order of the files, so in a long run it can be an hour behind.
+  if (!data.details.passed) console.error(`${sourceOf(data.file)} has failed; the report will say why`);
 });
 
 // What tests say that they have done, as `count: connections cut 12`, added up over all of them.

@@ -65,8 +65,9 @@ test('slow files run by their name, with --slow and in the long form, and not ot
 });
 
 test('the very end names each failed test with its file', async () => {
-  const { status, stdout } = await run('crashes', 'fails');
+  const { status, stdout, stderr } = await run('crashes', 'fails', 'good');
   assert.equal(status, 1);
+  assert.deepEqual(stderr.match(/\w+(?=\.test\.ts has failed)/g)?.sort(), ['crashes', 'fails']);
   assert.deepEqual(stdout.split('\n').slice(-4), [
     'failed',
     '  test/a/crashes.test.ts: the file as a whole (test failed)',
