@@ -6,20 +6,40 @@
  * Whoever can change this file, or a program that it names, decides what gets signed. So the daemon uses them only if nobody
  * but this user and root can change them: see {@link checkUnalterable}.
  */
+
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
-import { MAX_DURATION_MILLIS, MAX_PERIOD_DAYS, parseDuration, parsePeriod } from '../core/duration.js';
+import { MAX_PERIOD_DAYS, parsePeriod } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { checkProgram, displayPath, exists, isPlainFile, readText } from '../storage/files/files.js';
 import { checkUnalterable } from '../storage/files/private.js';
-import { isKeyName } from '../storage/keystore/terms.js';
-import { parseListenAddress } from './cluster.js';
+import {
+  apiSchema,
+  type ConsoleAddress,
+  consoleSchema,
+  monitorSchema,
+  pkcs11Schema,
+  sshAgentSchema,
+} from './door-settings.js';
 import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
-import { nodeList } from './node-list.js';
 import { GRAVE } from './operations.js';
+import {
+  durationField,
+  keepingField,
+  millisField,
+  type Output,
+  pathField,
+  periodField,
+  systemText,
+} from './setting-fields.js';
 
-/** The output of the schema that a function makes for a folder. Paths in the output are absolute. */
-type Output<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
+export type {
+  ApiAddress,
+  ConsoleAddress,
+  MonitorAddress,
+  Pkcs11Place,
+  SshAgentPlace,
+} from './door-settings.js';
 
 /** A settings file, read and checked. `path` names the file, if there is one. */
 export type Settings = ReturnType<typeof settingsOf> & { readonly path?: string };
@@ -31,11 +51,6 @@ export type Settings = ReturnType<typeof settingsOf> & { readonly path?: string 
 export type ApprovalRule = Readonly<z.output<typeof ruleField>> | ApprovalCommand;
 export type ApprovalCommand = Output<typeof commandSchema>;
 export type BackupPlace = Output<typeof backupSchema>;
-export type MonitorAddress = Output<typeof monitorSchema>;
-export type ApiAddress = Readonly<z.output<typeof apiSchema>>;
-export type ConsoleAddress = Output<typeof consoleSchema>;
-export type SshAgentPlace = Output<typeof sshAgentSchema>;
-export type Pkcs11Place = Output<typeof pkcs11Schema>;
 
 /** A program of the user that the daemon runs: see daemon/approvals/program.ts. */
 export interface UserProgram {
@@ -60,40 +75,6 @@ const MAX_PRESIGNATURES = 1024;
 const MAX_ARGUMENTS = 64;
 /** How long the program of `notify` may take. */
 const NOTIFY_MILLIS = 30_000;
-
-const millisField = (parse: (text: string) => number | undefined, hint: string) =>
-  z.string().transform((text, context) => {
-    const millis = parse(text);
-    if (millis !== undefined) return millis;
-    context.addIssue({ code: 'custom', message: 'is not a duration', params: { hint } });
-    return z.NEVER;
-  });
-
-const durationField = millisField(
-  parseDuration,
-  `write for example "24h", "90m" or "30s", at most "${Math.floor(MAX_DURATION_MILLIS / 3_600_000)}h"`,
-);
-
-/** For how long something is kept. */
-const periodField = millisField(
-  parsePeriod,
-  `write for example "7d" or "36h", at most "${MAX_PERIOD_DAYS}d"`,
-);
-
-/** The same, where something may be kept for ever, or not at all. */
-const keepingField = millisField(
-  (text) =>
-    /^for ?ever$/.test(text) ? Number.POSITIVE_INFINITY : /^0[smhd]?$/.test(text) ? 0 : parsePeriod(text),
-  `write "forever", "0d" or for example "90d", at most "${MAX_PERIOD_DAYS}d"`,
-);
-
-/** A path or an argument for the system. */
-const systemText = z
-  .string()
-  .refine((text) => !text.includes('\0'), rule('holds a zero character', 'remove it'));
-
-/** A path, relative to `folder`. */
-const pathField = (folder: string) => systemText.min(1).transform((path) => resolve(folder, path));
 
 const ruleField = z
   .string()
@@ -132,155 +113,6 @@ const backupSchema = (folder: string) =>
       .optional()
       .describe(
         'an existing folder for the backup of each refreshed share, and for backups that clients ask for',
-      ),
-  });
-
-const listenField = (example: string) =>
-  z
-    .string()
-    .refine(
-      (text) => parseListenAddress(text) !== undefined,
-      rule('is not an address to listen on', `write host:port, for example "${example}"`),
-    )
-    .describe(`\`HOST:PORT\` to listen on, such as \`${example}\``);
-
-const isLoopback = (address: string): boolean =>
-  // A faulty address has its own error.
-  ['127.0.0.1', '::1'].includes(parseListenAddress(address)?.host ?? '::1');
-
-const needsTls = (otherwise: string) =>
-  rule('would be served without TLS to other machines', `use a loopback address, or ${otherwise}`);
-
-/** Replaces the text of a checked `address` by its host and port. */
-const withAddress = <T extends { address: string }>(fields: T) => ({
-  ...fields,
-  ...parseListenAddress(fields.address)!,
-});
-
-const monitorSchema = (folder: string) =>
-  z
-    .strictObject({
-      address: listenField('127.0.0.1:9561'),
-      token: pathField(folder)
-        .optional()
-        .describe(
-          'a file of mode 0600 with the token that every request must show. With a token, the daemon can serve other ' +
-            'machines, over TLS with the certificate of this party',
-        ),
-    })
-    .refine(
-      ({ address, token }) => token !== undefined || isLoopback(address),
-      needsTls('{"address": "HOST:PORT", "token": "FILE"}'),
-    )
-    .transform(withAddress);
-
-const apiSchema = z
-  .strictObject({
-    address: listenField('127.0.0.1:8443'),
-    tls: z.boolean().default(true).describe('`false`: plain HTTP, on a loopback address only'),
-    nodes: nodeList
-      .optional()
-      .describe(
-        'the Ethereum nodes that JSON-RPC reads from and sends to, one for each chain; see docs/json-rpc.md',
-      ),
-    publicJwks: z
-      .array(
-        z
-          .string()
-          .refine(isKeyName, rule('is not the name of a key', 'use a name that `ecdsa-mpc keys` lists')),
-      )
-      .optional()
-      .describe('names of the keys whose JWKS anybody may fetch, without a secret; see docs/tokens.md'),
-  })
-  .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))
-  .transform(withAddress);
-
-/** Whether browsers allow passkeys at an origin: over HTTPS, or on their own machine. */
-function isConsoleOrigin(text: string): boolean {
-  if (!URL.canParse(text)) return false;
-  const { origin, protocol, hostname } = new URL(text);
-  return origin === text && (protocol === 'https:' || (protocol === 'http:' && hostname === 'localhost'));
-}
-
-const consoleSchema = (folder: string) =>
-  z
-    .strictObject({
-      address: listenField('127.0.0.1:9001'),
-      origin: z
-        .string()
-        .refine(
-          isConsoleOrigin,
-          rule('is not where a browser can use passkeys', 'write for example "https://alice.example.com"'),
-        )
-        .optional()
-        .describe(
-          'the URL that people open, without a path; by default `localhost` with the port of `address`',
-        ),
-      cert: systemText
-        .min(1)
-        .optional()
-        .describe("the console's certificate, PEM, which browsers must trust"),
-      key: systemText.min(1).optional().describe('the private key of `cert`, PEM, mode 0600'),
-      signIn: z
-        .boolean()
-        .default(false)
-        .describe('whether people can [sign in](console.md#sign-in) with their passkeys, without a link'),
-    })
-    .refine(
-      ({ cert, key }) => (cert === undefined) === (key === undefined),
-      rule(
-        'has a certificate without its key, or the other way round',
-        'give both "cert" and "key", or none',
-      ),
-    )
-    .refine(
-      ({ address, cert }) => cert !== undefined || isLoopback(address),
-      needsTls('give "cert" and "key"'),
-    )
-    .transform(withAddress)
-    .transform(({ origin, cert, key, ...address }) => {
-      const tls = cert && key ? { cert: resolve(folder, cert), key: resolve(folder, key) } : undefined;
-      return { ...address, origin: origin ?? `${tls ? 'https' : 'http'}://localhost:${address.port}`, tls };
-    });
-
-const sshAgentSchema = (folder: string) =>
-  z.strictObject({
-    socket: pathField(folder).describe("path of the agent's socket"),
-    group: systemText
-      .min(1)
-      .optional()
-      .describe(
-        "a system group whose members may use the agent, too. The daemon's user must be a member, and the members " +
-          "must be able to enter the socket's folder",
-      ),
-    certificates: z
-      .preprocess(
-        (value) => (typeof value === 'string' ? [value] : value),
-        z.array(pathField(folder)).max(32),
-      )
-      .optional()
-      .describe('`-cert.pub` files with certificates of the keys, which the agent offers for logins, too'),
-  });
-
-const pkcs11Schema = (folder: string) =>
-  z.strictObject({
-    socket: pathField(folder).describe("path of the token's socket"),
-    group: systemText
-      .min(1)
-      .optional()
-      .describe('a system group whose members may use the token, too, as with `sshAgent.group`'),
-    keys: z
-      .array(systemText.min(1))
-      .min(1)
-      .optional()
-      .describe(
-        'the names or whole ids of the keys that the token shows; by default all that can sign there',
-      ),
-    certificates: z
-      .preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(pathField(folder)))
-      .optional()
-      .describe(
-        'the certificates of the keys and of their issuers, in PEM or DER: a folder, a file, or a list of these',
       ),
   });
 

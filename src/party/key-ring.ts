@@ -21,12 +21,7 @@ import { printId, type Sharing } from '../protocol/key-share.js';
 import { type IdleWork, SETUP_FORMS } from '../protocol/multiplication/multiplication.js';
 import { type SharingState, sharingState } from '../protocol/refresh.js';
 import type { Descriptor } from '../protocol/session/session.js';
-import {
-  confirmedSetup,
-  confirmedSetupRounds,
-  type PairwiseSetup,
-  pairwiseSetup,
-} from '../protocol/setup.js';
+import { confirmedSetup, confirmedSetupRounds, type PairwiseSetup } from '../protocol/setup.js';
 import type {
   ConfirmedSharing,
   Keystore,
@@ -42,6 +37,7 @@ import { ShareEraser } from './erasure.js';
 import type { EventSink, PartyEvent } from './events.js';
 import { Freezer } from './freezes/freezer.js';
 import type { KeyLog } from './key-log.js';
+import { LoadedSetups } from './loaded-setups.js';
 import { openSession, type SessionContext } from './session.js';
 
 /** What belongs to one operation. Nothing here outlives it: other operations may use what it has loaded. */
@@ -81,13 +77,10 @@ export class KeyRing {
   readonly freezer: Freezer;
   readonly #log: KeyLog;
   readonly #eraser: ShareEraser;
+  readonly #setups: LoadedSetups;
   readonly #changed: (keyId: Uint8Array) => void;
   /** Keys of which this party may be confirming a sharing at this moment. */
   readonly #confirming = new Set<string>();
-  /** Set-ups in use, by identifier. */
-  readonly #loaded = new Map<string, { readonly setup: PairwiseSetup; users: number }>();
-  /** Void set-ups that could not be erased, by identifier. The audit log tells later processes. */
-  readonly #void = new Set<string>();
 
   /** `changed` is told of a key whose sharings, terms or freezes may have become others. */
   constructor(store: Keystore, log: KeyLog, changed: (keyId: Uint8Array) => void = () => {}) {
@@ -95,6 +88,7 @@ export class KeyRing {
     this.freezer = new Freezer(store, log, changed);
     this.#log = log;
     this.#eraser = new ShareEraser(store, log);
+    this.#setups = new LoadedSetups(store, log);
     this.#changed = changed;
   }
 
@@ -199,7 +193,7 @@ export class KeyRing {
         parties: info.sharing.parties,
         confirmed: info.confirmed,
         pending: isPending(info),
-        setups: this.#usableSetups(session, info, parties).map(({ id }) => id),
+        setups: this.#setups.usable(session, info, parties).map(({ id }) => id),
         loadShare: () => this.store.loadShare(keyId, info.sharing.shid),
       }),
     );
@@ -229,7 +223,7 @@ export class KeyRing {
     const { sharing, setup } = await (mayConfirm ? this.confirming(keyId, agree) : agree());
     context.emit(agreedEvent(this.self, sharing));
     const pairwise = setup
-      ? this.#use(context.session, sharing, setup)
+      ? this.#setups.use(context.session, sharing, setup)
       : await this.setUp(context, sharing, use.parties);
     try {
       return sharingState(this.store.loadShare(keyId, sharing.shid), pairwise);
@@ -264,7 +258,7 @@ export class KeyRing {
     using made = await openSession(session, plan, (run) => confirmedSetup(run, multiplication, share, store));
     this.store.keepSetup(keyId, shid, made.sid);
     emit({ event: 'setup', party: this.self, peers: parties.length - 1 });
-    return this.#use(session, sharing, made.sid);
+    return this.#setups.use(session, sharing, made.sid);
   }
 
   /**
@@ -296,10 +290,10 @@ export class KeyRing {
   ): WorkAhead | undefined {
     if (!session.multiplication.worksAhead) return undefined;
     const info = this.stored(keyId).sharings.find(({ confirmed }) => confirmed);
-    const [usable] = info === undefined ? [] : this.#usableSetups(session, info, parties);
+    const [usable] = info === undefined ? [] : this.#setups.usable(session, info, parties);
     if (info === undefined || usable === undefined) return undefined;
     const { id } = usable;
-    const setup = this.#use(session, info.sharing, id);
+    const setup = this.#setups.use(session, info.sharing, id);
     const { multiplication } = setup;
     const peers = parties.filter((name) => name !== this.self);
     const isThis = (stored: SetupInfo): boolean => equalBytes(stored.id, id);
@@ -310,73 +304,6 @@ export class KeyRing {
       },
       [Symbol.dispose]: () => setup[Symbol.dispose](),
     };
-  }
-
-  /**
-   * The stored set-up `id` for one more user, who disposes it. All users in the process share it, so a check that fails
-   * for one voids it for all before any of them sends another message.
-   */
-  #use(session: Pick<SessionContext, 'multiplication'>, sharing: Sharing, id: Uint8Array): PairwiseSetup {
-    const key = printId(id);
-    const loaded = this.#loaded.get(key) ?? { setup: this.#read(session, sharing, id), users: 0 };
-    this.#loaded.set(key, loaded);
-    loaded.users += 1;
-    let isUser = true;
-    const dispose = () => {
-      if (!isUser) return;
-      isUser = false;
-      loaded.users -= 1;
-      if (loaded.users > 0) return;
-      this.#loaded.delete(key);
-      loaded.setup[Symbol.dispose]();
-    };
-    return { ...loaded.setup, [Symbol.dispose]: dispose };
-  }
-
-  #read(
-    { multiplication }: Pick<SessionContext, 'multiplication'>,
-    { keyId, shid }: Sharing,
-    id: Uint8Array,
-  ): PairwiseSetup {
-    // Another operation may have voided it since the participants chose it.
-    if (this.#void.has(printId(id)))
-      throw new MpcError('NOT_ALONE', `the set-up of the key ${printId(keyId)} has become void`, {
-        hint: 'start again: the next use of the key makes a new set-up',
-      });
-    using stored = this.store.loadSetup(keyId, shid, id);
-    const state = multiplication.restore(stored.state);
-    // A failed check voids the set-up. It is erased from the store before the failure has any other effect.
-    state.beforeVoid = (peer) => this.#retire(keyId, shid, id, peer);
-    const seeds = new Map([...stored.seeds].map(([peer, seed]) => [peer, seed.clone()]));
-    return pairwiseSetup({ sid: id, parties: stored.info.parties, seeds, multiplication: state });
-  }
-
-  /** A check of `peer` has failed, which tells it something of the set-up. Throws when the set-up cannot be erased. */
-  #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
-    const [key, setup] = [printId(keyId), printId(id)];
-    this.#void.add(setup);
-    try {
-      this.store.eraseSetup(keyId, shid, id);
-      this.#void.delete(setup);
-    } finally {
-      const erased = !this.#void.has(setup);
-      this.#log.emit({ event: 'setup-void', party: this.self, keyId: key, peer, erased });
-      this.#log.record({ event: 'setup-void', key, setup, peer, erased });
-      this.#log.sync();
-    }
-  }
-
-  /** The set-ups that `parties` can use under the present configuration, newest first. */
-  #usableSetups(
-    { multiplication: { name }, cluster: { security } }: Pick<SessionContext, 'multiplication' | 'cluster'>,
-    { setups }: SharingInfo,
-    parties: readonly PartyName[],
-  ): readonly SetupInfo[] {
-    const isVoid = (id: string): boolean =>
-      name === 'ot' && (this.#void.has(id) || this.#log.audit.isVoid(id));
-    return setups.filter(
-      (setup) => serves(setup, { multiplication: name, security, parties }) && !isVoid(printId(setup.id)),
-    );
   }
 }
 
@@ -401,15 +328,6 @@ export function toStore(
     [Symbol.dispose]: () => state.dispose(),
   };
 }
-
-/** Whether a set-up is of the wanted kind, and among the wanted parties or more. */
-export const serves = (
-  setup: SetupInfo,
-  wanted: { readonly multiplication: keyof typeof SETUP_FORMS } & Pick<SetupInfo, 'security' | 'parties'>,
-): boolean =>
-  setup.multiplication === SETUP_FORMS[wanted.multiplication] &&
-  setup.security === wanted.security &&
-  wanted.parties.every((party) => setup.parties.includes(party));
 
 /** Whether agreement among `parties` may confirm one of several sharings: all parties of the key take part. */
 const mayConfirmOneOf = (key: StoredKey, parties: readonly PartyName[]): boolean =>

@@ -4,38 +4,30 @@
  * Every client proves who it is (authenticate.ts), and does what it was given the right to do (service/clients).
  */
 
-import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
-import type { IncomingMessage } from 'node:http';
-import type { HttpBindings } from '@hono/node-server';
-import { type Context, Hono } from 'hono';
+import { Hono } from 'hono';
 import { HTTPException } from 'hono/http-exception';
 import type { ApiAddress } from '../../config/settings.js';
-import { CollectedBytes } from '../../core/collected-bytes.js';
-import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
-import { jsonOf } from '../../core/json.js';
+import { asMpcError, type MpcError } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
-import { optionMeantBy } from '../../core/misspelling.js';
-import { asciiJson, quoted } from '../../core/untrusted.js';
-import { type EndState, isEnd } from '../../daemon/requests/states.js';
+import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { isOperation } from '../../party/operations/table.js';
-import { INTERNAL } from '../../service/clients/client-errors.js';
-import { type Order, orderSchema } from '../../service/clients/clients.js';
-import type { ClientRequest } from '../../service/clients/requests.js';
 import { isForClients, MAX_WAIT_MILLIS } from '../../service/clients/rights.js';
-import { type Place, Room } from '../../service/clients/room.js';
+import { Room } from '../../service/clients/room.js';
 import { ClientSession, type ClientsContext } from '../../service/clients/session.js';
-import { parse } from '../../service/parse.js';
+import { accepted, answer, cancel, describeHttpError, requestOf } from './answers.js';
+import { checkSignature, clientBySecret, clientOf, IDEMPOTENCY_HEADER, isBearer } from './authenticate.js';
 import {
-  AuthenticationError,
-  checkSignature,
-  clientBySecret,
-  clientOf,
-  IDEMPOTENCY_HEADER,
-  isBearer,
-  type Signed,
-} from './authenticate.js';
+  bodyOf,
+  type Call,
+  checkNoOptionInQuery,
+  type Env,
+  fail,
+  orderIn,
+  queryOf,
+  withIdempotencyKey,
+} from './call.js';
 import { EthereumDoor } from './ethereum.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
 import { jwksOf, publishedJwks } from './jwks.js';
@@ -47,8 +39,6 @@ import { ReplayGuard } from './replay.js';
 const MAX_BODY_BYTES = 1_500_000;
 /** The limit of a body whose signature proves who sends it: all of it must be read first. AWS's service takes 4 KiB. */
 const MAX_SIGNED_BYTES = 128 * 1024;
-/** Most fields and list entries of an order, and most levels. With more, it would keep the daemon busy for seconds. */
-const MAX_MARKS = 2_000;
 
 /**
  * How long a connection stays open for a further request. A load balancer must be the one that closes it, or it may send a
@@ -140,25 +130,6 @@ export function serveApplications(options: ApiOptions): Promise<HttpServer> {
     keepAliveMillis: KEEP_ALIVE_MILLIS,
   });
 }
-
-/** What hono keeps of a request: the server's own view of it, and its client. */
-interface Env {
-  Bindings: HttpBindings;
-  /** What the client of a request can have done, what it has sent, and its signature, if it has signed that. */
-  Variables: {
-    session: ClientSession;
-    body: Uint8Array;
-    signed: Signed | undefined;
-    ended: Ended | undefined;
-  };
-}
-
-/** The request that the error of an answer has ended. */
-interface Ended {
-  readonly request: string;
-  readonly state: EndState;
-}
-type Call = Context<Env>;
 
 function appOf(
   { address, context, identity, version, log, failed }: ApiOptions,
@@ -303,10 +274,6 @@ const isKms = ({ req }: Call): boolean =>
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const KMS_TYPE = { 'Content-Type': 'application/x-amz-json-1.1' };
 
-const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
-  throw new HTTPException(status, { message });
-};
-
 const hintOf = ({ status }: HTTPException): string | undefined =>
   status === 413 ? TOO_LARGE_HINT : undefined;
 
@@ -324,129 +291,4 @@ const only =
 function challenge(call: Call, isSecure: boolean): string {
   if (!isSecure) return 'AWS4-HMAC-SHA256 realm="ecdsa-mpc"';
   return `Bearer realm="ecdsa-mpc"${isBearer(call.env.incoming.headers) ? ', error="invalid_token"' : ''}`;
-}
-
-/** `[`, `{`, `:` and `,` stand before each entry, level and field of JSON. Messages are base64, which has none of them. */
-const MARKS = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
-
-/** Throws an `HTTPException` for a body that is too long or does not come, and `UNREACHABLE` when `place` cannot hold it. */
-async function bodyOf(incoming: IncomingMessage, max: number, place?: Place): Promise<Uint8Array> {
-  const body = new CollectedBytes();
-  try {
-    // The connection stays open, for the answer.
-    for await (const chunk of incoming.iterator({ destroyOnReturn: false })) {
-      if (body.length + chunk.length > max) fail(413, `the body has more than ${max} bytes`);
-      place?.grow(chunk.length);
-      body.add(chunk);
-    }
-  } catch (error) {
-    if (error instanceof HTTPException || error instanceof MpcError) throw error;
-    return fail(400, 'the body has no end');
-  }
-  return body.take();
-}
-
-const decoder = new TextDecoder();
-
-function orderIn(call: Call): Order {
-  const body = call.get('body');
-  let marks = 0;
-  for (let i = 0; i < body.length; i += 1) if (MARKS.has(body[i]!)) marks += 1;
-  if (marks > MAX_MARKS) fail(400, 'the request has too many parts');
-  const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
-  if (value === undefined) throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/api.md' });
-  // The path names the command, also where the body is a line of the control socket.
-  const { do: _, ...order } = parse(orderSchema, value);
-  return order;
-}
-
-/** The values of the query's fields `names`. Refuses any other field, and a second value: neither would have an effect. */
-function queryOf(call: Call, names: readonly string[]): (string | undefined)[] {
-  const query = call.req.queries();
-  for (const [name, values] of Object.entries(query)) {
-    if (!names.includes(name))
-      fail(
-        400,
-        `the query cannot have ${quoted(name, 40)}: this route takes ${names.join(', ') || 'no field'}`,
-      );
-    if (values.length > 1) fail(400, `the query has ${name} twice`);
-  }
-  // A form sends an empty value for a field that is not filled in.
-  return names.map((name) => query[name]?.[0] || undefined);
-}
-
-/** The query of a command is passed over. An option there would let the client believe that a second try is safe. */
-function checkNoOptionInQuery(call: Call): void {
-  for (const name of Object.keys(call.req.query())) {
-    const meant = optionMeantBy(name);
-    if (meant !== undefined)
-      fail(400, `the query cannot have ${quoted(name, 40)}: give ${meant} in the body`);
-  }
-}
-
-/** The order with the key of the header, which may stand in quotes, as the IETF's draft has it. */
-function withIdempotencyKey(order: Order, header: string | undefined): Order {
-  if (header === undefined) return order;
-  const idempotencyKey = /^"([^"\\]*)"$/.exec(header)?.[1] ?? header;
-  if (order.idempotencyKey !== undefined && order.idempotencyKey !== idempotencyKey)
-    fail(400, 'the header Idempotency-Key and the field idempotencyKey differ');
-  return { ...order, idempotencyKey };
-}
-
-const requestOf = (call: Call, id: string): ClientRequest =>
-  call.get('session').request(id) ?? fail(404, 'no open or recent request of this client has that id');
-
-/** 200 with the result, 202 while the request is open, or the error that has ended it. */
-async function answer(call: Call, request: ClientRequest, millis?: number): Promise<Response> {
-  try {
-    const result = await call.get('session').answerOrKeep(request, millis);
-    return result === undefined ? accepted(call, request) : call.json(result);
-  } catch (error) {
-    const { state } = request;
-    // Any other error tells nothing of the request.
-    if (state !== undefined && isEnd(state) && state !== 'done')
-      call.set('ended', { request: request.id, state });
-    throw error;
-  }
-}
-
-/** 202 with the id by which the client can ask again. */
-const accepted = (call: Call, { id, state }: ClientRequest): Response =>
-  call.json({ request: id, state }, 202);
-
-async function cancel(call: Call, request: ClientRequest): Promise<Response> {
-  try {
-    return call.json(await call.get('session').run('cancel', { id: request.id }));
-  } catch (error) {
-    if (asMpcError(error).code !== 'USAGE') throw error;
-    const { id, state } = call.get('session').latest(request);
-    const message = `it is too late to cancel the request: its state is ${state}`;
-    const hint = `get its result: GET /v1/requests/${id}?wait=30`;
-    return call.json({ code: 'USAGE', message, hint, culprits: [], request: id, state }, 409);
-  }
-}
-
-const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
-  USAGE: 400,
-  CONTENT: 400,
-  FORBIDDEN: 403,
-  REJECTED: 403,
-  DISAGREEMENT: 409,
-  UNREACHABLE: 503,
-  TIMEOUT: 503,
-  PEER_LEFT: 503,
-  INTERRUPTED: 503,
-};
-
-function describeHttpError(
-  cause: unknown,
-  ended?: Ended,
-): { readonly status: number; readonly body: object } {
-  const error = asMpcError(cause);
-  const { code, message, hint, culprits } = error;
-  if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL, ...ended } };
-  // Status 503 would tell the client to ask again for what it has withdrawn.
-  const isWithdrawn = ended?.state === 'cancelled' && code === 'INTERRUPTED';
-  const status = error instanceof AuthenticationError ? 401 : isWithdrawn ? 409 : (STATUSES[code] ?? 500);
-  return { status, body: { code, message, hint, culprits, ...ended } };
 }

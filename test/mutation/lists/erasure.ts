@@ -53,21 +53,21 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a void set-up is not erased',
-    file: 'party/key-ring',
-    edits: [['this.store.eraseSetup(keyId, shid, id);', '']],
+    file: 'party/loaded-setups',
+    edits: [['this.#store.eraseSetup(keyId, shid, id);', '']],
     test: 'daemon/presignatures/void-setups',
     named: 'a failed check erases the set-up',
   },
   {
     name: 'a failed check is not recorded',
-    file: 'party/key-ring',
+    file: 'party/loaded-setups',
     edits: [["this.#log.record({ event: 'setup-void', key, setup, peer, erased });", '']],
     test: 'daemon/presignatures/void-setups',
     named: 'a failed check erases the set-up',
   },
   {
     name: 'a process forgets a void set-up',
-    file: 'party/key-ring',
+    file: 'party/loaded-setups',
     edits: [
       ['this.#void.has(id) ||', ''],
       ['if (this.#void.has(printId(id)))', 'if (false)'],
@@ -77,14 +77,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a set-up is read that has just become void',
-    file: 'party/key-ring',
+    file: 'party/loaded-setups',
     edits: [['if (this.#void.has(printId(id)))', 'if (false)']],
     test: 'daemon/presignatures/void-setups',
     named: 'an operation that had chosen the set-up',
   },
   {
     name: 'a restart forgets a void set-up',
-    file: 'party/key-ring',
+    file: 'party/loaded-setups',
     edits: [['|| this.#log.audit.isVoid(id)', '']],
     test: 'daemon/presignatures/void-setups',
     named: 'a void set-up that cannot be erased stays void',

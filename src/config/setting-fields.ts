@@ -1,0 +1,43 @@
+/** The kinds of field that several settings share: times and paths. */
+
+import { resolve } from 'node:path';
+import { z } from 'zod';
+import { MAX_DURATION_MILLIS, MAX_PERIOD_DAYS, parseDuration, parsePeriod } from '../core/duration.js';
+import { rule } from './json-file.js';
+
+/** The output of the schema that a function makes for a folder. Paths in the output are absolute. */
+export type Output<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
+
+export const millisField = (parse: (text: string) => number | undefined, hint: string) =>
+  z.string().transform((text, context) => {
+    const millis = parse(text);
+    if (millis !== undefined) return millis;
+    context.addIssue({ code: 'custom', message: 'is not a duration', params: { hint } });
+    return z.NEVER;
+  });
+
+export const durationField = millisField(
+  parseDuration,
+  `write for example "24h", "90m" or "30s", at most "${Math.floor(MAX_DURATION_MILLIS / 3_600_000)}h"`,
+);
+
+/** For how long something is kept. */
+export const periodField = millisField(
+  parsePeriod,
+  `write for example "7d" or "36h", at most "${MAX_PERIOD_DAYS}d"`,
+);
+
+/** The same, where something may be kept for ever, or not at all. */
+export const keepingField = millisField(
+  (text) =>
+    /^for ?ever$/.test(text) ? Number.POSITIVE_INFINITY : /^0[smhd]?$/.test(text) ? 0 : parsePeriod(text),
+  `write "forever", "0d" or for example "90d", at most "${MAX_PERIOD_DAYS}d"`,
+);
+
+/** A path or an argument for the system. */
+export const systemText = z
+  .string()
+  .refine((text) => !text.includes('\0'), rule('holds a zero character', 'remove it'));
+
+/** A path, relative to `folder`. */
+export const pathField = (folder: string) => systemText.min(1).transform((path) => resolve(folder, path));

@@ -1,0 +1,66 @@
+/** The answers to applications about their requests, and the HTTP status of each error. */
+
+import { asMpcError, type ErrorCode } from '../../core/errors.js';
+import { isEnd } from '../../daemon/requests/states.js';
+import { INTERNAL } from '../../service/clients/client-errors.js';
+import type { ClientRequest } from '../../service/clients/requests.js';
+import { AuthenticationError } from './authenticate.js';
+import { type Call, type Ended, fail } from './call.js';
+
+export const requestOf = (call: Call, id: string): ClientRequest =>
+  call.get('session').request(id) ?? fail(404, 'no open or recent request of this client has that id');
+
+/** 200 with the result, 202 while the request is open, or the error that has ended it. */
+export async function answer(call: Call, request: ClientRequest, millis?: number): Promise<Response> {
+  try {
+    const result = await call.get('session').answerOrKeep(request, millis);
+    return result === undefined ? accepted(call, request) : call.json(result);
+  } catch (error) {
+    const { state } = request;
+    // Any other error tells nothing of the request.
+    if (state !== undefined && isEnd(state) && state !== 'done')
+      call.set('ended', { request: request.id, state });
+    throw error;
+  }
+}
+
+/** 202 with the id by which the client can ask again. */
+export const accepted = (call: Call, { id, state }: ClientRequest): Response =>
+  call.json({ request: id, state }, 202);
+
+export async function cancel(call: Call, request: ClientRequest): Promise<Response> {
+  try {
+    return call.json(await call.get('session').run('cancel', { id: request.id }));
+  } catch (error) {
+    if (asMpcError(error).code !== 'USAGE') throw error;
+    const { id, state } = call.get('session').latest(request);
+    const message = `it is too late to cancel the request: its state is ${state}`;
+    const hint = `get its result: GET /v1/requests/${id}?wait=30`;
+    return call.json({ code: 'USAGE', message, hint, culprits: [], request: id, state }, 409);
+  }
+}
+
+const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
+  USAGE: 400,
+  CONTENT: 400,
+  FORBIDDEN: 403,
+  REJECTED: 403,
+  DISAGREEMENT: 409,
+  UNREACHABLE: 503,
+  TIMEOUT: 503,
+  PEER_LEFT: 503,
+  INTERRUPTED: 503,
+};
+
+export function describeHttpError(
+  cause: unknown,
+  ended?: Ended,
+): { readonly status: number; readonly body: object } {
+  const error = asMpcError(cause);
+  const { code, message, hint, culprits } = error;
+  if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL, ...ended } };
+  // Status 503 would tell the client to ask again for what it has withdrawn.
+  const isWithdrawn = ended?.state === 'cancelled' && code === 'INTERRUPTED';
+  const status = error instanceof AuthenticationError ? 401 : isWithdrawn ? 409 : (STATUSES[code] ?? 500);
+  return { status, body: { code, message, hint, culprits, ...ended } };
+}

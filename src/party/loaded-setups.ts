@@ -1,0 +1,98 @@
+import { MpcError, type PartyName } from '../core/errors.js';
+import { printId, type Sharing } from '../protocol/key-share.js';
+import { SETUP_FORMS } from '../protocol/multiplication/multiplication.js';
+import { type PairwiseSetup, pairwiseSetup } from '../protocol/setup.js';
+import type { Keystore, SetupInfo, SharingInfo } from '../storage/keystore/keystore.js';
+import type { KeyLog } from './key-log.js';
+import type { SessionContext } from './session.js';
+
+/** The loaded set-ups of one key ring, which all its operations share. */
+export class LoadedSetups {
+  readonly #store: Keystore;
+  readonly #log: KeyLog;
+  /** Set-ups in use, by identifier. */
+  readonly #loaded = new Map<string, { readonly setup: PairwiseSetup; users: number }>();
+  /** Void set-ups that could not be erased, by identifier. The audit log tells later processes. */
+  readonly #void = new Set<string>();
+
+  constructor(store: Keystore, log: KeyLog) {
+    this.#store = store;
+    this.#log = log;
+  }
+
+  /**
+   * The stored set-up `id` for one more user, who disposes it. All users in the process share it, so a check that fails
+   * for one voids it for all before any of them sends another message.
+   */
+  use(session: Pick<SessionContext, 'multiplication'>, sharing: Sharing, id: Uint8Array): PairwiseSetup {
+    const key = printId(id);
+    const loaded = this.#loaded.get(key) ?? { setup: this.#read(session, sharing, id), users: 0 };
+    this.#loaded.set(key, loaded);
+    loaded.users += 1;
+    let isUser = true;
+    const dispose = () => {
+      if (!isUser) return;
+      isUser = false;
+      loaded.users -= 1;
+      if (loaded.users > 0) return;
+      this.#loaded.delete(key);
+      loaded.setup[Symbol.dispose]();
+    };
+    return { ...loaded.setup, [Symbol.dispose]: dispose };
+  }
+
+  #read(
+    { multiplication }: Pick<SessionContext, 'multiplication'>,
+    { keyId, shid }: Sharing,
+    id: Uint8Array,
+  ): PairwiseSetup {
+    // Another operation may have voided it since the participants chose it.
+    if (this.#void.has(printId(id)))
+      throw new MpcError('NOT_ALONE', `the set-up of the key ${printId(keyId)} has become void`, {
+        hint: 'start again: the next use of the key makes a new set-up',
+      });
+    using stored = this.#store.loadSetup(keyId, shid, id);
+    const state = multiplication.restore(stored.state);
+    // A failed check voids the set-up. It is erased from the store before the failure has any other effect.
+    state.beforeVoid = (peer) => this.#retire(keyId, shid, id, peer);
+    const seeds = new Map([...stored.seeds].map(([peer, seed]) => [peer, seed.clone()]));
+    return pairwiseSetup({ sid: id, parties: stored.info.parties, seeds, multiplication: state });
+  }
+
+  /** A check of `peer` has failed, which tells it something of the set-up. Throws when the set-up cannot be erased. */
+  #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
+    const [key, setup] = [printId(keyId), printId(id)];
+    this.#void.add(setup);
+    try {
+      this.#store.eraseSetup(keyId, shid, id);
+      this.#void.delete(setup);
+    } finally {
+      const erased = !this.#void.has(setup);
+      this.#log.emit({ event: 'setup-void', party: this.#store.party, keyId: key, peer, erased });
+      this.#log.record({ event: 'setup-void', key, setup, peer, erased });
+      this.#log.sync();
+    }
+  }
+
+  /** The set-ups that `parties` can use under the present configuration, newest first. */
+  usable(
+    { multiplication: { name }, cluster: { security } }: Pick<SessionContext, 'multiplication' | 'cluster'>,
+    { setups }: SharingInfo,
+    parties: readonly PartyName[],
+  ): readonly SetupInfo[] {
+    const isVoid = (id: string): boolean =>
+      name === 'ot' && (this.#void.has(id) || this.#log.audit.isVoid(id));
+    return setups.filter(
+      (setup) => serves(setup, { multiplication: name, security, parties }) && !isVoid(printId(setup.id)),
+    );
+  }
+}
+
+/** Whether a set-up is of the wanted kind, and among the wanted parties or more. */
+export const serves = (
+  setup: SetupInfo,
+  wanted: { readonly multiplication: keyof typeof SETUP_FORMS } & Pick<SetupInfo, 'security' | 'parties'>,
+): boolean =>
+  setup.multiplication === SETUP_FORMS[wanted.multiplication] &&
+  setup.security === wanted.security &&
+  wanted.parties.every((party) => setup.parties.includes(party));
