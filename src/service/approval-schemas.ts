@@ -1,0 +1,142 @@
+/** The commands about the approval policy and its people, for the table in schemas.ts. */
+
+import { z } from 'zod';
+import { personalDecisionSchema } from '../approvals/assertion.js';
+import { firstUse, passkeyField, personField } from '../approvals/people.js';
+import { earlierRejections } from './history-schemas.js';
+import { requestIdField as id } from './lasting-schemas.js';
+
+const party = z.string();
+const parties = z.array(party);
+const time = z.iso.datetime();
+
+export const APPROVAL_COMMANDS = {
+  /** The approval policy in force, and what is known of that of the peers. */
+  'approval-policy': {
+    order: z.strictObject({}),
+    result: z.strictObject({
+      event: z.literal('approval-policy'),
+      party,
+      /** Hash and text are missing when no approval policy is installed. */
+      hash: z.string().optional(),
+      text: z.string().optional(),
+      /** Hash of the file that this one has replaced. */
+      previous: z.string().optional(),
+      rpId: z.string().optional(),
+      /** The origin of each console by its party: as the file has it or, before there is one, as the parties tell. */
+      consoles: z.record(z.string(), z.string()),
+      people: z.array(
+        z.strictObject({
+          name: z.string(),
+          passkeys: z.array(passkeyField),
+          /** Whether the person's approvals do not count for now. */
+          suspended: z.boolean(),
+          /** The parties that have suspended the person. */
+          suspendedBy: z.array(party).optional(),
+          /** The parties whose suspensions of the person do not count here. */
+          ignored: z.array(party).optional(),
+        }),
+      ),
+      /** The names of the rules. */
+      rules: z.array(z.string()),
+      /** Tests of the file that fail, and addresses with a wrong checksum. */
+      warnings: z.array(z.string()).optional(),
+      /** `hash` is missing where the peer has no file, or has not told it. */
+      peers: z.array(z.strictObject({ peer: party, hash: z.string().optional() })),
+      /** New passkeys that no approval policy names yet. */
+      enrolments: z.array(
+        z.strictObject({
+          person: z.string(),
+          passkey: passkeyField,
+          fingerprint: z.string(),
+          /** The party at whose console the passkey was made, and the parties at which it was used since. */
+          offeredAt: party,
+          confirmedAt: parties,
+        }),
+      ),
+    }),
+  },
+  /** What the approval policy says of an open request. */
+  explain: {
+    order: z.strictObject({ id }),
+    result: z.strictObject({
+      event: z.literal('explanation'),
+      party,
+      id,
+      decision: z.enum(['approved', 'waiting', 'rejected']),
+      /** What each rule says, and what it waits for or why it refuses. */
+      verdicts: z.array(
+        z.strictObject({
+          rule: z.string(),
+          state: z.enum(['allows', 'waits', 'refuses']),
+          reasons: z.array(z.string()),
+        }),
+      ),
+      /** The people who could still approve the request. */
+      people: z.array(z.string()),
+      given: z.array(
+        z.strictObject({
+          person: z.string(),
+          /** The party at whose console the approval was given. */
+          console: party,
+          decision: z.enum(['approved', 'rejected']),
+          until: time,
+        }),
+      ),
+      /** Peers with another approval policy, or none: they judge otherwise. */
+      otherAt: parties,
+      earlierRejections,
+    }),
+  },
+  /** Hands in what a person has decided with a passkey. */
+  'give-approval': {
+    order: z.strictObject({ id, approval: personalDecisionSchema }),
+    result: z.strictObject({
+      event: z.literal('approval-given'),
+      party,
+      id,
+      /** How the request stands now at this party. */
+      decision: z.enum(['approved', 'waiting', 'rejected']),
+    }),
+  },
+  /**
+   * Tells all parties that a person has used a new passkey at the console of this party. The first party offers the passkey, and the
+   * second confirms it.
+   */
+  enrol: {
+    order: firstUse,
+    result: z.strictObject({
+      event: z.literal('enrolled'),
+      party,
+      person: z.string(),
+      /** The fingerprint of the passkey, for people to compare. */
+      fingerprint: z.string(),
+    }),
+  },
+  /** Puts an approval policy in force here that nobody has approved: the first one, or when nobody can approve any more. */
+  'install-approvals': {
+    order: z.strictObject({ text: z.string().max(128 * 1024) }),
+    result: z.strictObject({
+      event: z.literal('approvals-installed'),
+      party,
+      hash: z.string(),
+      /** Hash of the file that was in force before. */
+      previous: z.string().optional(),
+    }),
+  },
+  /** Suspends a person at all daemons, or lifts suspensions: this party's own everywhere, and those of peers here. */
+  suspend: {
+    order: z.strictObject({
+      person: personField,
+      on: z.boolean(),
+      /** Where `on` is false: peers whose later suspensions of the person do not count here either. */
+      ignore: z.array(z.string()).optional(),
+    }),
+    result: z.strictObject({
+      event: z.literal('suspended'),
+      party,
+      person: z.string(),
+      suspended: z.boolean(),
+    }),
+  },
+} as const;
