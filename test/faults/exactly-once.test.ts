@@ -8,23 +8,28 @@ import { open } from 'node:fs/promises';
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { getBytes, parseEther, recoverAddress, Transaction } from 'ethers';
+import { computeAddress, formatEther, hexlify, keccak256, parseEther, recoverAddress } from 'ethers';
 import { SPENDING_FILE, spendingSchema } from '#src/approvals/spending.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { DescribedSignature } from '#src/service/schemas.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { freePort } from '../network/node.js';
-import { PAYEE, policyFile } from '../support/approvals/approvals.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import { COIN_CURVES, COINS, type Coin, type CoinCurve } from '../support/daemons/coins.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { Chance, count, either } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
-const PAYMENTS = either(48, 1000);
+/** How many payments a key on each curve makes. */
+const PAYMENTS: Readonly<Record<CoinCurve, number>> = either(
+  { secp256k1: 48, Ed25519: 24, 'BIP-340': 0 },
+  { secp256k1: 1000, Ed25519: 300, 'BIP-340': 300 },
+);
 /** Payments that the client has under way at a time. */
 const AT_A_TIME = 6;
 /** So many payments, from and below, begin between two kills. */
@@ -34,10 +39,10 @@ const VICTIMS = [['alice'], ['bob'], ['charlie'], ['alice', 'bob'], ['bob', 'cha
 /** How long one payment may take, with all its repetitions. */
 const LONGEST_SECONDS = 600;
 
-const RULES = [
+const rulesFor = ({ rule }: Coin) => [
   { name: 'new keys', operation: 'keygen', approvals: 0 },
   {
-    ...{ name: 'payments', operation: 'sign', chain: 1, asset: 'ETH', function: 'transfer' },
+    ...{ name: 'payments', operation: 'sign', ...rule, function: 'transfer' },
     ...{ amount: '1', perDay: '1000', fee: '0.01', approvals: 0 },
   },
 ];
@@ -53,22 +58,19 @@ interface Reply {
 
 interface Payment {
   readonly idempotencyKey: string;
-  readonly transaction: Transaction;
+  /** With 18 decimals, whatever the coin is. */
+  readonly amount: bigint;
+  readonly message: Buffer;
   /** All that the daemon has answered to it. */
   readonly replies: Reply[];
 }
 
 /** No two payments have the same amount, so that one counted twice does not make up for another. */
-const paymentOf = (nonce: number): Payment => ({
-  idempotencyKey: `invoice-${nonce}`,
-  transaction: Transaction.from({
-    ...{ type: 2, chainId: 1, nonce, to: PAYEE, value: BigInt(nonce + 1) * parseEther('0.0001') },
-    ...{ gasLimit: 21_000, maxFeePerGas: 30_000_000_000n, maxPriorityFeePerGas: 1_000_000_000n },
-  }),
-  replies: [],
-});
-
-const messageOf = ({ transaction }: Payment): Buffer => Buffer.from(getBytes(transaction.unsignedSerialized));
+function paymentOf(coin: Coin, key: Uint8Array, number: number): Payment {
+  const amount = BigInt(number + 1) * parseEther('0.0001');
+  const message = Buffer.from(coin.payment(key, formatEther(amount)));
+  return { idempotencyKey: `invoice-${number}`, amount, message, replies: [] };
+}
 
 /** A program that knows nothing but HTTPS. */
 class Shop {
@@ -99,7 +101,7 @@ class Shop {
   }
 
   async #try(payment: Payment): Promise<Reply> {
-    const order = { items: [{ message: messageOf(payment).toString('base64') }] };
+    const order = { items: [{ message: payment.message.toString('base64') }] };
     let reply = await this.#ask(payment, '/v1/sign', order);
     while (reply.status === 202) reply = await this.#ask(payment, `/v1/requests/${reply.request}?wait=30`);
     return reply;
@@ -181,7 +183,7 @@ function recordsOf(
   payments: readonly Payment[],
 ): Map<Payment, AuditRecord[]> {
   const byHash = new Map(
-    payments.map((each) => [createHash('sha256').update(messageOf(each)).digest('hex'), each]),
+    payments.map((each) => [createHash('sha256').update(each.message).digest('hex'), each]),
   );
   const byId = new Map<string, Payment | undefined>();
   const found = new Map(payments.map((each) => [each, [] as AuditRecord[]]));
@@ -216,9 +218,14 @@ function sumAt(daemons: DaemonProcesses, self: PartyName): bigint {
 
 const makeFolder = clusterFolders();
 
-test(`${PAYMENTS} payments are signed once each, while daemons are killed`, async (context) => {
+async function payThroughKills(context: TestContext, curve: CoinCurve): Promise<void> {
+  const coin = COINS[curve];
   const policy = { threshold: 2, of: PARTIES };
-  const { cwd } = await makeFolder('once', PARTIES, { curve: 'secp256k1', multiplication: 'ot', policy });
+  const { cwd } = await makeFolder(`once-${curve}`, PARTIES, {
+    curve: 'secp256k1',
+    multiplication: 'ot',
+    policy,
+  });
   const port = await freePort();
   const daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     approval: 'policy',
@@ -226,10 +233,10 @@ test(`${PAYMENTS} payments are signed once each, while daemons are killed`, asyn
     api: self === 'alice' ? { address: `127.0.0.1:${port}` } : undefined,
   }));
   await daemons.startAll();
-  const text = JSON.stringify({ ...policyFile(), rules: RULES });
+  const text = JSON.stringify({ ...policyFile(), rules: rulesFor(coin) });
   for (const self of PARTIES) await daemons.order(self, 'install-approvals', { text });
-  await daemons.request('alice', 'keygen', { name: 'treasury', kinds: ['ethereum'] });
-  const { ethereum: account } = await daemons.order('alice', 'public-key', {});
+  await daemons.request('alice', 'keygen', { name: 'treasury', curve, kinds: [coin.kind] });
+  const key = Buffer.from((await daemons.order('alice', 'public-key', {})).publicKey, 'hex');
   const client = await daemons.order('alice', 'add-client', {
     name: 'shop',
     keys: ['treasury'],
@@ -237,7 +244,7 @@ test(`${PAYMENTS} payments are signed once each, while daemons are killed`, asyn
   });
   const ca = readFileSync(join(cwd, 'certs', 'rootCA.pem'));
   const shop = new Shop(`https://localhost:${port}`, ca, `${client.accessKeyId}.${client.secretAccessKey}`);
-  const payments = Array.from({ length: PAYMENTS }, (_, nonce) => paymentOf(nonce));
+  const payments = Array.from({ length: PAYMENTS[curve] }, (_, number) => paymentOf(coin, key, number));
 
   const kills = await storm(daemons, shop, payments, new Chance(context));
   const { repetitions } = shop;
@@ -248,18 +255,19 @@ test(`${PAYMENTS} payments are signed once each, while daemons are killed`, asyn
 
   const logs = new Map(PARTIES.map((self) => [self, recordsOf(daemons.records(self), payments)]));
   for (const payment of payments) {
-    const { idempotencyKey, transaction, replies } = payment;
+    const { idempotencyKey, message, replies } = payment;
     const records = [...logs.values()].flatMap((log) => log.get(payment)!);
     const told = `${idempotencyKey}\n${[...replies, ...records].map((each) => JSON.stringify(each)).join('\n')}`;
     const answered = replies.flatMap(({ signatures = [] }) => signatures);
     const logged = records.flatMap((record) => (record.event === 'done' && record.signatures) || []);
-    const signatures = distinct([...answered.map(({ der }) => der), ...logged]);
+    const signatures = distinct([...answered.map(({ der, signature }) => der ?? signature), ...logged]);
     // No reason that docs/requests.md names for `undecided` applies: all daemons come back, with their own folders.
     assert.ok(!replies.some(({ code }) => code === 'UNDECIDED'), told);
     assert.equal(signatures.length, 1, told);
-    for (const { r, s, recovery } of answered.slice(0, 1)) {
+    assert.ok(answered.length > 0 && coin.isSigned(key, message, Buffer.from(signatures[0]!, 'hex')), told);
+    for (const { r, s, recovery } of curve === 'secp256k1' ? answered : []) {
       const signature = { r: `0x${r}`, s: `0x${s}`, v: 27 + recovery! };
-      assert.equal(recoverAddress(transaction.unsignedHash, signature), account, told);
+      assert.equal(recoverAddress(keccak256(message), signature), computeAddress(hexlify(key)), told);
     }
     const signings = records.filter((record) => record.event === 'signing');
     const ids = [...signings.map(({ id }) => id), ...replies.flatMap(({ request: id = [] }) => id)];
@@ -269,15 +277,19 @@ test(`${PAYMENTS} payments are signed once each, while daemons are killed`, asyn
   }
   for (const [self, log] of logs) {
     const counted = payments.filter((each) => log.get(each)!.some(({ event }) => event === 'signing'));
-    const sum = counted.reduce((all, { transaction }) => all + transaction.value, 0n);
+    const sum = counted.reduce((all, { amount }) => all + amount, 0n);
     assert.equal(sumAt(daemons, self), sum, `the sum of ${self}`);
   }
   const files = PARTIES.map((self) => join(daemons.stateOf(self), AUDIT_FILE));
   const verified = await daemons.run('alice', 'audit', 'verify', ...files);
   assert.equal(verified.status, 0, verified.stdout + verified.stderr);
 
-  count(context, 'payments signed once', PAYMENTS);
+  count(context, 'payments signed once', payments.length);
   count(context, 'signings that a kill has cut off', cutOffIn(PARTIES.map((self) => daemons.records(self))));
   count(context, 'payments repeated', repetitions);
   count(context, 'daemons killed', kills);
-});
+}
+
+for (const curve of COIN_CURVES.filter((each) => PAYMENTS[each] > 0))
+  test(`${PAYMENTS[curve]} payments on ${curve} are signed once each, while daemons are killed`, (context) =>
+    payThroughKills(context, curve));

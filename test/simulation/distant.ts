@@ -14,6 +14,7 @@ import type { Asked } from './users.js';
 export const ROUND_TRIP = 80;
 
 interface Options {
+  readonly curve?: Plan['curve'];
   readonly signers?: number;
   readonly presignatures?: number | undefined;
   readonly roundTrip?: number;
@@ -34,6 +35,7 @@ export class Distant implements AsyncDisposable {
 
   /** Starts one party more than must sign. Alice has signed once, and her pool is full. */
   static async start({
+    curve = 'P-256',
     signers = 2,
     presignatures,
     roundTrip = ROUND_TRIP,
@@ -41,7 +43,7 @@ export class Distant implements AsyncDisposable {
   }: Options = {}): Promise<Distant> {
     const plan: Plan = {
       ...{ seed: 1, parties: NAMES.slice(0, signers + 1), threshold: signers, presignatures, steps: [] },
-      ...{ hasRealSessions: true, hasPeople: rules !== undefined, syncMillis: 1 },
+      ...{ curve, hasRealSessions: true, hasPeople: rules !== undefined, syncMillis: 1 },
     };
     const distant = new Distant(new Run(plan, await disksOf(plan), true));
     const { wires, approvers, machines } = distant.run;

@@ -9,6 +9,11 @@ import type { Asked } from './users.js';
 const earlyBegins = (distant: Distant): number =>
   distant.said('alice', 'begin').filter(({ early }) => early).length;
 
+const isAnswer = (bytes: Uint8Array): boolean => {
+  const frame = decodeFrame(bytes);
+  return frame.kind === 'control' && frame.subject === 'answer';
+};
+
 async function roundTripsOf(distant: Distant, asked: Asked): Promise<number> {
   const millis = await distant.timeOf(asked);
   assert.ifError(asked.error);
@@ -154,10 +159,6 @@ test('a peer that asks a person gives the head start up at once', async () => {
 
 test('a hello is no approval: the initiator makes no share before all have answered', async () => {
   await using distant = await Distant.start();
-  const isAnswer = (bytes: Uint8Array): boolean => {
-    const frame = decodeFrame(bytes);
-    return frame.kind === 'control' && frame.subject === 'answer';
-  };
   distant.run.wires.liars.set('bob', {
     says: (sent) => (isAnswer(sent as Uint8Array) ? [] : [sent]),
     hears: (bytes) => bytes,
@@ -241,3 +242,51 @@ test('a key that is frozen during a head start gets no share of a peer', async (
   assert.match(asked.error!.message, /frozen/);
   assert.ok(!distant.recordsOf('bob', asked).includes('signing'));
 });
+
+for (const curve of ['Ed25519', 'BIP-340'] as const) {
+  test(`${curve}: a head start saves one round trip, also if the signing lasts or is for all`, async () => {
+    await using distant = await Distant.start({ curve });
+    // A slow approval costs the next signing its head start.
+    distant.decides.set('bob', { after: 5_000 });
+    await roundTripsOf(distant, distant.ask({ quorum: ['alice', 'bob'] }));
+    distant.decides.clear();
+    const tripsOf = async (manner = {}): Promise<number> => {
+      await distant.pass(3_000);
+      return await roundTripsOf(distant, distant.ask({ ...manner, quorum: ['alice', 'bob'] }));
+    };
+    const without = await tripsOf();
+    for (const manner of [{}, { lastsAfter: 0 }, { lastsAfter: 10 }, { isForAll: true }])
+      assert.equal(await tripsOf(manner), without - 1);
+  });
+
+  test(`${curve}: the initiator shows no nonce before all have answered`, async () => {
+    await using distant = await Distant.start({ curve });
+    const rounds: string[] = [];
+    const hears = (bytes: Uint8Array): Uint8Array => {
+      const frame = decodeFrame(bytes);
+      rounds.push(frame.kind === 'round' ? frame.round : frame.kind);
+      return bytes;
+    };
+    distant.run.wires.liars.set('bob', {
+      says: (sent) => (isAnswer(sent as Uint8Array) ? [] : [sent]),
+      hears,
+    });
+    const asked = distant.ask({ lastsAfter: 0 });
+    await distant.pass(900);
+    assert.equal(distant.said('alice', 'begin').at(-1)!.early, true);
+    assert.ok(rounds.includes('hello') && !rounds.includes('nonces'), rounds.join());
+    for (const party of ['alice', 'bob']) assert.ok(!distant.recordsOf(party, asked).includes('signing'));
+    asked.isGivenUp = true;
+  });
+
+  test(`${curve}: after a rejection during a head start another quorum signs`, async () => {
+    await using distant = await Distant.start({ curve });
+    const before = earlyBegins(distant);
+    distant.decides.set('bob', { after: 0, rejects: true });
+    const asked = distant.ask({ lastsAfter: 0 });
+    await roundTripsOf(distant, asked);
+    assert.equal(earlyBegins(distant), before + 1);
+    assert.deepEqual(distant.recordsOf('bob', asked), ['requested', 'lasting', 'decided']);
+    assert.deepEqual(distant.warnings, []);
+  });
+}

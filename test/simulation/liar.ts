@@ -10,7 +10,8 @@ import {
   encodeControl,
 } from '#src/daemon/control-messages.js';
 import { END_STATES } from '#src/daemon/requests/states.js';
-import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
+import { decodeFrame, encodeFrame, type Frame, type RoundFrame } from '#src/protocol/session/frames.js';
+import { placeOf } from '#src/protocol/session/round-messages.js';
 import { FINAL_ENDS } from '#src/storage/audit/begun-requests.js';
 import type { Dice, Distortion, Sent } from './world.js';
 
@@ -26,6 +27,8 @@ const OPTIONAL: Partial<Record<ControlMessage['subject'], object>> = {
 };
 
 export class Liar implements Distortion {
+  /** The rounds in which it has changed a message of a real session, as often as it did. */
+  readonly lies: string[] = [];
   readonly #dice: Dice;
   readonly #parties: readonly PartyName[];
   readonly #said: Sent[] = [];
@@ -76,7 +79,7 @@ export class Liar implements Distortion {
   #changed(bytes: Sent): Sent {
     if (!(bytes instanceof Uint8Array)) return { ...bytes, isChanged: true };
     const message = controlIn(bytes);
-    if (message === undefined) return bytes.with(this.#dice.below(bytes.length), this.#dice.below(256));
+    if (message === undefined) return this.#changedInSession(bytes);
     const [name, value] = this.#dice.pick(Object.entries({ ...OPTIONAL[message.subject], ...message.body }));
     const body = { ...message.body, [name]: this.#other(name, value) };
     try {
@@ -85,6 +88,15 @@ export class Liar implements Distortion {
       // That cannot be said.
       return bytes;
     }
+  }
+
+  #changedInSession(bytes: Uint8Array): Uint8Array {
+    const dice = this.#dice;
+    const frame = decodeFrame(bytes);
+    if (frame.kind === 'round') this.lies.push(roundOf(frame));
+    return isOfSchnorr(frame) && !dice.oneIn(4)
+      ? withOtherContent(frame)
+      : bytes.with(dice.below(bytes.length), dice.below(256));
   }
 
   #other(name: string, value: unknown): unknown {
@@ -103,6 +115,17 @@ export class Liar implements Distortion {
     const other = { id: this.#other('id', id) as Uint8Array, attempt: attempt + this.#dice.below(2) };
     return this.#dice.oneIn(2) ? [...requests, other] : [other, ...requests.slice(1)];
   }
+}
+
+export const roundOf = ({ step, round }: RoundFrame): string => placeOf({ step, name: round });
+
+export const isOfSchnorr = (frame: Frame): frame is RoundFrame =>
+  frame.kind === 'round' && frame.step === 'schnorr';
+
+/** The frame with another last bit in its message. A nonce point, an echo or a share still decodes then. */
+export function withOtherContent(frame: RoundFrame): Uint8Array {
+  const other = (part: Uint8Array | null) => part?.with(-1, part.at(-1)! ^ 1) ?? null;
+  return encodeFrame({ ...frame, broadcast: other(frame.broadcast), direct: other(frame.direct) });
 }
 
 /** Another object: the network tells messages apart by it. */

@@ -9,6 +9,7 @@ import { Secret, toHex } from '#src/core/bytes.js';
 import { type Clock, pause } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
+import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { assemble, cutOff } from '#src/daemon/assemble.js';
@@ -19,6 +20,7 @@ import type { PartyEvent } from '#src/party/events.js';
 import type { SessionContext } from '#src/party/session.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
+import { noMultiplication } from '#src/protocol/multiplication/none.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { SessionRouter } from '#src/protocol/session/session-router.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
@@ -74,6 +76,7 @@ export interface MachineOptions {
   readonly cluster: ClusterConfig;
   readonly world: World;
   readonly wires: Wires;
+  /** For keys of ECDSA. */
   readonly multiplication: Multiplication;
   /** Decides on the requests of peers, unless the disk has an approval policy. */
   readonly approval: (self: PartyName, clock: Clock) => Approval;
@@ -265,7 +268,8 @@ export class Machine {
           const late = () => timeout.abort(new MpcError('TIMEOUT', 'the operation took too long'));
           using _timer = clock.after(OPERATION_MILLIS, late);
           return await act({
-            ...{ cluster, authority: 'the authority', curve, policy, multiplication, compute },
+            ...{ cluster, authority: 'the authority', curve, policy, compute },
+            multiplication: isEcdsa(curve.name) ? multiplication : noMultiplication(curve),
             withSession: this.distort(
               hasRealSessions ? (options, body) => withSession(router, options, body) : sessions.run,
             ),

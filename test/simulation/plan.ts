@@ -4,6 +4,7 @@
  */
 import type { PartyName } from '#src/core/errors.js';
 import type { OldImage } from './machine.js';
+import type { SimulatedCurve } from './stand-ins.js';
 import { Dice } from './world.js';
 
 export const NAMES = ['alice', 'bob', 'carol', 'dave', 'erin'] as const;
@@ -72,6 +73,8 @@ export type Step = {
 
 export interface Plan {
   readonly seed: number;
+  /** The curve of all keys. */
+  readonly curve: SimulatedCurve;
   readonly parties: readonly PartyName[];
   readonly threshold: number;
   /** Undefined: the pool follows the demand. */
@@ -90,7 +93,11 @@ export interface Plan {
   readonly steps: readonly Step[];
 }
 
-export function planOf(seed: number): Plan {
+/** Half of the seeds have keys for Schnorr signatures. */
+export const curveOf = (seed: number): SimulatedCurve =>
+  (['P-256', 'P-256', 'Ed25519', 'BIP-340'] as const)[seed % 4]!;
+
+export function planOf(seed: number, curve = curveOf(seed)): Plan {
   const dice = new Dice(seed);
   // Most runs are short: many of them find more than few long ones.
   const parties = NAMES.slice(0, dice.pick([3, 3, 3, 3, 3, 3, 3, 4, 4, 5]));
@@ -153,10 +160,12 @@ export function planOf(seed: number): Plan {
     Array.from({ length: count }, () => step(dice.pick(kinds)));
   return {
     seed,
+    curve,
     parties,
     threshold,
     presignatures: dice.pick([0, 0, 0, 2]),
-    hasRealSessions: dice.oneIn(8),
+    // Only real sessions let a wrong nonce or share reach the protocol.
+    hasRealSessions: dice.oneIn(8) || (lies && curve !== 'P-256'),
     hasPeople: dice.oneIn(2),
     resumeMillis: dice.pick([0, 0, 300, 2_000]),
     liar: lies ? dice.pick(parties) : undefined,
@@ -170,8 +179,8 @@ export function planOf(seed: number): Plan {
 }
 
 /** A plan in which lone signings have head starts, and rushes have batches of presignatures made side by side. */
-export function briskPlanOf(seed: number): Plan {
-  const plan = planOf(seed);
+export function briskPlanOf(seed: number, curve = curveOf(seed)): Plan {
+  const plan = planOf(seed, curve);
   const dice = new Dice(~seed);
   const { at, party } = plan.steps[0]!;
   const sign = (after: number, count: number): Step => ({

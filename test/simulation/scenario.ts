@@ -3,12 +3,14 @@ import type { ClusterConfig } from '#src/config/cluster.js';
 import type { Clock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
 import { Approvers, withApprovalPolicy } from './approvers.js';
 import { Liar } from './liar.js';
 import { type Disk, Machine, type Watcher } from './machine.js';
 import { type Plan, type Step, TROUBLE_MILLIS } from './plan.js';
-import { openMultiplication, replaceCurve } from './stand-ins.js';
+import { openMultiplication, replaceCurves, type SimulatedCurve } from './stand-ins.js';
 import { Users } from './users.js';
+import { RoundWatch } from './watch-rounds.js';
 import { Witness } from './witness.js';
 import { Wires, World } from './world.js';
 
@@ -22,6 +24,7 @@ export class Run {
   /** What has happened, and must not. */
   readonly faults: string[] = [];
   readonly plan: Plan;
+  readonly liar: Liar;
   /** Steps that wait for their cue. */
   #cued: readonly Step[] = [];
 
@@ -37,7 +40,7 @@ export class Run {
     this.witness = new Witness(plan, this.faults);
     this.users = new Users(world, this.witness, key);
     this.approvers = new Approvers(world, this.witness);
-    const cluster = clusterOf(parties, parsePolicy({ threshold, of: [...parties] }, parties));
+    const cluster = clusterOf(parties, parsePolicy({ threshold, of: [...parties] }, parties), plan.curve);
     const options = {
       ...{ cluster, world, wires, presignatures, hasRealSessions, resumeMillis, multiplication },
       syncMillis: plan.syncMillis,
@@ -47,7 +50,12 @@ export class Run {
     };
     const diskOf = (self: PartyName) => (hasPeople ? withApprovalPolicy(disks.get(self)!) : disks.get(self));
     this.machines = new Map(parties.map((self) => [self, new Machine({ ...options, self }, diskOf(self))]));
-    for (const machine of this.honest) this.witness.watchSessions(machine);
+    this.liar = new Liar(world.dice, parties);
+    const rounds = new RoundWatch(plan.liar, this.faults);
+    for (const machine of this.honest) {
+      this.witness.watchSessions(machine);
+      rounds.watch(machine);
+    }
   }
 
   /** The parties that keep to the rules. */
@@ -60,7 +68,7 @@ export class Run {
     const { world, plan } = this;
     for (const machine of this.machines.values()) machine.start();
     if (plan.isBrisk) await this.#warmUp();
-    if (plan.liar !== undefined) this.wires.liars.set(plan.liar, new Liar(world.dice, plan.parties));
+    if (plan.liar !== undefined) this.wires.liars.set(plan.liar, this.liar);
     this.#cued = plan.steps.filter(({ cue }) => cue !== undefined);
     for (const step of plan.steps) if (step.cue === undefined) world.after(step.at, () => this.#do(step));
     await world.run(world.time + TROUBLE_MILLIS);
@@ -159,25 +167,31 @@ export class Run {
 }
 
 /** As much of a cluster file as daemons read. */
-export const clusterOf = (parties: readonly PartyName[], policy: Policy): ClusterConfig =>
+export const clusterOf = (
+  parties: readonly PartyName[],
+  policy: Policy,
+  curve: SimulatedCurve,
+): ClusterConfig =>
   ({
     parties: parties.map((name) => ({ name })),
     security: 112,
-    curve: 'P-256',
+    curve,
     multiplication: 'ot',
     policy,
   }) as unknown as ClusterConfig;
 
-export const multiplication = openMultiplication(replaceCurve());
+replaceCurves();
+export const multiplication = openMultiplication(curveByName('P-256'));
 const prepared = new Map<string, Promise<ReadonlyMap<PartyName, Disk>>>();
 
 /** The disks of such parties after they have made a key. */
-export function disksOf({ parties, threshold }: Plan): Promise<ReadonlyMap<PartyName, Disk>> {
-  const name = `${threshold} of ${parties.length}`;
+export function disksOf({ curve, parties, threshold }: Plan): Promise<ReadonlyMap<PartyName, Disk>> {
+  const name = `${threshold} of ${parties.length} on ${curve}`;
   const made =
     prepared.get(name) ??
     makeKey({
       seed: 0,
+      curve,
       parties,
       threshold,
       presignatures: 0,

@@ -252,7 +252,8 @@ export class Session implements Run {
     return async (peer) => work(peer, this.#received.get(placeOf(round))!.get(peer) as MessageOf<R>);
   }
 
-  echo = (): Uint8Array => new Uint8Array(32);
+  /** An echo names the nonces of Schnorr signatures, so each session needs another. */
+  echo = (): Uint8Array => this.sid;
   checkEcho = (): void => {};
 
   compare(what: string, own: Uint8Array, theirs: (peer: PartyName) => Uint8Array): void {

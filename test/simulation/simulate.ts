@@ -5,6 +5,7 @@
  *     node dist/test/simulation/simulate.js --seed 17
  *
  * With --forging, the histories are those of the folder `forging`. With --brisk, they have head starts and rushes.
+ * The seed chooses the curve, unless --curve names one.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,12 +18,15 @@ import * as forgingChecks from './forging/checks.js';
 import * as forgingPlans from './forging/plan.js';
 import { briskPlanOf, type Plan, planOf } from './plan.js';
 import { disksOf, Run } from './scenario.js';
+import { CURVES, type SimulatedCurve } from './stand-ins.js';
 
 export interface Result {
   /** What does not hold, in words. Empty when all is well. */
   readonly faults: readonly string[];
   /** What has happened, if it was to be told. */
   readonly history: readonly string[];
+  /** The rounds in which the liar has changed a message, as often as it did. */
+  readonly lies: readonly string[];
 }
 
 /** After so long without faults, every request has ended and every pause is over. */
@@ -50,19 +54,19 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Resul
   for (const machine of run.machines.values()) machine.kill();
   await run.world.run();
   if (Secret.live !== live) faults.push(`${Secret.live - live} secrets stay in memory`);
-  return { faults, history: run.world.history ?? [] };
+  return { faults, history: run.world.history ?? [], lies: run.liar.lies };
 }
 
 /** A kind of history. */
 interface Kind<P extends { readonly steps: readonly unknown[] }> {
   /** What selects it on the command line. */
   readonly flags: readonly string[];
-  planOf(seed: number): P;
+  planOf(seed: number, curve?: SimulatedCurve): P;
   simulate(plan: P, options?: { readonly told: boolean }): Promise<Result>;
 }
 type AnyKind = Kind<{ readonly steps: readonly unknown[] }>;
 
-const FAILURES: Kind<Plan> = { flags: [], planOf, simulate };
+export const FAILURES: Kind<Plan> = { flags: [], planOf, simulate };
 export const BRISK: Kind<Plan> = { flags: ['--brisk'], planOf: briskPlanOf, simulate };
 export const FORGING: Kind<forgingPlans.Plan> = {
   flags: ['--forging'],
@@ -75,6 +79,16 @@ export const BRISK_FORGING: Kind<forgingPlans.Plan> = {
   flags: ['--forging', '--brisk'],
   planOf: forgingPlans.briskPlanOf,
 };
+
+/** The same histories, all on one curve. */
+export const on = <P extends { readonly steps: readonly unknown[] }>(
+  curve: SimulatedCurve,
+  kind: Kind<P>,
+): Kind<P> => ({
+  ...kind,
+  flags: [...kind.flags, `--curve=${curve}`],
+  planOf: (seed) => kind.planOf(seed, curve),
+});
 
 /** A failing seed, in words. */
 export const reportOf = (seed: number, faults: readonly string[], { flags }: AnyKind = FAILURES): string =>
@@ -137,10 +151,20 @@ if (process.argv[1] === FILE) {
       step: number,
       forging: { type: 'boolean' },
       brisk: { type: 'boolean' },
+      curve: { type: 'string' },
     },
   });
   const { seed, seeds = 1000, from = 1, end = Number(from) + Number(seeds), step } = values;
-  const kind = values.brisk ? (values.forging ? BRISK_FORGING : BRISK) : values.forging ? FORGING : FAILURES;
+  const any: AnyKind = values.brisk
+    ? values.forging
+      ? BRISK_FORGING
+      : BRISK
+    : values.forging
+      ? FORGING
+      : FAILURES;
+  const curve = CURVES.find((name) => name === values.curve);
+  if (curve !== values.curve) throw new Error(`--curve must be one of ${CURVES.join(', ')}`);
+  const kind = curve === undefined ? any : on(curve, any);
   const isWell =
     seed !== undefined
       ? await replay(kind, Number(seed))

@@ -20,6 +20,7 @@ import { planOf } from './plan.js';
 import { disksOf, Run } from './scenario.js';
 import { Session } from './sessions.js';
 import { BRISK, reportOf, simulate } from './simulate.js';
+import { CURVES, type SimulatedCurve } from './stand-ins.js';
 import { STORIES } from './stories.js';
 
 const SEEDS = either(30, 200);
@@ -43,7 +44,11 @@ describe('the simulation finds', () => {
     test(what, async (context) => {
       putIn(context);
       for (let seed = first; seed < first + MOST; seed += 1) {
-        const { faults } = await simulate({ ...planOf(seed), presignatures: 1, hasRealSessions: false });
+        const { faults } = await simulate({
+          ...planOf(seed, 'P-256'),
+          presignatures: 1,
+          hasRealSessions: false,
+        });
         if (faults.some((each) => fault.test(each))) return context.diagnostic(`found by seed ${seed}`);
       }
       assert.fail(`${MOST} seeds have not found it`);
@@ -189,7 +194,8 @@ describe('nothing is wrong when', () => {
   for (const [name, plan] of Object.entries(STORIES))
     test(name, async () => {
       for (let seed = 1; seed <= either(2, 20); seed += 1)
-        assert.deepEqual((await simulate({ ...plan, seed })).faults, [], `seed ${seed}`);
+        for (const curve of either<readonly SimulatedCurve[]>(['P-256', CURVES[seed]!], CURVES))
+          assert.deepEqual((await simulate({ ...plan, seed, curve })).faults, [], `seed ${seed} on ${curve}`);
     });
 });
 
@@ -224,11 +230,12 @@ test(`${SEEDS} seeds find nothing`, async () => {
 });
 
 test('a seed has one history', async () => {
-  for (const hasRealSessions of [true, false]) {
-    const plan = { ...planOf(7), hasRealSessions };
-    const once = await simulate(plan, { told: true });
-    assert.deepEqual(await simulate(plan, { told: true }), once);
-  }
+  for (const hasRealSessions of [true, false])
+    for (const curve of ['P-256', 'BIP-340'] as const) {
+      const plan = { ...planOf(7, curve), hasRealSessions };
+      const once = await simulate(plan, { told: true });
+      assert.deepEqual(await simulate(plan, { told: true }), once);
+    }
 });
 
 test('histories with head starts and rushes find nothing', async () => {

@@ -4,45 +4,77 @@
  * checks hold or fail as always, in a hundredth of the time. Nothing here keeps anything secret.
  */
 import { z } from 'zod';
-import { bigintToBytes, bytesToBigint, Secret } from '#src/core/bytes.js';
+import { KINDS } from '#src/content/content.js';
+import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, Secret } from '#src/core/bytes.js';
 import { listField } from '#src/core/codec.js';
 import { type Curve, curveByName, Point } from '#src/crypto/curve/curve.js';
 import { scalarField } from '#src/crypto/curve/fields.js';
+import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { NoblePoint } from '#src/crypto/curve/parameters.js';
+import { short, suiteOf } from '#src/crypto/schnorr/suites.js';
 import type {
   Multiplication,
   MultiplicationSetup,
   ScalarPair,
 } from '#src/protocol/multiplication/multiplication.js';
 
-/** k·G, represented by k. Its x-coordinate is k, too. */
+/** The curves that the simulation replaces. */
+export const CURVES = ['P-256', 'Ed25519', 'BIP-340'] as const;
+export type SimulatedCurve = (typeof CURVES)[number];
+
+/** k·G, represented by k. Its x-coordinate is k, too. On BIP-340, P and −P have the same x, and one of them has an odd y. */
 class Multiple {
   readonly Z = 1n;
-  readonly y = 0n;
+  readonly x: bigint;
+  readonly y: bigint;
 
   constructor(
-    readonly x: bigint,
+    readonly k: bigint,
     readonly curve: Curve,
-  ) {}
+  ) {
+    const isOdd = curve.name === 'BIP-340' && 2n * k > curve.q;
+    this.x = isOdd ? curve.q - k : k;
+    this.y = isOdd ? 1n : 0n;
+  }
 
-  is0 = (): boolean => this.x === 0n;
-  add = ({ x }: Multiple): Multiple => this.#of(this.x + x);
-  subtract = ({ x }: Multiple): Multiple => this.#of(this.x - x);
-  negate = (): Multiple => this.#of(-this.x);
-  multiplyUnsafe = (k: bigint): Multiple => this.#of(this.x * k);
-  equals = ({ x }: Multiple): boolean => this.x === x;
-  toBytes = (): Uint8Array => bigintToBytes((2n << 256n) + this.x, 33);
+  is0 = (): boolean => this.k === 0n;
+  add = ({ k }: Multiple): Multiple => this.#of(this.k + k);
+  subtract = ({ k }: Multiple): Multiple => this.#of(this.k - k);
+  negate = (): Multiple => this.#of(-this.k);
+  multiplyUnsafe = (k: bigint): Multiple => this.#of(this.k * k);
+  equals = ({ k }: Multiple): boolean => this.k === k;
+  toBytes = (): Uint8Array =>
+    this.curve.name === 'Ed25519'
+      ? bigintToBytes(this.x, 32)
+      : bigintToBytes(((2n + this.y) << 256n) + this.x, 33);
 
   #of(k: bigint): Multiple {
     return new Multiple(this.curve.mod(k), this.curve);
   }
 }
 
-/** From now on, P-256 is that group in this process. */
-export function replaceCurve(): Curve {
-  const curve = curveByName('P-256');
+/** From now on, all {@link CURVES} are such groups in this process. */
+export function replaceCurves(): void {
+  for (const name of CURVES) {
+    const curve = replaceGroup(curveByName(name));
+    if (!isEcdsa(name)) Object.assign(suiteOf(curve), { verify: isSchnorrSignature });
+  }
+  // The library that reads a PSBT checks its keys on the real curve. So keys on BIP-340 sign bytes here.
+  Object.assign(KINDS.bytes, { curves: [...KINDS.bytes.curves!, 'BIP-340'] });
+}
+
+/** Whether s·G = R + c·K in such a group. As a real verifier, this reads only 32 bytes of R and of K. */
+export function isSchnorrSignature(signature: Uint8Array, M: Uint8Array, K: Point): boolean {
+  const { curve } = K;
+  const { challenge, scalar } = suiteOf(curve);
+  const [r, key] = [signature.subarray(0, 32), short(K)];
+  const s = bytesToBigint(scalar(signature.subarray(32)));
+  return s === curve.mod(bytesToBigint(r) + challenge(concatBytes(r, key, M)) * bytesToBigint(key));
+}
+
+function replaceGroup(curve: Curve): Curve {
   const pointOf = (k: bigint) => new Point(curve, new Multiple(curve.mod(k), curve) as unknown as NoblePoint);
-  const numberOf = (point: Point): bigint => (point.isIdentity ? 0n : point.x);
+  const numberOf = (point: Point): bigint => (point.isIdentity ? 0n : point.y === 1n ? -point.x : point.x);
   const multiplyBaseAll = (scalars: readonly bigint[]) => scalars.map(pointOf);
   const multiplyAll = (points: readonly Point[], scalars: readonly bigint[]) =>
     points.map((point, i) => pointOf(numberOf(point) * scalars[i]!));
@@ -50,8 +82,9 @@ export function replaceCurve(): Curve {
     G: pointOf(1n),
     identity: pointOf(0n),
     point: (bytes: Uint8Array) => {
-      const k = bytesToBigint(bytes.subarray(1));
-      return bytes.length === 33 && bytes[0] === 2 && k > 0n && k < curve.q ? pointOf(k) : undefined;
+      const x = bytesToBigint(bytes.subarray(1));
+      const point = pointOf(bytes[0] === 3 ? -x : x);
+      return !point.isIdentity && equalBytes(point.toBytes(), bytes) ? point : undefined;
     },
     multiplyBase: pointOf,
     multiplyBaseAll,

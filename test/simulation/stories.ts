@@ -28,7 +28,7 @@ const cut = (party: string, peer: string, cue: Cue, at = 0): Step => ({
 });
 
 const story = (more: Partial<Plan>, ...steps: readonly Step[]): Plan => ({
-  ...{ seed: 1, parties: ['alice', 'bob', 'carol'], threshold: 2, presignatures: 0 },
+  ...{ seed: 1, curve: 'P-256', parties: ['alice', 'bob', 'carol'], threshold: 2, presignatures: 0 },
   ...{ hasRealSessions: false, hasPeople: false, steps: [ASK, ...steps], ...more },
 });
 
@@ -96,3 +96,12 @@ export const STORIES = {
     steps: [{ ...ASK, operation: 'refresh' }, kill('bob', 'begin', 0, 1_000)],
   }),
 } satisfies Record<string, Plan>;
+
+/** Alice and the liar ask again and again for signatures that need three signers. */
+export const AMONG_THREE_SIGNERS = story({
+  ...{ parties: ['alice', 'bob', 'carol', 'dave'], threshold: 3, liar: 'bob', hasRealSessions: true },
+  steps: Array.from({ length: 8 }, (_, i) => ({
+    ...ASK,
+    ...{ at: 3_000 + 10_000 * i, party: i % 4 === 3 ? 'bob' : 'alice', isForAll: i % 2 === 0 },
+  })),
+});

@@ -126,7 +126,7 @@ export class Users {
       sign: { key, items: [{ message: context.random(8) }], quorum, receiver: isForAll ? 'all' : undefined },
       refresh: { key },
       terms: { key, name: `name-${toHex(context.random(2))}-x` },
-      keygen: {},
+      keygen: { kinds: ['bytes'] },
     };
     try {
       const content = operationOf(asked.operation).requestOf(orders[asked.operation] as never, {

@@ -25,7 +25,7 @@ interface Reached {
 export interface Share {
   readonly party: PartyName;
   readonly id: string;
-  /** The first presignature. */
+  /** The name of the first presignature, or of the first nonces. */
   readonly attempt: string;
   readonly quorum: readonly PartyName[];
   /** The parties that had told by then what they know of the request. */
@@ -39,6 +39,8 @@ export interface Share {
 const SUBJECTS: ReadonlySet<string> = new Set(['rejection', 'approvals', 'end', 'recalled', 'withdrawn']);
 
 const SIGNED: ReadonlySet<string> = new Set(['done', 'signing']);
+
+const SIGNING_STEPS: ReadonlySet<string> = new Set(['sign', 'schnorr']);
 
 export class Witness {
   readonly faults: string[];
@@ -133,7 +135,7 @@ export class Witness {
       const exchange = run.exchange.bind(run);
       let fault: string | undefined;
       const watched: Run['exchange'] = async (round, messages, from) => {
-        if (round.step !== 'sign') return await exchange(round, messages, from);
+        if (!SIGNING_STEPS.has(round.step)) return await exchange(round, messages, from);
         if (round.name === 'partial signature' && messages.size > 0 && fault !== undefined)
           this.faults.push(fault);
         const received = await exchange(round, messages, from);

@@ -1,8 +1,9 @@
 /** A lasting signing ends with exactly one signature, at whichever frame a signer is killed. */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import type { PartyName } from '#src/core/errors.js';
+import { COIN_CURVES, type CoinCurve } from '../../support/daemons/coins.js';
 import { assertAgreement } from '../../support/daemons/daemons.js';
 import {
   nameOf,
@@ -14,19 +15,11 @@ import {
 import { count, either } from '../../support/torture.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
-const KEYS = {
-  '2 of 2': new PaymentsWithKey(PARTIES.slice(0, 2), 2),
-  '2 of 3': new PaymentsWithKey(PARTIES, 2),
-  '3 of 3': new PaymentsWithKey(PARTIES, 3),
-};
-after(() => {
-  for (const each of Object.values(KEYS)) each[Symbol.dispose]();
-});
 
 /** The short form kills only where shares are stored. */
 const isStep = (sent: Sent): boolean =>
   sent.frame.kind === 'round'
-    ? either(sent.frame.step === 'sign', true)
+    ? either(['sign', 'schnorr'].includes(sent.frame.step), true)
     : either(['end'], ['request', 'answer', 'begin', 'hello', 'hello echo', 'end']).includes(nameOf(sent));
 
 const placeOf = (sent: Sent): string => `${nameOf(sent)} from ${sent.from} to ${sent.to}`;
@@ -56,20 +49,30 @@ async function payThroughKill(payments: Payments, receiver: string, victim: Part
   for (const sent of payments.sent) if (nameOf(sent) === SHARE) assert.ok(receivers.includes(sent.to));
 }
 
-const CASES = either<readonly (readonly [keyof typeof KEYS, string])[]>(
+/** The curve, so many signers of so many parties, and the receiver. */
+type Case = readonly [CoinCurve, number, number, string];
+
+const CASES = either<readonly Case[]>(
   [
-    ['2 of 3', 'alice'],
-    ['2 of 2', 'bob'],
-    ['2 of 2', 'all'],
+    ['secp256k1', 2, 3, 'alice'],
+    ['secp256k1', 2, 2, 'bob'],
+    ['secp256k1', 2, 2, 'all'],
+    ['Ed25519', 2, 3, 'alice'],
+    ['BIP-340', 2, 2, 'bob'],
   ],
-  (['2 of 2', '2 of 3', '3 of 3'] as const).flatMap((key) =>
-    ['alice', 'bob', 'all'].map((receiver) => [key, receiver] as const),
+  COIN_CURVES.flatMap((curve) =>
+    ['alice', 'bob', 'all'].flatMap((receiver): Case[] => [
+      [curve, 2, 2, receiver],
+      [curve, 2, 3, receiver],
+      [curve, 3, 3, receiver],
+    ]),
   ),
 );
 
-for (const [key, receiver] of CASES)
-  test(`${key}, for ${receiver}: one signature, one share of each signer, counted once`, async (context) => {
-    using payments = await KEYS[key].make();
+for (const [curve, signers, parties, receiver] of CASES)
+  test(`${curve}, ${signers} of ${parties}, for ${receiver}: one signature, one share of each signer, counted once`, async (context) => {
+    using key = new PaymentsWithKey(PARTIES.slice(0, parties), signers, curve);
+    using payments = await key.make();
     // The first payment makes the set-up.
     await payments.end(await payments.pay(receiver));
     await payments.rest();

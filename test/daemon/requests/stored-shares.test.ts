@@ -7,11 +7,13 @@ import { after, test } from 'node:test';
 import { NOTHING_COUNTED } from '#src/approvals/spending.js';
 import { fromHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
+import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { ControlBody } from '#src/daemon/control-messages.js';
 import { ABSENT_MILLIS } from '#src/daemon/requests/chooser.js';
 import { cancelled } from '#src/daemon/requests/request-errors.js';
 import { printId } from '#src/protocol/key-share.js';
 import { decisionAt } from '../../support/approvals/people.js';
+import { COIN_CURVES, type CoinCurve } from '../../support/daemons/coins.js';
 import { assertAgreement, nobody, refreshContent } from '../../support/daemons/daemons.js';
 import {
   nameOf,
@@ -24,10 +26,29 @@ import {
 } from '../../support/daemons/stored-shares.js';
 import { garbled } from '../../support/protocol/memory-network.js';
 import { copyFolder } from '../../support/storage/copy-folder.js';
+import { either } from '../../support/torture.js';
 import { until } from '../../support/until.js';
 
-const key = new PaymentsWithKey(['alice', 'bob', 'charlie'], 2);
-after(() => key[Symbol.dispose]());
+const keys = COIN_CURVES.map((curve) => new PaymentsWithKey(['alice', 'bob', 'charlie'], 2, curve));
+after(() => {
+  for (const key of keys) key[Symbol.dispose]();
+});
+
+/** A test for each curve. The short form has secp256k1, and the curves that it names `also`. */
+function onKeys(
+  name: string,
+  body: (payments: Payments) => Promise<void>,
+  ...also: readonly CoinCurve[]
+): void {
+  for (const key of keys)
+    if (either(key.curve === 'secp256k1' || also.includes(key.curve), true))
+      test(`${name}, on ${key.curve}`, async () => {
+        using payments = await key.make();
+        await body(payments);
+      });
+}
+
+const isOfEcdsa = ({ sharing }: Payments): boolean => isEcdsa(sharing.curve.name);
 
 /** Pays, and kills `victim` when the share of `from` is to leave. That party has recorded its signing by then. */
 async function cutOff(payments: Payments, victim: PartyName, from: PartyName, receiver?: string) {
@@ -75,55 +96,62 @@ async function refusalOf(payments: Payments, { id }: Payment, more: Partial<Cont
   return frame.kind === 'control' ? Buffer.from(frame.body).toString() : '';
 }
 
-test('a share is on the disk before `ready` leaves, and only that of a lasting request', async () => {
-  using payments = await key.make();
-  const stored: number[] = [];
-  payments.trap = (sent) =>
-    void (nameOf(sent) === 'ready' && stored.push(payments.shelfAt(sent.from).keys().length));
-  await payments.end(await payments.pay('alice', false));
-  assert.deepEqual(stored, [0, 0]);
-  for (const self of ['alice', 'bob']) {
-    const killed = payments.killAt(self, sends(self, 'ready'));
-    const payment = await payments.pay();
-    await killed;
-    await payments.start(self);
-    assert.ok(payments.shelfAt(self).has(payment.id), self);
-    if (self === 'alice')
-      payments.daemons
-        .at(self)
-        .daemon.initiator.answers.giveUp(payment.id, { error: cancelled(), state: 'cancelled' });
+onKeys(
+  'a share is on the disk before `ready` leaves, and only that of a lasting request',
+  async (payments) => {
+    const stored: number[] = [];
+    payments.trap = (sent) =>
+      void (nameOf(sent) === 'ready' && stored.push(payments.shelfAt(sent.from).keys().length));
+    await payments.end(await payments.pay('alice', false));
+    assert.deepEqual(stored, [0, 0]);
+    for (const self of ['alice', 'bob']) {
+      const killed = payments.killAt(self, sends(self, 'ready'));
+      const payment = await payments.pay();
+      await killed;
+      await payments.start(self);
+      assert.ok(payments.shelfAt(self).has(payment.id), self);
+      if (self === 'alice')
+        payments.daemons
+          .at(self)
+          .daemon.initiator.answers.giveUp(payment.id, { error: cancelled(), state: 'cancelled' });
+      await payments.rest();
+    }
+  },
+  'Ed25519',
+);
+
+onKeys(
+  'another quorum signs when a signer stays away with its share',
+  async (payments) => {
+    const payment = await cutOff(payments, 'bob', 'bob');
+    await waitsToFinish(payments, payment);
+    payments.clock.pass(ABSENT_MILLIS);
+    assert.equal((await payments.end(payment)).state, 'done');
+    await payments.start('bob');
     await payments.rest();
-  }
-});
+    assert.deepEqual(payments.logs(payment), ['signing done', 'signing undecided', 'signing done']);
+    assert.deepEqual(payments.sums(), [1, 1, 1]);
+    payments.assertOneSignature(payment);
+    await assertAgreement(payments.daemons);
+  },
+  'BIP-340',
+);
 
-test('another quorum signs when a signer stays away with its share', async () => {
-  using payments = await key.make();
-  const payment = await cutOff(payments, 'bob', 'bob');
-  await waitsToFinish(payments, payment);
-  payments.clock.pass(ABSENT_MILLIS);
-  assert.equal((await payments.end(payment)).state, 'done');
-  await payments.start('bob');
-  await payments.rest();
-  assert.deepEqual(payments.logs(payment), ['signing done', 'signing undecided', 'signing done']);
-  assert.deepEqual(payments.sums(), [1, 1, 1]);
-  payments.assertOneSignature(payment);
-  await assertAgreement(payments.daemons);
-});
+onKeys(
+  'a signer that is back before another attempt has stored a share finishes its own',
+  async (payments) => {
+    const payment = await cutOff(payments, 'bob', 'bob');
+    await waitsToFinish(payments, payment);
+    payments.trap = (sent) => (sends('charlie', 'answer')(sent) ? [] : undefined);
+    payments.clock.pass(ABSENT_MILLIS);
+    await until(() => payments.recordsAt('charlie', payment).length > 0, 'charlie is asked');
+    await payments.start('bob');
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', 'done']);
+  },
+);
 
-test('a signer that is back before another attempt has stored a share finishes its own', async () => {
-  using payments = await key.make();
-  const payment = await cutOff(payments, 'bob', 'bob');
-  await waitsToFinish(payments, payment);
-  payments.trap = (sent) => (sends('charlie', 'answer')(sent) ? [] : undefined);
-  payments.clock.pass(ABSENT_MILLIS);
-  await until(() => payments.recordsAt('charlie', payment).length > 0, 'charlie is asked');
-  await payments.start('bob');
-  await payments.rest();
-  assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', 'done']);
-});
-
-test('a restarted initiator knows the attempt that it has given up', async () => {
-  using payments = await key.make();
+onKeys('a restarted initiator knows the attempt that it has given up', async (payments) => {
   const payment = await cutOff(payments, 'bob', 'bob');
   await waitsToFinish(payments, payment);
   const killed = payments.killAt('alice', sends('charlie', SHARE));
@@ -136,8 +164,7 @@ test('a restarted initiator knows the attempt that it has given up', async () =>
   assert.equal(payments.sharesOf('charlie').size, 1);
 });
 
-test('an initiator whose share has left is undecided at the expiry', async () => {
-  using payments = await key.make();
+onKeys('an initiator whose share has left is undecided at the expiry', async (payments) => {
   const payment = await cutOff(payments, 'bob', 'alice', 'bob');
   await waitsToFinish(payments, payment);
   payments.clock.pass(ABSENT_MILLIS);
@@ -152,8 +179,7 @@ test('an initiator whose share has left is undecided at the expiry', async () =>
   assert.deepEqual(payments.sums(), [1, 0, 0]);
 });
 
-test('an initiator that receives for all keeps to the signers of its share', async () => {
-  using payments = await key.make();
+onKeys('an initiator that receives for all keeps to the signers of its share', async (payments) => {
   const killed = payments.killAt('bob', sends('bob', SHARE));
   const payment = await payments.pay('all');
   await killed;
@@ -165,62 +191,71 @@ test('an initiator that receives for all keeps to the signers of its share', asy
   assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
 });
 
-test('the only receiver can cancel until the other shares have come, and then counts nothing', async () => {
-  using payments = await key.make();
-  const payment = await cutOff(payments, 'bob', 'bob');
-  await waitsToFinish(payments, payment);
-  payments.daemons.at('alice').daemon.initiator.cancel(payment.id);
-  await assertFails(payments, payment, 'cancelled', /cancelled/);
-  await payments.start('bob');
-  await payments.rest();
-  assert.deepEqual(payments.logs(payment), ['failed', 'signing undecided', '']);
-  assert.deepEqual(payments.sums(), [0, 1, 0]);
-});
+onKeys(
+  'the only receiver can cancel until the other shares have come, and then counts nothing',
+  async (payments) => {
+    const payment = await cutOff(payments, 'bob', 'bob');
+    await waitsToFinish(payments, payment);
+    payments.daemons.at('alice').daemon.initiator.cancel(payment.id);
+    await assertFails(payments, payment, 'cancelled', /cancelled/);
+    await payments.start('bob');
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['failed', 'signing undecided', '']);
+    assert.deepEqual(payments.sums(), [0, 1, 0]);
+  },
+);
 
-test('a signer makes no second share', async () => {
-  using payments = await key.make();
-  const payment = await cutOff(payments, 'alice', 'bob');
-  await payments.start('alice');
-  assert.match(await refusalOf(payments, payment, {}), /too late/);
-  assert.deepEqual(payments.logs(payment).slice(1), ['signing', '']);
-});
+onKeys(
+  'a signer makes no second share',
+  async (payments) => {
+    const payment = await cutOff(payments, 'alice', 'bob');
+    await payments.start('alice');
+    assert.match(await refusalOf(payments, payment, {}), /too late/);
+    assert.deepEqual(payments.logs(payment).slice(1), ['signing', '']);
+  },
+  'Ed25519',
+);
 
-test('a stored share fits only the quorum, the receivers and the digests of its attempt', async () => {
-  using payments = await key.make();
-  const payment = await cutOff(payments, 'alice', 'bob');
-  await payments.start('alice');
-  const shelf = payments.shelfAt('bob');
-  const entry = shelf.get(payment.id);
-  const items = [{ ...entry.items[0], digest: new Uint8Array(32) }];
-  for (const [changed, why] of [
-    [{ quorum: ['bob', 'charlie'] }, /another quorum or other receivers/],
-    [{ receivers: ['bob'] }, /another quorum or other receivers/],
-    [{ items }, /other digests/],
-    // As in a journal that is older than the audit log.
-    [{ isGiven: false }, /no stored share/],
-  ] as const) {
-    shelf.put(payment.id, { ...entry, ...changed });
-    assert.match(await refusalOf(payments, payment, { again: true }), why);
-  }
-});
+onKeys(
+  'a stored share fits only the quorum, the receivers and the digests of its attempt',
+  async (payments) => {
+    const payment = await cutOff(payments, 'alice', 'bob');
+    await payments.start('alice');
+    const shelf = payments.shelfAt('bob');
+    const entry = shelf.get(payment.id);
+    const items = [{ ...entry.items[0], digest: new Uint8Array(32) }];
+    for (const [changed, why] of [
+      [{ quorum: ['bob', 'charlie'] }, /another quorum or other receivers/],
+      [{ receivers: ['bob'] }, /another quorum or other receivers/],
+      [{ items }, /other digests/],
+      // As in a journal that is older than the audit log.
+      [{ isGiven: false }, /no stored share/],
+    ] as const) {
+      shelf.put(payment.id, { ...entry, ...changed });
+      assert.match(await refusalOf(payments, payment, { again: true }), why);
+    }
+  },
+);
 
-test('signers whose stored shares are of different nonce points give none', async () => {
-  using payments = await key.make();
-  const payment = await cutOff(payments, 'alice', 'alice', 'bob');
-  const shelf = payments.shelfAt('bob');
-  const entry = shelf.get(payment.id);
-  shelf.put(payment.id, {
-    ...entry,
-    items: [{ ...entry.items[0], R: payments.sharing.publicKey.toBytes() }],
-  });
-  await payments.start('alice', payment);
-  await assertFails(payments, payment, 'undecided', /nonce point 1/);
-  assert.equal(payments.sharesOf('alice').size, 0);
-});
+onKeys(
+  'signers whose stored shares are of different nonce points give none',
+  async (payments) => {
+    const payment = await cutOff(payments, 'alice', 'alice', 'bob');
+    const shelf = payments.shelfAt('bob');
+    const entry = shelf.get(payment.id);
+    const other = isOfEcdsa(payments)
+      ? { R: payments.sharing.publicKey.toBytes() }
+      : { presignature: new Uint8Array(32) };
+    shelf.put(payment.id, { ...entry, items: [{ ...entry.items[0], ...other }] });
+    await payments.start('alice', payment);
+    await assertFails(payments, payment, 'undecided', isOfEcdsa(payments) ? /nonce point 1/ : /nonces 1/);
+    assert.equal(payments.sharesOf('alice').size, 0);
+  },
+  'Ed25519',
+);
 
 for (const stop of ['rejection', 'freeze'])
-  test(`a share is not sent again after a ${stop}`, async () => {
-    using payments = await key.make();
+  onKeys(`a share is not sent again after a ${stop}`, async (payments) => {
     const payment = await cutOff(payments, 'alice', 'bob');
     const bob = payments.daemons.at('bob');
     const act = (): void => {
@@ -240,63 +275,93 @@ for (const stop of ['rejection', 'freeze'])
     assert.equal(payments.logs(payment)[1], 'signing undecided');
   });
 
-test('stored shares outlast a refresh', async () => {
-  using payments = await key.make();
-  const payment = await cutOff(payments, 'alice', 'bob');
-  await payments.start('alice');
-  await payments.daemons.at('alice').daemon.ask(refreshContent(payments.sharing), nobody());
-  payments.daemons.kill('alice');
-  await payments.start('alice', payment);
-  await payments.rest();
-  assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
-  payments.assertOneSignature(payment);
-  await assertAgreement(payments.daemons);
-});
+onKeys(
+  'stored shares outlast a refresh',
+  async (payments) => {
+    const payment = await cutOff(payments, 'alice', 'bob');
+    await payments.start('alice');
+    await payments.daemons.at('alice').daemon.ask(refreshContent(payments.sharing), nobody());
+    payments.daemons.kill('alice');
+    await payments.start('alice', payment);
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
+    payments.assertOneSignature(payment);
+    await assertAgreement(payments.daemons);
+  },
+  'Ed25519',
+  'BIP-340',
+);
 
-test('an image of the initiator from before its share is undecided, and asks nobody to sign', async () => {
-  using payments = await key.make();
-  let killed = payments.killAt('alice', sends('alice', 'request'));
-  const payment = await payments.pay();
-  await killed;
-  const restore = imageOf(payments, 'alice');
-  killed = payments.killAt('alice', sends('alice', 'end'));
-  await payments.start('alice', payment);
-  await killed;
-  restore();
-  payment.ends.length = 0;
-  await payments.start('alice', payment);
-  await assertFails(payments, payment, 'undecided', /bob says that the request may be signed already/);
-  await payments.rest();
-  assert.deepEqual(payments.logs(payment), ['undecided', 'signing undecided', '']);
-});
+onKeys(
+  'an attempt that has stored no share is made anew after a refresh',
+  async (payments) => {
+    const killed = payments.killAt('alice', sends('alice', isOfEcdsa(payments) ? 'hello' : 'nonces'));
+    const payment = await payments.pay();
+    await killed;
+    await payments.start('alice');
+    await payments.daemons.at('alice').daemon.ask(refreshContent(payments.sharing), nobody());
+    payments.daemons.kill('alice');
+    await payments.start('alice', payment);
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
+    const signing = payments.recordsAt('bob', payment).find((record) => record.event === 'signing');
+    assert.equal(signing?.epoch, 1);
+    payments.assertOneSignature(payment);
+    await assertAgreement(payments.daemons);
+  },
+  'BIP-340',
+);
 
-test('an image of the initiator with its share gets the same signature again', async () => {
-  using payments = await key.make();
-  const payment = await cutOff(payments, 'alice', 'bob');
-  const restore = imageOf(payments, 'alice');
-  const killed = payments.killAt('alice', sends('alice', 'end'));
-  await payments.start('alice', payment);
-  await killed;
-  restore();
-  await payments.start('alice', payment);
-  await payments.rest();
-  assert.equal(payment.ends.length, 2);
-  payments.assertOneSignature(payment);
-  assert.equal(payments.sharesOf('bob').size, 1);
-});
+onKeys(
+  'an image of the initiator from before its share is undecided, and asks nobody to sign',
+  async (payments) => {
+    let killed = payments.killAt('alice', sends('alice', 'request'));
+    const payment = await payments.pay();
+    await killed;
+    const restore = imageOf(payments, 'alice');
+    killed = payments.killAt('alice', sends('alice', 'end'));
+    await payments.start('alice', payment);
+    await killed;
+    restore();
+    payment.ends.length = 0;
+    await payments.start('alice', payment);
+    await assertFails(payments, payment, 'undecided', /bob says that the request may be signed already/);
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['undecided', 'signing undecided', '']);
+  },
+);
 
-test('a signer that has lost its journal makes no second share, and another one signs', async () => {
-  using payments = await key.make();
-  const restore = imageOf(payments, 'bob');
-  const payment = await cutOff(payments, 'bob', 'bob');
-  restore('journal-');
-  await payments.start('bob');
-  await payments.rest();
-  assert.deepEqual(payments.logs(payment), ['signing done', 'signing undecided', 'signing done']);
-});
+onKeys(
+  'an image of the initiator with its share gets the same signature again',
+  async (payments) => {
+    const payment = await cutOff(payments, 'alice', 'bob');
+    const restore = imageOf(payments, 'alice');
+    const killed = payments.killAt('alice', sends('alice', 'end'));
+    await payments.start('alice', payment);
+    await killed;
+    restore();
+    await payments.start('alice', payment);
+    await payments.rest();
+    assert.equal(payment.ends.length, 2);
+    payments.assertOneSignature(payment);
+    assert.equal(payments.sharesOf('bob').size, 1);
+  },
+  'BIP-340',
+);
 
-test('a receiver that comes back from an old image leaves the initiator undecided', async () => {
-  using payments = await key.make();
+onKeys(
+  'a signer that has lost its journal makes no second share, and another one signs',
+  async (payments) => {
+    const restore = imageOf(payments, 'bob');
+    const payment = await cutOff(payments, 'bob', 'bob');
+    restore('journal-');
+    await payments.start('bob');
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['signing done', 'signing undecided', 'signing done']);
+  },
+);
+
+onKeys('a receiver that comes back from an old image leaves the initiator undecided', async (payments) => {
   await payments.end(await payments.pay());
   await payments.rest();
   const restore = imageOf(payments, 'bob');
@@ -307,59 +372,72 @@ test('a receiver that comes back from an old image leaves the initiator undecide
   assert.equal(payments.sharesOf('alice').size, 1);
 });
 
-test('a wrong share fails the request, which does not count at the only receiver', async () => {
-  using payments = await key.make();
-  payments.trap = (sent) =>
-    sends('bob', SHARE)(sent) && sent.frame.kind === 'round' ? [garbled(sent.frame)] : undefined;
-  const payment = await payments.pay();
-  await assertFails(payments, payment, 'failed', /does not verify/);
-  await payments.rest();
-  assert.deepEqual(payments.logs(payment), ['signing failed', 'signing undecided', '']);
-  assert.deepEqual(payments.sums(), [0, 1, 0]);
-});
+onKeys(
+  'a wrong share fails the request, which does not count at the only receiver',
+  async (payments) => {
+    payments.trap = (sent) =>
+      sends('bob', SHARE)(sent) && sent.frame.kind === 'round' ? [garbled(sent.frame)] : undefined;
+    const payment = await payments.pay();
+    await assertFails(
+      payments,
+      payment,
+      'failed',
+      isOfEcdsa(payments) ? /does not verify/ : /bob broke the protocol/,
+    );
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['signing failed', 'signing undecided', '']);
+    assert.deepEqual(payments.sums(), [0, 1, 0]);
+  },
+  'Ed25519',
+);
 
 for (const victim of ['alice', 'bob'])
-  test(`a request counts once when ${victim} is killed between its sum and its record`, async () => {
-    using payments = await key.make();
-    const { policyApprovals } = payments.daemons.at(victim).context;
-    const confirm = policyApprovals.confirm.bind(policyApprovals);
-    const killed = new Promise<void>((resolve) => {
-      policyApprovals.confirm = (requests, isSigning) => {
-        const counted = confirm(requests, isSigning);
-        if (!isSigning) return counted;
-        payments.daemons.kill(victim);
-        resolve();
-        return NOTHING_COUNTED;
-      };
-    });
-    const payment = await payments.pay();
-    await killed;
-    await payments.start(victim, payment);
-    await payments.rest();
-    assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
-    assert.deepEqual(payments.sums(), [1, 1, 0]);
-  });
+  onKeys(
+    `a request counts once when ${victim} is killed between its sum and its record`,
+    async (payments) => {
+      const { policyApprovals } = payments.daemons.at(victim).context;
+      const confirm = policyApprovals.confirm.bind(policyApprovals);
+      const killed = new Promise<void>((resolve) => {
+        policyApprovals.confirm = (requests, isSigning) => {
+          const counted = confirm(requests, isSigning);
+          if (!isSigning) return counted;
+          payments.daemons.kill(victim);
+          resolve();
+          return NOTHING_COUNTED;
+        };
+      });
+      const payment = await payments.pay();
+      await killed;
+      await payments.start(victim, payment);
+      await payments.rest();
+      assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
+      assert.deepEqual(payments.sums(), [1, 1, 0]);
+    },
+  );
 
-test('of a session with both kinds of requests, the lasting one is finished and stays counted', async () => {
-  using payments = await key.make();
-  await payments.end(await payments.pay());
-  await payments.rest();
-  const { daemon, context } = payments.daemons.at('alice');
-  // Both requests wait in one queue while the key is reserved.
-  const lock = context.locks.of(printId(payments.sharing.keyId));
-  await lock.reserve('the test', 'alice', context.signal, () => {});
-  const [other, kept] = [await payments.pay('alice', false), await payments.pay('alice', false)];
-  await until(() => daemon.initiator.list().every(({ queue }) => queue !== undefined), 'both are approved');
-  daemon.initiator.keep(kept.id);
-  const killed = payments.killAt('bob', sends('bob', SHARE));
-  lock.release('the test');
-  await killed;
-  await waitsToFinish(payments, kept);
-  assert.equal(payments.logs(kept)[0], 'signing');
-  await payments.start('bob');
-  await payments.rest();
-  assert.deepEqual(payments.logs(kept), ['signing done', 'signing done', '']);
-  assert.deepEqual(payments.logs(other), ['signing failed', 'signing undecided', '']);
-  assert.deepEqual(payments.sums(), [2, 3, 0]);
-  payments.assertOneSignature(kept);
-});
+onKeys(
+  'of a session with both kinds of requests, the lasting one is finished and stays counted',
+  async (payments) => {
+    await payments.end(await payments.pay());
+    await payments.rest();
+    const { daemon, context } = payments.daemons.at('alice');
+    // Both requests wait in one queue while the key is reserved.
+    const lock = context.locks.of(printId(payments.sharing.keyId));
+    await lock.reserve('the test', 'alice', context.signal, () => {});
+    const [other, kept] = [await payments.pay('alice', false), await payments.pay('alice', false)];
+    await until(() => daemon.initiator.list().every(({ queue }) => queue !== undefined), 'both are approved');
+    daemon.initiator.keep(kept.id);
+    const killed = payments.killAt('bob', sends('bob', SHARE));
+    lock.release('the test');
+    await killed;
+    await waitsToFinish(payments, kept);
+    assert.equal(payments.logs(kept)[0], 'signing');
+    await payments.start('bob');
+    await payments.rest();
+    assert.deepEqual(payments.logs(kept), ['signing done', 'signing done', '']);
+    assert.deepEqual(payments.logs(other), ['signing failed', 'signing undecided', '']);
+    assert.deepEqual(payments.sums(), [2, 3, 0]);
+    payments.assertOneSignature(kept);
+  },
+  'Ed25519',
+);

@@ -3,13 +3,18 @@
 import { bytesToBigint } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { formatPolicy } from '#src/crypto/access/policy.js';
+import type { Point } from '#src/crypto/curve/curve.js';
 import { deriveKey } from '#src/crypto/curve/derivation.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
+import type { Signature } from '#src/crypto/curve/ecdsa.js';
+import { isEcdsa } from '#src/crypto/curve/names.js';
+import { targetOf } from '#src/crypto/schnorr/target.js';
 import { inForce } from '#src/party/key-ring.js';
 import { printId } from '#src/protocol/key-share.js';
 import type { KeyTerms } from '#src/storage/keystore/terms.js';
 import type { Machine } from '../machine.js';
 import type { Result } from '../simulate.js';
+import { isSchnorrSignature } from '../stand-ins.js';
 import { type Asked, beginningOf, History } from './history.js';
 import type { OperationName, Plan } from './plan.js';
 
@@ -17,10 +22,10 @@ import type { OperationName, Plan } from './plan.js';
 export async function simulate(plan: Plan, { told = false } = {}): Promise<Result> {
   const history = new History(plan, await beginningOf(plan), told);
   const { world } = history;
-  const { parties, policy, liar, isOld } = plan;
+  const { curve, parties, policy, liar, isOld } = plan;
   world.tell(
     'plan',
-    `${liar} lies, among ${parties}, about ${isOld ? 'an old' : 'a'} key of ${formatPolicy(policy)}`,
+    `${liar} lies, among ${parties}, about ${isOld ? 'an old' : 'a'} key of ${formatPolicy(policy)} on ${curve}`,
   );
   await history.play();
   // Later faults would only follow from the first.
@@ -29,7 +34,7 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Resul
   if (faults.length === 0) faults.push(...history.unrecorded.slice(0, 1));
   for (const machine of history.machines.values()) machine.kill();
   await world.run();
-  return { faults, history: world.history ?? [] };
+  return { faults, history: world.history ?? [], lies: history.liar.lies };
 }
 
 function* bugs({ honest }: History): Iterable<string> {
@@ -117,7 +122,7 @@ function* otherChainCodes(history: History): Iterable<string> {
 
 /** The honest parties sign under a derived key, or under the key itself while it has no chain code. */
 async function* signs(history: History, { self }: Machine, when: string): AsyncIterable<string> {
-  const { keyId, curve, publicKey } = history.first;
+  const { keyId, publicKey } = history.first;
   const [chainCode] = history.chainCodes;
   const message = history.world.dice.bytes(8);
   const items = [{ message, path: chainCode && '0/5' }];
@@ -127,11 +132,18 @@ async function* signs(history: History, { self }: Machine, when: string): AsyncI
     yield `${self} cannot sign ${when}: ${whyNot(asked)}`;
     return;
   }
+  const key = chainCode ? deriveKey({ publicKey, chainCode }, [0, 5]).publicKey : publicKey;
+  if (!isSigned(key, message, signature)) yield `${self} signs under another key ${when}`;
+}
+
+function isSigned(key: Point, message: Uint8Array, { r, s, compact }: Signature): boolean {
+  const { curve, x } = key;
+  const digest = messageDigest(message);
+  if (!isEcdsa(curve.name))
+    return isSchnorrSignature(compact, curve.name === 'Ed25519' ? message : digest, targetOf(key).K);
   // In the simulated group, the x-coordinate of k·G is k. So s·k = m + r·x, where k is r or −r.
-  const { r, s } = signature;
-  const { x } = chainCode ? deriveKey({ publicKey, chainCode }, [0, 5]).publicKey : publicKey;
-  const sum = curve.mod(bytesToBigint(messageDigest(message)) + r * x);
-  if (![r, -r].some((k) => curve.mod(s * k) === sum)) yield `${self} signs under another key ${when}`;
+  const sum = curve.mod(bytesToBigint(digest) + r * x);
+  return [r, -r].some((k) => curve.mod(s * k) === sum);
 }
 
 function stateOf(history: History, machine: Machine): string {

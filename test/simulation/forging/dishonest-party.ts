@@ -9,6 +9,7 @@ import { pause } from '#src/core/clock.js';
 import { decodeAs, encode, encodeAs, type Plain } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { allOf, type Policy, parsePolicy, policyBytes } from '#src/crypto/access/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
 import { CONTROL_SCHEMAS, encodeRequest, type Subject } from '#src/daemon/control-messages.js';
 import { runOperation } from '#src/daemon/requests/run-operation.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
@@ -19,8 +20,8 @@ import { echoRound, placeOf } from '#src/protocol/session/round-messages.js';
 import { type AnyRound, type PeerMap, peerMap, type Run } from '#src/protocol/session/run.js';
 import type { SessionOptions } from '#src/protocol/session/session.js';
 import { verifyConfirmation } from '#src/protocol/share-proof.js';
+import { isOfSchnorr, roundOf, withOtherContent } from '../liar.js';
 import type { Machine, WithSession } from '../machine.js';
-import { multiplication } from '../scenario.js';
 import { Dice, type Distortion, type Sent, type Wires, type World } from '../world.js';
 import { checkKnown, Forger, fits, type Schema } from './forger.js';
 import { type Conduct, HONEST, type Plan } from './plan.js';
@@ -50,6 +51,8 @@ interface Surroundings {
 
 export class DishonestParty implements Distortion {
   readonly forger: Forger;
+  /** The rounds in which it has changed a message, as often as it did. */
+  readonly lies: string[] = [];
   readonly #around: Surroundings;
   readonly #peers: readonly PartyName[];
   readonly #seen = new Seen();
@@ -57,7 +60,7 @@ export class DishonestParty implements Distortion {
   /** Peers that have asked for a confirmation during the present step. */
   readonly askers = new Set<PartyName>();
   /** False records that it has proved, and to whom. */
-  readonly #lies = new Set<string>();
+  readonly #falseRecords = new Set<string>();
   #conduct = HONEST;
   /** Chooses where to cut and to lie in the present step. */
   #places = new Dice(0);
@@ -70,7 +73,7 @@ export class DishonestParty implements Distortion {
     const { plan, world, wires, machine } = around;
     this.#around = around;
     this.#peers = plan.parties.filter((name) => name !== plan.liar);
-    this.#proofs = new Proofs(plan.liar, world.dice, this.#seen);
+    this.#proofs = new Proofs(plan.liar, curveByName(plan.curve), world.dice, this.#seen);
     this.forger = new Forger(world.dice, this.#seen, this.#proofs.mend);
     for (const policy of policiesOf(plan.parties)) this.#seen.note('policy', policyBytes(policy));
     this.#seen.note('parties', plan.parties);
@@ -107,7 +110,12 @@ export class DishonestParty implements Distortion {
         this.#silent.add(line);
         this.#tell(() => `is silent towards ${to} from ${place} on`);
       }
-      return this.#silent.has(line) ? [] : [sent];
+      if (this.#silent.has(line)) return [];
+      // Only here can the liar show other nonces to one peer, or give an answer that fits no schema.
+      if (!isOfSchnorr(frame) || !this.#conduct.lies || !world.dice.oneIn(8)) return [sent];
+      this.lies.push(roundOf(frame));
+      this.#tell(() => `changes its message to ${to} in ${place}`);
+      return [withOtherContent(frame)];
     }
     const subject = frame.subject as Subject;
     if (subject === 'certificate' && plan.keepsConfirmations) return [];
@@ -188,8 +196,8 @@ export class DishonestParty implements Distortion {
       if (holders === undefined) continue;
       last = forged;
       const lie = `${to} ${show((forged as Fields).sharing!)}`;
-      if (holders.includes(to) || this.#lies.has(lie)) continue;
-      this.#lies.add(lie);
+      if (holders.includes(to) || this.#falseRecords.has(lie)) continue;
+      this.#falseRecords.add(lie);
       this.#seen.note('convincing certificate', forged);
       return forged;
     }
@@ -263,7 +271,7 @@ export class DishonestParty implements Distortion {
     const parts = rounds.flatMap(({ broadcast, direct }) => [broadcast ?? [], direct ?? []].flat());
     this.#guarded(() => parts.forEach(checkKnown));
     // Mostly the parties may agree on a sharing in peace, or nothing would follow.
-    if (rounds[0] === agreeOnSharingRounds(multiplication.curve)[0] && !dice.oneIn(6))
+    if (rounds[0] === agreeOnSharingRounds(curveByName(this.#around.plan.curve))[0] && !dice.oneIn(6))
       return honest(options, body);
     // The last rounds decide what is stored. Some of them are not run.
     const withEchoes = rounds.flatMap((round) =>
@@ -274,9 +282,8 @@ export class DishonestParty implements Distortion {
     const peers = parties.filter((name) => this.#peers.includes(name));
     const some = dice.below(5) < 3 ? peers : [dice.pick(peers)];
     if (cuts) this.#cuts.set(operation, { place, peers: some });
-    const lie = lies
-      ? dice.pick(['hello', 'hello', 'hello', rounds[0], dice.pick(rounds)] as const)
-      : undefined;
+    const favourites = rounds[0]?.step === 'schnorr' ? rounds : (['hello', 'hello', rounds[0]] as const);
+    const lie = lies ? dice.pick(['hello' as const, ...favourites, dice.pick(rounds)]) : undefined;
     const told = lie === 'hello' ? this.#guarded(() => this.#forgeHello(options)) : options;
     return honest(told, (run) => body(this.#lyingIn(run, lie === 'hello' ? undefined : lie, some)));
   }
@@ -301,7 +308,9 @@ export class DishonestParty implements Distortion {
       const plain = plainOf(encodeAs(schema, message));
       const forged = this.#guarded(() => this.forger.change(schema as Schema, plain, placeOf(round)));
       this.#tell(() => `says in ${placeOf(round)} ${show(forged)}`);
-      return unlessRefused(() => decodeAs(schema, encode(forged), round.maxBytes)) ?? message;
+      const said = unlessRefused(() => decodeAs(schema, encode(forged), round.maxBytes));
+      if (said !== undefined && !isDeepStrictEqual(forged, plain)) this.lies.push(placeOf(round));
+      return said ?? message;
     };
     const toldEach = <M>(round: AnyRound, schema: z.ZodType<M> | undefined, messages: PeerMap<M>) =>
       peerMap(messages.keys(), (peer) =>

@@ -100,7 +100,7 @@ describe('the liar finds', () => {
     test(what, async (context) => {
       putIn(context);
       for (let seed = 1, tried = 0; tried < MOST; seed += 1) {
-        const plan = planOf(seed);
+        const plan = planOf(seed, 'P-256');
         const steps = plan.steps.filter(useful);
         if (steps.length === 0) continue;
         tried += 1;

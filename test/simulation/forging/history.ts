@@ -14,6 +14,7 @@ import type { StoredKey } from '#src/storage/keystore/keystore.js';
 import { shareFile } from '#src/storage/keystore/manifest.js';
 import { type Disk, Machine, OPERATION_MILLIS } from '../machine.js';
 import { clusterOf, multiplication } from '../scenario.js';
+import { RoundWatch } from '../watch-rounds.js';
 import { Dice, type Sent, Wires, World } from '../world.js';
 import { DishonestParty } from './dishonest-party.js';
 import type { OperationName, Plan, Step } from './plan.js';
@@ -23,6 +24,8 @@ const PATIENCE_MILLIS = 2 * OPERATION_MILLIS;
 
 /** A party that has held a key for long must wait before it gets the key alone again: src/daemon/requests/key-lock.ts. */
 const REST_MILLIS = 40 * OPERATION_MILLIS;
+
+const NEW_KEY: OrderOf<'keygen'> = { kinds: ['bytes'] };
 
 /** What became of a user's request. */
 export interface Asked {
@@ -53,7 +56,7 @@ export class Cluster {
     this.world = new World(seed, { told });
     this.wires = new Wires(this.world, parties);
     const options = {
-      cluster: clusterOf(parties, policy),
+      cluster: clusterOf(parties, policy, plan.curve),
       world: this.world,
       wires: this.wires,
       multiplication,
@@ -83,7 +86,7 @@ export class Cluster {
   }
 
   /** A user of `party` asks. The result is filled in when the request ends. */
-  ask(party: PartyName, operation: OperationName | 'keygen', order: object): Asked {
+  ask(party: PartyName, operation: OperationName, order: object): Asked {
     const asked: Asked = {};
     const { life } = this.machines.get(party)!;
     if (life === undefined) return asked;
@@ -173,7 +176,11 @@ export class History extends Cluster {
     const broken = (error: unknown): void =>
       void this.faults.push(`the liar is broken: ${(error as Error).stack}`);
     this.liar = new DishonestParty({ plan, world, wires, machine, keyId: sharing.keyId, broken });
-    for (const each of this.honest) this.#watchErasures(each);
+    const rounds = new RoundWatch(plan.liar, this.faults);
+    for (const each of this.honest) {
+      this.#watchErasures(each);
+      rounds.watch(each);
+    }
     this.noteChainCodes();
   }
 
@@ -315,6 +322,7 @@ export class History extends Cluster {
       terms: dice.pick(terms),
       delete: {},
       sign: { items: [{ message: dice.bytes(8) }] },
+      keygen: NEW_KEY,
     }[operation];
   }
 }
@@ -323,7 +331,7 @@ const beginnings = new Map<string, Promise<Beginning>>();
 
 /** The key of a plan, made once for all plans of its kind. */
 export function beginningOf(plan: Plan): Promise<Beginning> {
-  const name = [plan.parties, formatPolicy(plan.policy), plan.isOld].join(' ');
+  const name = [plan.curve, plan.parties, formatPolicy(plan.policy), plan.isOld].join(' ');
   const beginning = beginnings.get(name) ?? makeKey({ ...plan, seed: 0, isBrisk: false });
   beginnings.set(name, beginning);
   return beginning;
@@ -334,7 +342,7 @@ async function makeKey(plan: Plan): Promise<Beginning> {
   await cluster.pass(3_000);
   const sharing = plan.isOld
     ? storeOldKey(cluster)
-    : (await cluster.carryOut('alice', 'keygen', {})).outcome!.sharing!;
+    : (await cluster.carryOut('alice', 'keygen', NEW_KEY)).outcome!.sharing!;
   for (const machine of cluster.machines.values()) machine.kill();
   return {
     sharing,

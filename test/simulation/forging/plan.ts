@@ -1,9 +1,11 @@
 /** What happens in a history with a forging party. The plan follows from the seed; steps can be left out of it. */
 import type { PartyName } from '#src/core/errors.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
+import { curveOf } from '../plan.js';
+import type { SimulatedCurve } from '../stand-ins.js';
 import { Dice } from '../world.js';
 
-export type OperationName = 'refresh' | 'reshare' | 'terms' | 'delete' | 'sign';
+export type OperationName = 'refresh' | 'reshare' | 'terms' | 'delete' | 'sign' | 'keygen';
 
 /** How the liar behaves during a step. */
 export interface Conduct {
@@ -47,6 +49,7 @@ export type Step = {
 
 export interface Plan {
   readonly seed: number;
+  readonly curve: SimulatedCurve;
   /** The cluster. If one of them holds no share, people approve a resharing that adds this party. */
   readonly parties: readonly PartyName[];
   readonly policy: Policy;
@@ -88,7 +91,7 @@ const OPERATIONS = [
   'sign',
 ] as const;
 
-export function planOf(seed: number): Plan {
+export function planOf(seed: number, curve = curveOf(seed)): Plan {
   const dice = new Dice(seed);
   const { parties, policy, liars } = dice.pick(KEYS);
   const liar = dice.pick(liars);
@@ -130,22 +133,34 @@ export function planOf(seed: number): Plan {
   };
   return {
     seed,
+    curve,
     parties,
     policy: parsePolicy(policy, parties, true),
     liar,
-    isOld: dice.oneIn(5),
+    isOld: dice.oneIn(5) && curve === 'P-256',
     keepsConfirmations: !dice.oneIn(4),
     careless: dice.pick([[], [], [dice.pick(honest)], honest]),
     steps: [
       ...(dice.oneIn(2) ? [first] : []),
+      ...(curve === 'P-256' ? [] : schnorrSteps(new Dice(-seed), liar, honest)),
       ...Array.from({ length }, (_, at) => step(at > 0 && at === length - 1)),
     ],
   };
 }
 
+/** The liar lies in signings, as a receiver and as a signer, and sometimes in the generation of a further key. */
+function schnorrSteps(dice: Dice, liar: PartyName, honest: readonly PartyName[]): Step[] {
+  const step = (operation: OperationName, party: PartyName): Step => ({
+    ...{ kind: 'ask', operation, party, seed: dice.below(2 ** 31), times: 2, most: 0 },
+    ...{ conduct: { ...HONEST, lies: true, cuts: dice.oneIn(6) }, isForged: false, overlaps: false },
+  });
+  const keygen = dice.oneIn(3) ? [step('keygen', dice.pick([liar, ...honest]))] : [];
+  return [step('sign', liar), step('sign', dice.pick(honest)), ...keygen];
+}
+
 /** A plan in which the liar also meddles with head starts, and with batches of presignatures side by side. */
-export function briskPlanOf(seed: number): Plan {
-  const plan = planOf(seed);
+export function briskPlanOf(seed: number, curve = curveOf(seed)): Plan {
+  const plan = planOf(seed, curve);
   const dice = new Dice(~seed);
   const signing = (): Step => ({
     ...{ kind: 'ask', operation: 'sign', isForged: false, seed: dice.below(2 ** 31), times: 3, most: 0 },

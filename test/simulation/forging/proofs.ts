@@ -9,18 +9,16 @@ import type { PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import { leaves, policyFromPlain } from '#src/crypto/access/policy.js';
 import { publicShares, share } from '#src/crypto/access/sharing.js';
+import type { Curve } from '#src/crypto/curve/curve.js';
 import { proofContext } from '#src/crypto/zk/context.js';
 import * as dlog from '#src/crypto/zk/dlog.js';
 import { makeSharing } from '#src/protocol/key-share.js';
 import type { RoundFrame } from '#src/protocol/session/frames.js';
 import { historySchema, pointOf, recordOf } from '#src/protocol/stored-sharing.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
-import { multiplication } from '../scenario.js';
 import type { Dice } from '../world.js';
 import type { Mend } from './forger.js';
 import { encodedIn, type Fields, isFields, plainOf, type Seen } from './seen.js';
-
-const { curve } = multiplication;
 
 /** A proof that `party` holds its share, from the session `sid`. */
 interface Proof {
@@ -36,6 +34,7 @@ const policyIn = (record: Fields) => policyFromPlain(plainOf(record.policy as Ui
 
 export class Proofs {
   readonly #self: PartyName;
+  readonly #curve: Curve;
   readonly #dice: Dice;
   readonly #seen: Seen;
   readonly #proofs: Proof[] = [];
@@ -45,8 +44,9 @@ export class Proofs {
   readonly #records = new Map<string, Fields>();
   readonly #read = new Set<string>();
 
-  constructor(self: PartyName, dice: Dice, seen: Seen) {
+  constructor(self: PartyName, curve: Curve, dice: Dice, seen: Seen) {
     this.#self = self;
+    this.#curve = curve;
     this.#dice = dice;
     this.#seen = seen;
   }
@@ -96,7 +96,7 @@ export class Proofs {
 
   /** Public shares for the record's policy, and mostly the right shid. */
   #mendRecord(record: Fields, before: Fields): Fields {
-    const dice = this.#dice;
+    const [curve, dice] = [this.#curve, this.#dice];
     const policy = policyIn(record);
     const publicKey = pointOf(curve, record.publicKey as Uint8Array);
     // Proofs that were made for a shid fit the public shares of its true record.
@@ -117,7 +117,7 @@ export class Proofs {
 
   /** The best confirmation that this party has for the record. */
   #prove(record: Fields): Plain {
-    const dice = this.#dice;
+    const [curve, dice] = [this.#curve, this.#dice];
     const shid = record.shid as Uint8Array;
     const digest = digestOf(shid);
     const matching = this.#proofs.filter((proof) => equalBytes(proof.digest, digest));

@@ -1,7 +1,6 @@
 /** Lasting payments among daemons in memory, which a test can kill at any frame. */
 import assert from 'node:assert/strict';
 import { setImmediate as turn } from 'node:timers/promises';
-import { hexToBytes, keccak256, parseEther, serializeTransaction } from 'viem';
 import { z } from 'zod';
 import { Spending } from '#src/approvals/spending.js';
 import { toHex } from '#src/core/bytes.js';
@@ -9,7 +8,6 @@ import { systemClock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { isSignature } from '#src/crypto/curve/ecdsa.js';
 import type { RequestEnd } from '#src/daemon/requests/own-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { newNonce } from '#src/party/operations/fields.js';
@@ -18,17 +16,16 @@ import type { Sharing } from '#src/protocol/key-share.js';
 import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
-import { PAYEE } from '../approvals/approvals.js';
 import { policyWith } from '../approvals/people.js';
 import { valuesOf } from '../protocol/memory-network.js';
 import { Homes } from '../storage/stores.js';
 import { until } from '../until.js';
 import { TestClock } from './clock.js';
-import { Daemons, nobody, signContent } from './daemons.js';
+import { COINS, type Coin, type CoinCurve } from './coins.js';
+import { type DaemonSettings, Daemons, nobody, signContent } from './daemons.js';
 
-const RULE = { name: 'small', operation: 'sign', chain: 1, asset: 'ETH', perDay: '9999', approvals: 0 };
+const RULE = { name: 'small', operation: 'sign', perDay: '9999', approvals: 0 };
 const REFRESH = { name: 'refresh', operation: 'refresh', approvals: 0 };
-const TRANSACTION = { type: 'eip1559', chainId: 1, to: PAYEE, gas: 21_000n, maxFeePerGas: 1n } as const;
 
 export const REQUEST_MILLIS = 3_600_000;
 
@@ -65,7 +62,7 @@ export const sends =
 
 export const SHARE = 'partial signature';
 
-/** One ether that alice pays. */
+/** One coin that alice pays. */
 export interface Payment {
   readonly id: string;
   readonly content: SignRequest;
@@ -82,9 +79,13 @@ export class Payments implements Disposable {
   /** Gives what arrives in the place of a frame, or `undefined` for the frame itself. */
   trap: (sent: Sent) => readonly Uint8Array[] | undefined = () => undefined;
   readonly #threshold: number;
+  readonly #coin: Coin;
+  readonly #settings: DaemonSettings;
 
-  constructor(homes: Homes, sharing: Sharing, threshold: number) {
+  constructor(homes: Homes, sharing: Sharing, threshold: number, settings: DaemonSettings) {
     this.sharing = sharing;
+    this.#coin = COINS[sharing.curve.name as CoinCurve];
+    this.#settings = settings;
     this.#threshold = threshold;
     this.daemons = new Daemons(homes, (from, to, bytes) => {
       const sent = { from, to, frame: decodeFrame(bytes) };
@@ -98,9 +99,10 @@ export class Payments implements Disposable {
   async start(self: PartyName, ...payments: readonly Payment[]): Promise<void> {
     await turn();
     const settings = {
+      ...this.#settings,
       clock: this.clock,
       requestTimeoutMillis: REQUEST_MILLIS,
-      policy: policyWith(RULE, REFRESH),
+      policy: policyWith({ ...RULE, ...this.#coin.rule }, REFRESH),
     };
     const { audit } = await this.daemons.start(self, settings);
     await turn();
@@ -111,10 +113,10 @@ export class Payments implements Disposable {
   /** A payment that the first parties are proposed for. */
   payment(receiver = 'alice'): Payment {
     const quorum = this.daemons.homes.parties.slice(0, this.#threshold);
-    const message = hexToBytes(serializeTransaction({ ...TRANSACTION, value: parseEther('1') }));
+    const message = this.#coin.payment(this.sharing.publicKey.toUncompressed(), '1');
     const content = signContent(this.sharing, {
       nonce: newNonce({ clock: this.clock, random: this.daemons.at('alice').context.random }),
-      items: [{ kind: 'ethereum', path: [], message }],
+      items: [{ kind: this.#coin.kind, path: [], message }],
       ...{ quorum, receiver, receivers: receiver === 'all' ? quorum : [receiver] },
     });
     return { id: describeRequest('alice', content).id, content, ends: [] };
@@ -195,11 +197,13 @@ export class Payments implements Disposable {
         .map((signature) => ({ self, signature })),
     );
     const told = ends.flatMap((end) => (end.state === 'done' ? (end.outcome.signatures ?? []) : []));
-    const all = new Set([...logged.map(({ signature }) => signature), ...told.map(({ der }) => toHex(der))]);
+    const all = new Set([
+      ...logged.map(({ signature }) => signature),
+      ...told.map(({ bytes }) => toHex(bytes)),
+    ]);
     assert.equal(all.size, 1);
-    const { curve, publicKey } = this.sharing;
-    const digest = keccak256(content.items[0]!.message, 'bytes');
-    assert.ok(isSignature(curve, publicKey, digest, Buffer.from([...all][0]!, 'hex')));
+    const key = this.sharing.publicKey.toUncompressed();
+    assert.ok(this.#coin.isSigned(key, content.items[0]!.message, Buffer.from([...all][0]!, 'hex')));
     return logged.map(({ self }) => self);
   }
 
@@ -221,20 +225,22 @@ export class Payments implements Disposable {
 
 /** Makes sets of running daemons, each with copies of the shares of one key. Any `threshold` of `parties` can sign. */
 export class PaymentsWithKey implements Disposable {
+  readonly curve: CoinCurve;
   readonly #homes: Homes;
   readonly #threshold: number;
   #generated: Promise<Sharing> | undefined;
 
-  constructor(parties: readonly PartyName[], threshold: number) {
+  constructor(parties: readonly PartyName[], threshold: number, curve: CoinCurve = 'secp256k1') {
+    this.curve = curve;
     const policy = parsePolicy({ threshold, of: [...parties] }, parties);
-    this.#homes = new Homes(parties, { curve: curveByName('secp256k1'), policy, by: 'ot' });
+    this.#homes = new Homes(parties, { curve: curveByName(curve), policy, by: 'ot' });
     this.#threshold = threshold;
   }
 
-  async make(): Promise<Payments> {
+  async make(settings: DaemonSettings = {}): Promise<Payments> {
     this.#generated ??= this.#generate();
     const sharing = await this.#generated;
-    const payments = new Payments(this.#homes.copy(), sharing, this.#threshold);
+    const payments = new Payments(this.#homes.copy(), sharing, this.#threshold, settings);
     for (const self of this.#homes.parties) await payments.start(self);
     return payments;
   }
@@ -249,7 +255,10 @@ export class PaymentsWithKey implements Disposable {
     )[0]!;
     for (const self of this.#homes.parties) {
       using store = await this.#homes.open(self);
-      store.changeTerms(sharing.keyId, { ...store.key(sharing.keyId)!.terms, kinds: ['ethereum'] });
+      store.changeTerms(sharing.keyId, {
+        ...store.key(sharing.keyId)!.terms,
+        kinds: [COINS[this.curve].kind],
+      });
     }
     return sharing;
   }

@@ -1,0 +1,99 @@
+// Keys for Schnorr signatures in the simulation: docs/testing.md. Both liars must reach each of their rounds, and faults that are
+// put in on purpose must be found, or the seeds with such keys would prove nothing.
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { suiteOf } from '#src/crypto/schnorr/suites.js';
+import { StoredShares } from '#src/daemon/requests/stored-shares.js';
+import { placeOf } from '#src/protocol/session/round-messages.js';
+import { SessionRun } from '#src/protocol/session/session-run.js';
+import { schnorrRounds } from '#src/protocol/sign-schnorr.js';
+import { count } from '../support/torture.js';
+import type { Step } from './forging/plan.js';
+import type { Plan } from './plan.js';
+import { FORGING, type Result, simulate } from './simulate.js';
+import { AMONG_THREE_SIGNERS, STORIES } from './stories.js';
+
+/** Most seeds that it may take to reach a round, or to find a fault. */
+const MOST = 40;
+
+for (const curve of ['Ed25519', 'BIP-340'] as const) {
+  const ROUNDS = schnorrRounds(curveByName(curve), 1).map(placeOf);
+
+  /** Tries seeds until the liar has lied in all `wanted` rounds or steps. Nothing may be wrong in any. Returns the number of lies. */
+  const liesIn = async (wanted: readonly string[], run: (seed: number) => Promise<Result>) => {
+    const told: string[] = [];
+    const missing = () => wanted.filter((place) => !told.some((each) => each.startsWith(place)));
+    for (let seed = 1; seed <= MOST && missing().length > 0; seed += 1) {
+      const { faults, lies } = await run(seed);
+      assert.deepEqual(faults, [], `seed ${seed}`);
+      told.push(...lies);
+    }
+    assert.deepEqual(missing(), []);
+    return told.length;
+  };
+
+  describe(`on ${curve}`, () => {
+    test('the liar lies in each round of a signing, and nothing is wrong', async (context) => {
+      const lies = await liesIn(ROUNDS, (seed) => simulate({ ...AMONG_THREE_SIGNERS, curve, seed }));
+      count(context, 'lies about Schnorr keys', lies);
+    });
+
+    test('the forger lies in each round of a signing, and in all that deals shares', async (context) => {
+      const steps = (['sign', 'sign', 'keygen', 'refresh', 'reshare'] as const).flatMap((operation) =>
+        ['alice', 'bob'].map((party) => ({ operation, party })),
+      );
+      const lies = await liesIn([...ROUNDS, 'keygen ', 'refresh ', 'reshare '], (seed) =>
+        FORGING.simulate({
+          ...FORGING.planOf(1, curve),
+          ...{ seed, liar: 'bob' },
+          steps: steps.map(
+            (step, at): Step => ({
+              ...{ ...step, kind: 'ask', seed: 100 * seed + at, times: 1, most: 0 },
+              conduct: { lies: true, cuts: false, meddles: false, afterwards: 'stays' },
+              ...{ isForged: false, overlaps: false },
+            }),
+          ),
+        }),
+      );
+      count(context, 'lies about Schnorr keys', lies);
+    });
+  });
+}
+
+describe('the simulation finds', () => {
+  async function assertFound(fault: RegExp, plan: Plan): Promise<void> {
+    for (let seed = 1; seed <= MOST; seed += 1) {
+      const { faults } = await simulate({ ...plan, curve: 'Ed25519', seed });
+      if (faults.some((each) => fault.test(each))) return;
+    }
+    assert.fail(`${MOST} seeds have not found it`);
+  }
+
+  test('a nonce that is drawn twice', async ({ mock }) => {
+    const suite = suiteOf(curveByName('Ed25519'));
+    const { toScalar } = suite;
+    // Only the share of the key is left of what a nonce is made of.
+    mock.method(suite, 'toScalar', (...[tag, bytes]: Parameters<typeof toScalar>) =>
+      toScalar(tag, tag === 'nonce' ? bytes.subarray(32) : bytes),
+    );
+    await assertFound(/uses a nonce a second time/, AMONG_THREE_SIGNERS);
+  });
+
+  test('another share for nonces that have served', async ({ mock }) => {
+    const { signingOf } = StoredShares.prototype;
+    mock.method(StoredShares.prototype, 'signingOf', function (this: StoredShares, id: string) {
+      const stored = signingOf.call(this, id);
+      return stored && { ...stored, shares: stored.shares.map((share) => ({ ...share, z: 1n })) };
+    });
+    await assertFound(
+      /two shares with the same nonces/,
+      STORIES['the initiator is killed when a share leaves'],
+    );
+  });
+
+  test('an honest signer who is blamed for the nonces that it was shown', async ({ mock }) => {
+    mock.method(SessionRun.prototype, 'checkEcho', () => {});
+    await assertFound(/blames an honest party/, AMONG_THREE_SIGNERS);
+  });
+});

@@ -1,0 +1,79 @@
+/** Watches the sessions of honest parties: whom they blame, and what they do with the nonces of Schnorr signatures. */
+import { toHex } from '#src/core/bytes.js';
+import { MpcError, type PartyName } from '#src/core/errors.js';
+import { hash } from '#src/core/transcript.js';
+import type { Commitment } from '#src/crypto/schnorr/frost.js';
+import type { Run } from '#src/protocol/session/run.js';
+import type { Machine } from './machine.js';
+
+export class RoundWatch {
+  readonly #liar: PartyName | undefined;
+  readonly #faults: string[];
+  /** All nonce points that honest parties have shown, in hex. */
+  readonly #points = new Set<string>();
+  /** The share that each party has sent for each name of nonces. */
+  readonly #shares = new Map<string, bigint>();
+
+  constructor(liar: PartyName | undefined, faults: string[]) {
+    this.#liar = liar;
+    this.#faults = faults;
+  }
+
+  watch(machine: Machine): void {
+    const { self, distort } = machine;
+    machine.distort = (honest) => (options, body) => {
+      const session = distort(honest)(options, (run) => body(this.#watchNonces(run)));
+      session.catch((error: unknown) => this.#failed(self, error));
+      return session;
+    };
+  }
+
+  /** An error may stand behind `UNDECIDED`. */
+  #failed(self: PartyName, error: unknown): void {
+    if (!(error instanceof MpcError)) return;
+    const { code, culprits, message, cause } = error;
+    if (code !== 'PROTOCOL') this.#failed(self, cause);
+    else if (culprits.some((name) => name !== this.#liar))
+      this.#faults.push(`${self} blames an honest party: ${message}`);
+  }
+
+  #watchNonces(run: Run): Run {
+    const [broadcast, exchange] = [run.broadcast.bind(run), run.exchange.bind(run)];
+    let isNew = false;
+    let names = (_b: number): Uint8Array | undefined => undefined;
+    const watched: Pick<Run, 'broadcast' | 'exchange'> = {
+      broadcast: (round, message) => {
+        if (round.step === 'schnorr') {
+          isNew = true;
+          this.#shown(run.self, message as readonly Commitment[]);
+        }
+        return broadcast(round, message);
+      },
+      exchange: (round, messages, from) => {
+        const [message] = round.step === 'schnorr' ? messages.values() : [];
+        const { echo, z = [] } = (message ?? {}) as { echo?: Uint8Array; z?: readonly bigint[] };
+        // With stored shares, `ready` carries the name of the first nonces.
+        if (echo !== undefined)
+          names = (b) => (isNew ? hash('schnorr nonces', [echo, BigInt(b)]) : b === 0 ? echo : undefined);
+        for (const [b, share] of z.entries()) this.#sent(run.self, names(b), share);
+        return exchange(round, messages, from);
+      },
+    };
+    return Object.assign(run, watched);
+  }
+
+  #shown(self: PartyName, commitments: readonly Commitment[]): void {
+    for (const point of commitments.flatMap(({ D, E }) => [D, E]).map((each) => toHex(each.toBytes()))) {
+      if (this.#points.has(point)) this.#faults.push(`${self} uses a nonce a second time`);
+      this.#points.add(point);
+    }
+  }
+
+  #sent(self: PartyName, name: Uint8Array | undefined, share: bigint): void {
+    if (name === undefined) return;
+    const nonces = `${self} ${toHex(name)}`;
+    if ((this.#shares.get(nonces) ?? share) !== share)
+      this.#faults.push(`${self} sends two shares with the same nonces`);
+    this.#shares.set(nonces, share);
+  }
+}
