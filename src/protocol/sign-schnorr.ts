@@ -21,6 +21,7 @@ import {
   type ShareStatement,
   signatureBytes,
   signatureShare,
+  summandsOf,
 } from '../crypto/schnorr/frost.js';
 import { SchnorrSignature } from '../crypto/schnorr/signature.js';
 import { suiteOf } from '../crypto/schnorr/suites.js';
@@ -185,8 +186,8 @@ async function makeShares(run: Run, share: KeyShare, items: readonly SchnorrItem
       rho: rhos[signers.indexOf(party)]!,
       weight: curve.mod(c * g * ofPeer(lambdas, party)),
     });
-    const mask = curve.randomScalar(run.random);
-    const z = signatureShare(R, statementOf(run.self), pair, [mask, curve.mod(share.x.toBigint() - mask)]);
+    const summands = summandsOf(curve, share.x, curve.randomScalar(run.random));
+    const z = signatureShare(R, statementOf(run.self), pair, summands);
     return { R, z, peers: peerMap(run.peers, statementOf) };
   });
 }

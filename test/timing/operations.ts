@@ -9,7 +9,7 @@ import { securityLevel } from '#src/crypto/math/params.js';
 import { sampleUnit } from '#src/crypto/math/sample.js';
 import { decrypt, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import { PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
-import { nonceOf, signatureShare } from '#src/crypto/schnorr/frost.js';
+import { nonceOf, signatureShare, summandsOf } from '#src/crypto/schnorr/frost.js';
 import { scalarBytes } from '#src/protocol/multiplication/multiplication.js';
 import * as ot from '#src/protocol/multiplication/ot-jobs.js';
 import * as paillier from '#src/protocol/multiplication/paillier-jobs.js';
@@ -105,7 +105,7 @@ function partial(fixed?: Uint8Array): Operation {
 }
 
 /** z of FROST by the share of the key, as a session computes it: the nonces and the summands are fresh each time. */
-function schnorrShare(name: 'Ed25519' | 'BIP-340', fixed?: Uint8Array): Operation {
+function schnorrShare(name: 'Ed25519' | 'BIP-340'): Operation {
   const group = curveByName(name);
   const factors = { rho: group.q / 3n, weight: group.q / 5n };
   const make = () => group.scalarBytes(group.randomScalar(randomBytes));
@@ -116,10 +116,11 @@ function schnorrShare(name: 'Ed25519' | 'BIP-340', fixed?: Uint8Array): Operatio
       const [first, second, mask] = [randomBytes(32), randomBytes(32), group.randomScalar(randomBytes)];
       return () => {
         const nonces = [nonceOf(group, first, x), nonceOf(group, second, x)] as const;
-        return signatureShare(group.G, factors, nonces, [mask, group.mod(x.toBigint() - mask)]);
+        return signatureShare(group.G, factors, nonces, summandsOf(group, x, mask));
       };
     },
-    fixed,
+    // A share far below the average shows whether its size matters.
+    group.scalarBytes(group.q / 11n),
   );
 }
 

@@ -53,7 +53,16 @@ export interface Factors {
   readonly weight: bigint;
 }
 
-/** z_i (§5.2). The share x_i comes as two fresh random summands, because the time of BigInt depends on its numbers. */
+/**
+ * The share x as two summands, for a fresh random `mask`: the time of BigInt depends on its numbers. The multiple of q keeps the
+ * difference positive and of one length. A negative one takes longer, and how often that happens would tell the size of x.
+ */
+export const summandsOf = (curve: Curve, x: Secret, mask: bigint): readonly [bigint, bigint] => [
+  mask,
+  curve.mod((curve.q << 32n) - mask + x.toBigint()),
+];
+
+/** z_i (§5.2), with the {@link summandsOf} x_i. */
 export const signatureShare = (
   R: Point,
   { rho, weight }: Factors,
