@@ -1,6 +1,6 @@
 /** What must hold after every run. */
 import { z } from 'zod';
-import type { PartyName } from '#src/core/errors.js';
+import { MpcError, type PartyName } from '#src/core/errors.js';
 import { Agreement } from '#src/storage/audit/agreement.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { RequestTracker } from '#src/storage/audit/request-tracker.js';
@@ -187,9 +187,13 @@ function* forgotten({ honest, users: { asked }, witness }: Run): Iterable<string
 /** Where nothing fails, a liar cannot keep the others from signing among themselves: no key is shut for too long. */
 function* heldUp({ plan, users: { asked } }: Run): Iterable<string> {
   if (plan.steps.some(({ kind }) => kind !== 'ask' && kind !== 'clock')) return;
-  for (const { isAmongHonest, party, id, error } of asked)
-    if (isAmongHonest && error !== undefined && !['INTERRUPTED', 'REJECTED'].includes(error.code))
+  for (const { isAmongHonest, party, id, error } of asked) {
+    // A user may go when their share has just left.
+    const { code } =
+      (error?.code === 'UNDECIDED' && error.cause instanceof MpcError ? error.cause : error) ?? {};
+    if (isAmongHonest && error !== undefined && code !== 'INTERRUPTED' && code !== 'REJECTED')
       yield `${plan.liar} keeps ${party} from signing ${id} with others: ${error.code} ${error.message}`;
+  }
 }
 
 /** Daemons at rest hold nothing of requests that have ended. */
