@@ -8,6 +8,7 @@ import { systemClock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { Policy } from '#src/crypto/access/policy.js';
 import type { Curve } from '#src/crypto/curve/curve.js';
+import { isEcdsa } from '#src/crypto/curve/names.js';
 import { type KeyLog, NO_LOG } from '#src/party/key-log.js';
 import { KeyRing, type KeyUse, newestOf, type WorkAhead } from '#src/party/key-ring.js';
 import { newNonce } from '#src/party/operations/fields.js';
@@ -18,6 +19,7 @@ import { refresh } from '#src/party/operations/refresh.js';
 import { type Item, type SignRequest, sign } from '#src/party/operations/sign.js';
 import type { SessionContext } from '#src/party/session.js';
 import type { Sharing } from '#src/protocol/key-share.js';
+import { noMultiplication } from '#src/protocol/multiplication/none.js';
 import type { Presignature } from '#src/protocol/presign.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
@@ -235,7 +237,9 @@ export class Homes {
       cluster,
       authority: 'the authority of tests',
       ...this.#kind,
-      multiplication: testMultiplication(this.#kind.curve, this.parties.indexOf(self), this.#kind.by),
+      multiplication: isEcdsa(this.#kind.curve.name)
+        ? testMultiplication(this.#kind.curve, this.parties.indexOf(self), this.#kind.by)
+        : noMultiplication(this.#kind.curve),
       withSession: (options, body) => withSession(router, options, body),
       compute,
       random,
