@@ -150,4 +150,18 @@ export const mutants: readonly Mutant[] = [
     test: 'storage/keystore/share-check',
     named: 'a wrong share is refused',
   },
+  {
+    name: 'no presignatures: the order of a peer is followed',
+    file: 'party/operations/presign',
+    edits: [['if (!isEcdsa(session.curve.name))', 'if (false)']],
+    test: 'daemon/presignatures/schnorr',
+    named: 'the order of a peer to presign is refused',
+  },
+  {
+    name: 'no presignatures: the pool wants some',
+    file: 'party/signing/schnorr',
+    edits: [['hasPresignatures: false', 'hasPresignatures: true']],
+    test: 'daemon/presignatures/schnorr',
+    named: 'is set to keep presignatures makes none',
+  },
 ];
