@@ -1,8 +1,9 @@
 // Every later version reads and goes on with what a release has written: state folders, audit logs and backups.
 import assert from 'node:assert/strict';
+import { verify } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { before, describe, test } from 'node:test';
+import { after, before, describe, test } from 'node:test';
 import { randomBytes, type Secret, toHex } from '#src/core/bytes.js';
 import { recoverShare, verifyBackup } from '#src/protocol/backup/backup.js';
 import { type Backup, parseBackup } from '#src/protocol/backup/backup-file.js';
@@ -11,8 +12,11 @@ import { privateKeyFromPem, type RecipientPrivateKey } from '#src/protocol/backu
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { everythingIn, PARTIES, recordRelease, restoreState, TRUSTEES } from '../support/released/release.js';
+import { everythingIn, PARTIES, recordRelease, TRUSTEES } from '../support/released/release.js';
 import { FIXTURES, IS_RECORDING, RELEASE } from '../support/released/released-formats.js';
+import { fieldsOf } from '../support/released/same-fields.js';
+import { restoreState } from '../support/released/state-folders.js';
+import { goBackTo, returnToToday } from '../support/released/then.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
 
 // The files of a release come from the whole protocol.
@@ -39,8 +43,14 @@ for (const release of releases)
     before(async () => {
       if (IS_RECORDING && release === present) await recordRelease(await prepare('record'), folder);
       daemons = await prepare(release);
-      for (const self of PARTIES) restoreState(daemons, folder, self);
+      await goBackTo(join(folder, 'alice', 'audit.log'), daemons.cwd);
+      for (const self of PARTIES) {
+        restoreState(join(folder, self), daemons.stateOf(self));
+        daemons.configure(self, { approval: 'policy', presignatures: 0 });
+      }
     });
+    after(returnToToday);
+    const backups = (): string[] => readdirSync(folder).filter((file) => file.endsWith('.backup'));
 
     test('state folders hold what they held', async () => {
       for (const self of PARTIES) {
@@ -73,6 +83,7 @@ for (const release of releases)
       assert.equal((await daemons.request('bob', 'refresh', { key: 'treasury' })).epoch, 2);
       const { network, bitcoin } = await daemons.order('bob', 'public-key', { key: 'treasury' });
       assert.deepEqual([network, bitcoin?.slice(0, 4)], ['mainnet', 'bc1q']);
+      if (backups().includes('edwards.backup')) await useFurtherKeys(daemons);
       await daemons.atRest();
       await daemons.stopAll();
       const logs = PARTIES.map((self) => join(daemons.stateOf(self), 'audit.log'));
@@ -82,8 +93,9 @@ for (const release of releases)
 
     test('backups verify, and open', async () => {
       const keyOf = (name: string) => privateKeyFromPem(Buffer.from(read(`${name}.key.pem`)));
-      for (const self of PARTIES) {
-        const backup = parseBackup(read(`${self}.backup`));
+      for (const file of backups()) {
+        const backup = parseBackup(read(file));
+        const self = backup.subject.party;
         assert.equal(await verifyBackup(inlineCompute(randomBytes), backup), 'itself');
         using share = await open(backup, self, keyOf);
         const [{ sharings }] = JSON.parse(read(`${self}.json`)).contents.filter(
@@ -93,6 +105,23 @@ for (const release of releases)
       }
     });
   });
+
+/** Uses the keys that releases have from 0.3.0 on. */
+async function useFurtherKeys(daemons: DaemonProcesses): Promise<void> {
+  const [message, publicKey] = [
+    Buffer.from('hello'),
+    (key: string) => daemons.order('bob', 'public-key', { key }),
+  ];
+  const { signatures } = await daemons.request('bob', 'sign', {
+    key: 'edwards',
+    items: [{ kind: 'text', message }],
+  });
+  const signature = Buffer.from(signatures![0]!.signature!, 'hex');
+  assert.ok(verify(null, message, (await publicKey('edwards')).pem, signature));
+  assert.equal((await daemons.request('bob', 'refresh', { key: 'taproot' })).epoch, 1);
+  assert.match((await publicKey('taproot')).bitcoin!, /^tb1p/);
+  assert.match((await publicKey('testnet')).bitcoin!, /^tb1q/);
+}
 
 /** The share in the backup of `self`, opened with its recovery key or by its trustees. */
 async function open(
@@ -107,12 +136,4 @@ async function open(
   const share = opening.open();
   assert.ok(share);
   return share;
-}
-
-/** `value` without the fields that `like` does not have: later versions may add some. */
-function fieldsOf(like: unknown, value: unknown): unknown {
-  if (Array.isArray(like) && Array.isArray(value)) return value.map((item, at) => fieldsOf(like[at], item));
-  if (typeof like !== 'object' || like === null || typeof value !== 'object' || value === null) return value;
-  const fields = value as Record<string, unknown>;
-  return Object.fromEntries(Object.entries(like).map(([name, each]) => [name, fieldsOf(each, fields[name])]));
 }

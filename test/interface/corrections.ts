@@ -1,4 +1,4 @@
-/** Where today's product differs from the recorded one on purpose. A corrected wrong result is no break; anything else is. */
+/** Where today's product differs from a recorded one on purpose. A corrected wrong result is no break; anything else is. */
 
 export interface Correction {
   /** Matches the differences that the test reports. */
@@ -6,17 +6,21 @@ export interface Correction {
   readonly reason: string;
 }
 
-export const CORRECTIONS: readonly Correction[] = [
-  {
-    difference: /^https: POST \/v1\/status: \.body\.(keys|backups\.keys|backups\.missing) was /,
-    reason: 'A client saw the keys that it was not given.',
-  },
-  {
-    difference: /^audit show: opened\.format was 2, and is \d+$/,
-    reason: 'The number names the format of the audit log, which has further records.',
-  },
-  {
-    difference: /^approvals check messages\.json --self alice: approvals-check\.warnings was /,
-    reason: 'A rule that one console can meet gets a warning.',
-  },
-];
+/** By the file in test/fixtures. */
+export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
+  // Commit 674ad75.
+  'interface.jsonl': [
+    {
+      difference: /^https: POST \/v1\/status: \.body\.(keys|backups\.keys|backups\.missing) was /,
+      reason: 'A client saw the keys that it was not given.',
+    },
+    {
+      difference: /^audit show: opened\.format was 2, and is \d+$/,
+      reason: 'The number names the format of the audit log, which has further records.',
+    },
+    {
+      difference: /^approvals check messages\.json --self alice: approvals-check\.warnings was /,
+      reason: 'A rule that one console can meet gets a warning.',
+    },
+  ],
+};

@@ -141,7 +141,7 @@ export function agreed(runs: readonly Transcript[]): Transcript {
   return first!;
 }
 
-export const FIXTURE = new URL('../../../test/fixtures/interface.jsonl', import.meta.url);
+export const FIXTURES = new URL('../../../test/fixtures/', import.meta.url);
 
 /** One line for each step, in the order of their names. */
 export const textOf = (transcript: Transcript): string =>

@@ -7,6 +7,8 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { CONTROL_SCHEMAS } from '#src/daemon/control-messages.js';
 import { helloSchema, TRANSPORT_VERSION } from '#src/network/hello.js';
+import { round as freezesRound } from '#src/party/freezes/carry.js';
+import { round as lotRound } from '#src/party/lots/one-shot.js';
 import { numberRound, storedRound } from '#src/party/operations/terms.js';
 import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { dkgRounds } from '#src/protocol/dkg.js';
@@ -34,6 +36,8 @@ const rounds: readonly AnyRound[] = [
   confirmRound('agree', 'confirm'),
   numberRound,
   storedRound,
+  freezesRound,
+  lotRound,
   ...agreeOnSharingRounds(curve),
   ...pendingRounds(curve),
   ...dkgRounds({ curve, policy }),
@@ -49,6 +53,7 @@ const rounds: readonly AnyRound[] = [
   ...reshareRounds({ old: { curve }, policy } as Parameters<typeof reshareRounds>[0]),
   ...signRounds(curve, 1),
   ...schnorrRounds(curveByName('Ed25519'), 1),
+  ...schnorrRounds(curveByName('BIP-340'), 1),
 ];
 
 const placeOf = ({ step, name }: AnyRound): string => `${step}/${name}`;

@@ -1,5 +1,8 @@
 /** Stored structures may change only together with their versions. */
 
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { peopleSchema } from '#src/approvals/people.js';
 import { approvalPolicySchema } from '#src/approvals/policy.js';
@@ -7,15 +10,23 @@ import { spendingSchema } from '#src/approvals/spending.js';
 import { bundleSchema } from '#src/certificates/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { storedChange } from '#src/daemon/approvals/policy-file.js';
+import { lossesSchema } from '#src/party/backups/losses.js';
 import { freezesSchema } from '#src/party/freezes/freezes.js';
+import { noteSchema } from '#src/party/lots/unfinished.js';
+import { requestSchema } from '#src/party/operations/table.js';
 import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/protocol/backup/backup-file.js';
 import { clientsSchema } from '#src/service/clients/clients.js';
 import { FORMAT_VERSION as AUDIT_VERSION, recordSchema } from '#src/storage/audit/record.js';
+import { HISTORY_VERSION, lineSchema } from '#src/storage/history/entry.js';
+import { JOURNAL_VERSION } from '#src/storage/journal/format.js';
 import { HEADER_VERSION, headerSchema } from '#src/storage/keystore/header.js';
+import { holderSchema, LOCK_VERSION } from '#src/storage/keystore/lock.js';
 import { manifestSchema } from '#src/storage/keystore/manifest.js';
 import { FILE_VERSION } from '#src/storage/keystore/sealed.js';
+import { REPOSITORY } from '../support/processes/command.js';
 import { checkFormat } from '../support/released/released-formats.js';
 import { describeSchema } from '../support/released/schema-description.js';
+import { SHELVES } from '../support/released/shelves.js';
 
 for (const [name, version, schema] of [
   ['keystore-header', HEADER_VERSION, headerSchema],
@@ -28,8 +39,27 @@ for (const [name, version, schema] of [
   ['approval-policy', 3, approvalPolicySchema],
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
   ['freezes', freezesSchema.shape.version.value, freezesSchema],
+  ['history', HISTORY_VERSION, lineSchema],
+  ['lock', LOCK_VERSION, holderSchema],
+  ['losses', lossesSchema.shape.version.value, lossesSchema],
+  ['unfinished-lot', noteSchema.shape.version.value, noteSchema],
   ['people', peopleSchema.shape.version.value, peopleSchema],
   ['spending', spendingSchema.shape.version.value, spendingSchema],
 ] as const)
   test(`${name} has changed since the last release only if its version has`, () =>
     checkFormat(name, version, describeSchema('fields', schema).join('\n')));
+
+test('the values of the journal have changed since the last release only if its version has', () => {
+  const values = [...Object.entries(SHELVES), ['content of a lasting request', requestSchema] as const];
+  const description = values.map(([name, schema]) => describeSchema(name, schema).join('\n'));
+  checkFormat('journal', JOURNAL_VERSION, description.join('\n\n'));
+});
+
+test('the comparison covers every shelf of the journal', () => {
+  const sources = join(REPOSITORY, 'src');
+  const used = readdirSync(sources, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.ts'))
+    .flatMap((name) => [...readFileSync(join(sources, name), 'utf8').matchAll(/\.shelf\(\s*'?([^',]+)/g)])
+    .map(([, shelf]) => shelf);
+  assert.deepEqual(used.sort(), Object.keys(SHELVES).sort());
+});

@@ -29,7 +29,7 @@ const STORE_MILLIS = 10_000;
 /** How far an initiator's clock may be ahead. Requests of a later time would make this party forget, and refuse, present ones. */
 const AHEAD_MILLIS = 5 * 60_000;
 
-const unacknowledged = z.strictObject({ message: CONTROL_SCHEMAS.rejection, peers: partiesField });
+export const unacknowledged = z.strictObject({ message: CONTROL_SCHEMAS.rejection, peers: partiesField });
 
 type Context = Pick<
   DaemonContext,

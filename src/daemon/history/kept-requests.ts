@@ -7,7 +7,7 @@ import type { ValidRequest } from '../requests/validate-request.js';
 
 const facts = z.record(z.string(), z.unknown());
 
-const keptSchema = z.strictObject({
+export const keptSchema = z.strictObject({
   summary: z.string(),
   note: z.string().optional(),
   messages: z.array(

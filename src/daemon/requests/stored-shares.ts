@@ -22,7 +22,7 @@ import { failureRecord } from './validate-request.js';
 
 const parties = z.array(z.string());
 
-const entrySchema = z.strictObject({
+export const entrySchema = z.strictObject({
   curve: z.enum(CURVE_NAMES),
   keyId: bytesField(16),
   epoch: z.int(),
@@ -37,7 +37,7 @@ const entrySchema = z.strictObject({
 type Entry = z.output<typeof entrySchema>;
 
 /** What an initiator notes of a request whose stored share it has given up. */
-const givenUpSchema = z.strictObject({
+export const givenUpSchema = z.strictObject({
   /** The names of these attempts. Peers may have given their one share in them. */
   names: z.array(bytesField(32)),
   /** The quorum of the last attempt that has stored a share. */

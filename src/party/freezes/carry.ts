@@ -21,7 +21,7 @@ const carried = z.strictObject({
 });
 type Carried = z.output<typeof carried>;
 
-const round = directRound({ step: 'reshare', name: 'freezes', direct: carried, maxBytes: 256 * 1024 });
+export const round = directRound({ step: 'reshare', name: 'freezes', direct: carried, maxBytes: 256 * 1024 });
 
 interface Handover {
   /** The sharing in force. */

@@ -39,7 +39,7 @@ const MAX_OFFERED = 50_000;
 /** The longest time of a timer. */
 const MAX_MILLIS = 2 ** 31 - 1;
 
-const round = directRound({
+export const round = directRound({
   step: 'refresh',
   name: 'keys',
   direct: z.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length % OFFER_BYTES === 0),

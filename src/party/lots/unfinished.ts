@@ -15,7 +15,7 @@ const MAX_BYTES = 16 * 1024 * 1024;
 /** A later run is a new one: one key that always fails must not keep the others from being renewed. */
 const VALID_MILLIS = 24 * 3_600_000;
 
-const noteSchema = z.strictObject({
+export const noteSchema = z.strictObject({
   version: z.literal(1),
   since: z.iso.datetime(),
   epochs: z.record(z.string(), z.int()),

@@ -48,7 +48,7 @@ const bodySchema = z.union([
 /** The unsigned transaction while the order is open, and then its end. */
 export type Body = z.output<typeof bodySchema>;
 
-const storedSchema = z.strictObject({ head: headSchema, body: bodySchema });
+export const storedSchema = z.strictObject({ head: headSchema, body: bodySchema });
 
 export class OrderedTransaction {
   /** The id of its latest request. */

@@ -27,9 +27,9 @@ import {
 } from '../files/files.js';
 import { readPrivate } from '../files/private.js';
 
-const LOCK_VERSION = 2;
+export const LOCK_VERSION = 2;
 
-const holderSchema = z.strictObject({
+export const holderSchema = z.strictObject({
   /** Version 0.1.0 wrote none, and its holders do not renew their locks. */
   version: z.literal(LOCK_VERSION).optional(),
   pid: z.int().min(1),

@@ -1,5 +1,12 @@
 /** People with passkeys of all algorithms, and approval policies that name them. */
-import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
+import {
+  createHash,
+  createPrivateKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+} from 'node:crypto';
 import { approvalChallenge, type PersonalApproval } from '#src/approvals/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
 
@@ -12,6 +19,11 @@ export interface Ceremony {
   readonly clientData?: Readonly<Record<string, unknown>>;
   /** Stands at the end of authenticatorData. */
   readonly extensions?: Uint8Array;
+}
+
+export interface SavedPasskey {
+  readonly passkey: Passkey;
+  readonly pem: string;
 }
 
 const PRESENT_AND_VERIFIED = 0x05;
@@ -33,6 +45,15 @@ export class Authenticator {
     this.privateKey = privateKey;
     const key = encoded(publicKey.export({ type: 'spki', format: 'der' }));
     this.passkey = { id: encoded(randomBytes(32)), algorithm, key };
+  }
+
+  /** The passkey with its private key, for a fixture. */
+  save(): SavedPasskey {
+    return { passkey: this.passkey, pem: this.privateKey.export({ type: 'pkcs8', format: 'pem' }) as string };
+  }
+
+  static restore({ passkey, pem }: SavedPasskey): Authenticator {
+    return Object.assign(new Authenticator(), { passkey, privateKey: createPrivateKey(pem) });
   }
 
   /** The approval of the request `id` by `person`. */

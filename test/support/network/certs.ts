@@ -63,14 +63,17 @@ export class TestAuthority {
   }
 
   /** `pathLength`: how many authorities may stand between it and a leaf. */
-  static async create(name = 'test authority', pathLength = 0): Promise<TestAuthority> {
+  static async create(
+    name = 'test authority',
+    pathLength = 0,
+    validity = { notBefore: daysFromNow(-30), notAfter: daysFromNow(30) },
+  ): Promise<TestAuthority> {
     const keys = await newKeys();
     const certificate = await X509CertificateGenerator.createSelfSigned({
       name: `CN=${name}`,
       keys,
       signingAlgorithm: ALGORITHM,
-      notBefore: daysFromNow(-30),
-      notAfter: daysFromNow(30),
+      ...validity,
       extensions: [
         new BasicConstraintsExtension(true, pathLength, true),
         new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),

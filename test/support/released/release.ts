@@ -2,7 +2,7 @@
  * What a release leaves behind for all later ones to read: the state folders of three parties in which everything has
  * happened that leaves traces there, and backups of every kind. test/fixtures/release-VERSION has it.
  */
-import { chmodSync, cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hexToBytes, parseEther, serializeTransaction } from 'viem';
 import { SETTINGS_FILE } from '#src/config/settings.js';
@@ -19,9 +19,18 @@ import type { DaemonProcesses } from '../daemons/daemon-processes.js';
 import { allShares } from '../protocol/backups.js';
 import { contents, openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
 import { RELEASE } from './released-formats.js';
+import { saveState } from './state-folders.js';
 
 export const PARTIES = ['alice', 'bob', 'charlie'] as const;
 export const TRUSTEES = ['ann', 'ben'];
+
+/** Further keys, so that all curves have one. A key on a test network has backups of format 3. Bob's backups are KEY.backup. */
+const FURTHER_KEYS = {
+  edwards: { curve: 'Ed25519', kinds: ['text', 'solana'] },
+  taproot: { curve: 'BIP-340', kinds: ['bitcoin'], network: 'signet' },
+  testnet: { curve: 'secp256k1', kinds: ['bitcoin'], network: 'testnet' },
+} as const;
+
 const LEFT = ['alice', 'bob'];
 
 const free = (...operations: string[]) =>
@@ -41,6 +50,7 @@ const policy = {
       ...{ to: '@payees', perDay: '1', fee: '0.01', approvals: 2 },
     },
     { name: 'bytes', operation: 'sign', kind: 'bytes', approvals: 0 },
+    { name: 'texts', operation: 'sign', kind: 'text', approvals: 0 },
     { name: 'changes of this file', operation: 'approvals', approvals: 2 },
     ...free('keygen', 'import', 'refresh', 'reshare', 'delete'),
   ],
@@ -108,6 +118,14 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   await daemons.request('alice', 'import', { privateKey, curve: 'P-256', name: 'wallet' });
   await daemons.request('alice', 'sign', { key: 'wallet', items: [{ message: Buffer.from('hello') }] });
 
+  for (const [name, { kinds, ...terms }] of Object.entries(FURTHER_KEYS))
+    await daemons.request('alice', 'keygen', { name, kinds: [...kinds], ...terms });
+  await daemons.atRest();
+  for (const key of ['wallet', ...Object.keys(FURTHER_KEYS)]) {
+    const backup = { to: readRecipientText(join(folder, 'bob.to')), file: join(folder, `${key}.backup`) };
+    await daemons.order('bob', 'backup', { key, backup });
+  }
+
   await daemons.request('alice', 'keygen', { name: 'moved' });
   await daemons.request('alice', 'reshare', { key: 'moved', policy: { and: LEFT } });
   await daemons.request('alice', 'delete', { key: 'moved', days: 365 });
@@ -137,22 +155,8 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
       if (self === 'charlie') keystore.addSuccessor(others!.subject);
       writeFileSync(join(folder, `${self}.json`), `${JSON.stringify(everythingIn(keystore), null, 2)}\n`);
     }
-    cpSync(state, join(folder, self), {
-      recursive: true,
-      filter: (path) => !/\/lock[^/]*$|\.sock$/.test(path) && !path.endsWith(SETTINGS_FILE),
-    });
+    saveState(state, join(folder, self), SETTINGS_FILE);
   }
-}
-
-/** Puts the state folder that `self` had at the release in place of the present one. */
-export function restoreState(daemons: DaemonProcesses, folder: string, self: string): void {
-  const state = daemons.stateOf(self);
-  rmSync(state, { recursive: true });
-  cpSync(join(folder, self), state, { recursive: true });
-  // Git keeps no modes that matter here.
-  chmodSync(state, 0o700);
-  for (const file of readdirSync(state)) chmodSync(join(state, file), 0o600);
-  daemons.configure(self, { approval: 'policy', presignatures: 0 });
 }
 
 /** All that a state folder holds of keys, secrets included, as JSON. */

@@ -26,7 +26,7 @@ const factsSchema = z.strictObject({
   orders: z.array(z.string()),
 });
 
-const openSchema = z.strictObject({
+export const openSchema = z.strictObject({
   facts: factsSchema,
   /** The encoded request. */
   content: bytes,
@@ -53,7 +53,7 @@ const endSchema = z.strictObject({
   isByRules: z.boolean().optional(),
 });
 
-const endedSchema = z.strictObject({
+export const endedSchema = z.strictObject({
   facts: factsSchema,
   /** Only of a signing by the operator, whose command line puts the signatures into the messages. */
   content: bytes.optional(),

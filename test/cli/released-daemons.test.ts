@@ -1,0 +1,112 @@
+// Every later version goes on where daemons of a release have ended: with their open requests, stored shares, freezes and history.
+import assert from 'node:assert/strict';
+import { verify } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import type { CommandName } from '#src/service/schemas.js';
+import { Authenticator } from '../support/approvals/approvals.js';
+import { DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import {
+  decide,
+  FOLDERS,
+  insideOf,
+  type Known,
+  paymentOf,
+  recordBusyDaemons,
+  SETTINGS,
+} from '../support/released/busy-daemons.js';
+import { PARTIES } from '../support/released/release.js';
+import { FIXTURES, IS_RECORDING, RELEASE } from '../support/released/released-formats.js';
+import { fieldsOf } from '../support/released/same-fields.js';
+import { restoreState } from '../support/released/state-folders.js';
+import { goBackTo, returnToToday } from '../support/released/then.js';
+
+const makeFolder = clusterFolders();
+
+async function prepare(name: string): Promise<DaemonProcesses> {
+  const policy = { threshold: 2, of: PARTIES };
+  const { cwd } = await makeFolder(name, PARTIES, { multiplication: 'ot', policy });
+  return await DaemonProcesses.prepare(cwd, PARTIES, () => SETTINGS);
+}
+
+const present = `daemons-${RELEASE}`;
+const releases = new Set(readdirSync(FIXTURES).filter((name) => name.startsWith('daemons-')));
+if (IS_RECORDING) releases.add(present);
+
+for (const release of releases)
+  describe(release, () => {
+    const folder = join(FIXTURES, release);
+    let daemons: DaemonProcesses;
+    let known: Known;
+    before(async () => {
+      if (IS_RECORDING && release === present) await recordBusyDaemons(await prepare('record'), folder);
+      known = JSON.parse(readFileSync(join(folder, 'known.json'), 'utf8'));
+      daemons = await prepare(release);
+      await goBackTo(join(folder, 'alice', 'audit.log'), daemons.cwd);
+      for (const name of Object.keys(FOLDERS)) {
+        restoreState(join(folder, name), daemons.stateOf(name));
+        daemons.configure(name, SETTINGS);
+      }
+    });
+    after(returnToToday);
+
+    /** The result of a lasting request of `self`, which must end well. */
+    async function resultOf(self: string, id: string): Promise<Readonly<Record<string, string>>> {
+      const { state, result, error } = await daemons.order(self, 'request-state', { id, wait: 240_000 });
+      assert.equal(state, 'done', error?.message);
+      return (result as { signatures: Record<string, string>[] }).signatures[0]!;
+    }
+
+    test('journals, the unfinished lot and the losses hold what they held', async () => {
+      for (const [name, party] of Object.entries(FOLDERS)) {
+        const expected = known.inside[name];
+        assert.deepEqual(fieldsOf(expected, await insideOf(daemons.stateOf(name), party)), expected);
+      }
+    });
+
+    test('clients, history, kept messages and results are told as before', async () => {
+      // Alone, alice can end none of the open requests.
+      await daemons.start('alice');
+      for (const [name, order, answer] of known.answers)
+        assert.deepEqual(fieldsOf(answer, await daemons.order('alice', name as CommandName, order)), answer);
+    });
+
+    test('signings that were cut off end with the stored shares, in both schemes', async () => {
+      await daemons.startAll();
+      for (const [self, key, hash] of [
+        ['alice', 'ecdsa', 'sha256'],
+        ['charlie', 'schnorr', null],
+      ] as const) {
+        const id = known.ids[key];
+        const { der, signature = der! } = await resultOf(self, id);
+        const { pem } = await daemons.order(self, 'public-key', { key });
+        assert.ok(verify(hash, Buffer.from('cut off'), pem, Buffer.from(signature, 'hex')), key);
+        // Bob has given its one share before the fixture was saved.
+        const isShare = (line: string): boolean => line.includes('"signing"') && line.includes(id);
+        for (const state of [join(folder, 'bob'), daemons.stateOf('bob')])
+          assert.equal(readFileSync(join(state, 'audit.log'), 'utf8').split('\n').filter(isShare).length, 1);
+      }
+    });
+
+    test('a waiting request keeps its approval, the sum counts, and an idempotency key finds its result', async () => {
+      await decide(daemons, 'bob', known.ids.waiting, ['bea', Authenticator.restore(known.bea)]);
+      await resultOf('alice', known.ids.waiting);
+      const pay = (amount: string) =>
+        daemons.run('alice', 'sign', '--quorum=alice,bob', '--json', ...paymentOf(daemons, amount));
+      const { r } = await resultOf('alice', known.ids.paid);
+      assert.ok(resultIn(await pay('0.7')).signature?.includes(r!));
+      assert.match(errorIn(await pay('0.11')).message, /24 hours|per day/);
+    });
+
+    test('freezes stand, and the logs verify', async () => {
+      const { keys } = await daemons.status('alice');
+      const { operators, people } = keys.find(({ name }) => name === 'frozen')!.frozen!;
+      assert.deepEqual([operators, people.map(({ person }) => person)], [['alice'], ['cleo']]);
+      await daemons.atRest();
+      await daemons.stopAll();
+      const { faults, missing } = await daemons.verifyLogs();
+      assert.deepEqual([faults, missing], [[], []]);
+    });
+  });

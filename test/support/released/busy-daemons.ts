@@ -1,0 +1,308 @@
+/**
+ * What daemons of a release leave behind in the middle of their work: journals with open requests and stored shares, freezes, history,
+ * sums, an unfinished lot, and a recovered folder. test/fixtures/daemons-VERSION has it. release.ts has the keys and backups.
+ */
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { SETTINGS_FILE } from '#src/config/settings.js';
+import { systemClock } from '#src/core/clock.js';
+import { lossesOf } from '#src/party/backups/losses.js';
+import { UnfinishedLot } from '#src/party/lots/unfinished.js';
+import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
+import { Journal } from '#src/storage/journal/journal.js';
+import { freePort } from '../../network/node.js';
+import {
+  type Authenticator,
+  CONSOLES,
+  PAYEE,
+  PEOPLE,
+  policyFile,
+  type SavedPasskey,
+} from '../approvals/approvals.js';
+import { signedFreeze } from '../approvals/freezes.js';
+import { decideAtProcess } from '../approvals/people.js';
+import { type DaemonProcesses, resultIn } from '../daemons/daemon-processes.js';
+import { eventsIn } from '../processes/cluster-folder.js';
+import { openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
+import { until } from '../until.js';
+import { ether } from './old-cluster.js';
+import { PARTIES } from './release.js';
+import { RELEASE } from './released-formats.js';
+import { SHELVES } from './shelves.js';
+import { saveState } from './state-folders.js';
+
+export const SETTINGS = { approval: 'policy', presignatures: 0, audit: { facts: true } };
+
+/** The state folders of the fixture, and their parties. `backup recover` has made the last one. */
+export const FOLDERS = { alice: 'alice', bob: 'bob', charlie: 'charlie', recovered: 'charlie' } as const;
+
+/** The file known.json of the fixture. */
+export interface Known {
+  readonly bea: SavedPasskey;
+  /** The ids of lasting requests. Charlie has asked for `schnorr`, and alice for the others. */
+  readonly ids: Readonly<Record<'paid' | 'rejected' | 'waiting' | 'ecdsa' | 'schnorr', string>>;
+  /** What alice has answered while no signing was cut off: command, order and result. */
+  readonly answers: readonly (readonly [string, object, object])[];
+  /** What {@link insideOf} has found in each folder. */
+  readonly inside: Readonly<Record<string, object>>;
+}
+
+const policy = {
+  ...policyFile(),
+  rules: [
+    { name: 'texts', operation: 'sign', kind: 'text', approvals: 0 },
+    ...[
+      { name: 'small payments', amount: '0.01', approvals: 0 },
+      { name: 'payments', perDay: '1', feesPerDay: '1', approvals: 2 },
+    ].map((rule) => ({
+      ...rule,
+      operation: 'sign',
+      chain: 1,
+      asset: 'ETH',
+      function: 'transfer',
+      fee: '0.01',
+    })),
+    { name: 'changes', operation: 'approvals', approvals: 2 },
+    ...['keygen', 'refresh'].map((operation) => ({ name: operation, operation, approvals: 0 })),
+  ],
+};
+
+const README = `State folders of daemons of version ${RELEASE} in the middle of their work, and in known.json what they hold.
+Every later version must go on with them: never make them anew. The passphrase is "${PASSPHRASE}".
+It and the passkey protect nothing else.
+`;
+
+/** What a state folder holds beside its keys, as far as no daemon tells it. Reads every value of the journal. */
+export async function insideOf(state: string, party: string): Promise<object> {
+  using store = await openKeystore(state, { party });
+  using journal = Journal.open({
+    folder: growingFolderOnDisk(state),
+    deriveKey: (purpose) => store.deriveKey(purpose),
+    clock: systemClock,
+    pause: async () => {},
+    warn: assert.ifError,
+  });
+  const shelves = Object.entries(SHELVES).map(([name, schema]) => {
+    const shelf = journal.shelf(name, schema);
+    return [name, shelf.keys().filter((key) => shelf.get(key) !== undefined)];
+  });
+  const lot = new UnfinishedLot(store, new Date(), false);
+  const { keys, trusted, folder } = lossesOf(store);
+  return {
+    journal: Object.fromEntries(shelves),
+    renewedInLot: store.list().flatMap((key) => (lot.whyDone(key) ? [key.terms.name] : [])),
+    losses: { keys, trusted, folder },
+  };
+}
+
+/** `person` decides on the request `id` at the console of `self`. */
+export async function decide(
+  daemons: DaemonProcesses,
+  self: keyof typeof CONSOLES,
+  id: string,
+  [person, authenticator]: readonly [string, Authenticator],
+  reason?: string,
+): Promise<void> {
+  const { hash } = await daemons.order(self, 'approval-policy', {});
+  const decision = reason === undefined ? 'approved' : 'rejected';
+  const decided = {
+    person,
+    decision,
+    until: Date.now() + 3_600_000,
+    policy: hash!,
+    ...(reason && { reason }),
+  } as const;
+  const approval = authenticator.approve(id, decided, { origin: CONSOLES[self] });
+  const isTaken = () =>
+    daemons.order(self, 'give-approval', { id, approval }).catch((error) => {
+      if (error.message !== 'there is no open request of that id') throw error;
+    });
+  await until(isTaken, `${self} takes the decision of ${person}`);
+}
+
+/** Has `self` ask for a lasting signing with bob, and returns its id. */
+async function ask(daemons: DaemonProcesses, self: string, ...args: readonly string[]): Promise<string> {
+  const { status, stdout } = await daemons.run(
+    self,
+    'sign',
+    `--quorum=${self},bob`,
+    '--detach',
+    '--json',
+    ...args,
+  );
+  assert.equal(status, 0, stdout);
+  return (eventsIn(stdout).at(-1) as unknown as { id: string }).id;
+}
+
+/** The arguments of `sign` for a payment, whose transaction is written to the cluster's folder. */
+export function paymentOf({ cwd }: DaemonProcesses, amount: string): string[] {
+  writeFileSync(join(cwd, amount), ether(amount));
+  return [
+    '--key=ecdsa',
+    '--kind=ethereum',
+    `--message-file=${amount}`,
+    `--idempotency-key=${amount}`,
+    '--note=rent',
+  ];
+}
+
+/** Has `self` ask for a signature, and die when both shares are given. */
+async function cutOff(daemons: DaemonProcesses, self: string, key: string): Promise<string> {
+  const { ended } = daemons.at(self);
+  writeFileSync(join(daemons.cwd, `kill-${self}`), '');
+  const id = await ask(daemons, self, `--key=${key}`, '--kind=text', '--message=cut off');
+  await ended;
+  return id;
+}
+
+/** Leaves a freeze of an operator, one of a person, and a lifted one. */
+async function freeze(daemons: DaemonProcesses, key: string): Promise<void> {
+  const { hash } = await daemons.order('alice', 'approval-policy', {});
+  const byCleo = () =>
+    daemons.order('alice', 'give-freeze', {
+      freeze: signedFreeze('cleo', { key, policy: hash! }, CONSOLES.alice),
+    });
+  await byCleo();
+  const lifted = daemons.request('alice', 'unfreeze', { key });
+  await decideAtProcess(daemons, 'alice', 'ann');
+  await decideAtProcess(daemons, 'bob', 'bea');
+  await lifted;
+  await daemons.atRest();
+  await byCleo();
+  await daemons.order('alice', 'freeze', { key });
+}
+
+/** Leaves clients with all fields, and a transaction that one of them has ordered by JSON-RPC. */
+async function serveClients(daemons: DaemonProcesses, api: string): Promise<void> {
+  // This client asks for nothing, so its webhook is never called.
+  await daemons.order('alice', 'add-client', {
+    name: 'shop',
+    keys: ['ecdsa'],
+    may: ['sign'],
+    path: ['7/*'],
+    webhook: 'https://shop.invalid/ends',
+  });
+  const { accessKeyId, secretAccessKey } = await daemons.order('alice', 'add-client', {
+    name: 'tools',
+    keys: ['ecdsa'],
+    may: ['sign'],
+  });
+  const { ethereum: from } = await daemons.order('alice', 'public-key', { key: 'ecdsa' });
+  const fees = { gas: '0x5208', maxFeePerGas: '0x64', maxPriorityFeePerGas: '0x1' };
+  const params = [{ from, to: PAYEE, value: '0x1', nonce: '0x0', ...fees }];
+  const response = await fetch(`http://${api}/v1/ethereum/1`, {
+    method: 'POST',
+    headers: {
+      authorization: `Bearer ${accessKeyId}.${secretAccessKey}`,
+      'content-type': 'application/json',
+    },
+    body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'eth_signTransaction', params }),
+  });
+  assert.match(await response.text(), /"result"/);
+}
+
+/** Has the daemons work, ends them in the middle of it, and writes what they leave to `folder`. */
+export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string): Promise<void> {
+  const at = (file: string): string => join(daemons.cwd, file);
+  const safe = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  writeFileSync(at('safe.key'), safe.privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
+  writeFileSync(at('safe.pem'), safe.publicKey.export({ type: 'spki', format: 'pem' }));
+  const api = `127.0.0.1:${await freePort()}`;
+  daemons.configure('alice', { ...SETTINGS, api: { address: api, tls: false } });
+  daemons.configure('charlie', { ...SETTINGS, backup: { to: at('safe.pem') } });
+  for (const self of PARTIES)
+    daemons.install(self, fileURLToPath(import.meta.resolve('./dying-launcher.js')));
+  await daemons.startAll();
+  for (const self of PARTIES)
+    await daemons.order(self, 'install-approvals', { text: JSON.stringify(policy) });
+  await daemons.request('alice', 'keygen', {
+    name: 'ecdsa',
+    curve: 'secp256k1',
+    kinds: ['ethereum', 'text'],
+  });
+  await daemons.request('alice', 'keygen', { name: 'schnorr', curve: 'Ed25519', kinds: ['text'] });
+  const { keyId } = await daemons.request('alice', 'keygen', {
+    name: 'frozen',
+    curve: 'Ed25519',
+    kinds: ['text'],
+  });
+  await daemons.atRest();
+
+  // As a `refresh --all` leaves it that ends after its first key.
+  await daemons.stop('alice');
+  {
+    using store = await openKeystore(daemons.stateOf('alice'));
+    new UnfinishedLot(store, new Date(), false).begin();
+  }
+  await daemons.startAll();
+  await daemons.request('alice', 'refresh', { key: 'schnorr' });
+  await daemons.atRest();
+
+  resultIn(
+    await daemons.run(
+      'charlie',
+      'backup',
+      'create',
+      '--key=schnorr',
+      '--to=safe.pem',
+      '--out=lost.backup',
+      '--json',
+    ),
+  );
+  const recover = [
+    'backup',
+    'recover',
+    'lost.backup',
+    '--recovery-key=safe.key',
+    `--state=${daemons.stateOf('recovered')}`,
+  ];
+  const { status, stderr } = await daemons.run('charlie', ...recover);
+  assert.equal(status, 0, stderr);
+
+  await freeze(daemons, keyId!);
+  await serveClients(daemons, api);
+  const paid = await ask(daemons, 'alice', ...paymentOf(daemons, '0.7'));
+  await decide(daemons, 'alice', paid, ['ann', PEOPLE.ann]);
+  await decide(daemons, 'bob', paid, ['bea', PEOPLE.bea]);
+  await daemons.atRest();
+
+  const schnorr = await cutOff(daemons, 'charlie', 'schnorr');
+  // Charlie is still to be told of this rejection.
+  const rejected = await ask(daemons, 'alice', ...paymentOf(daemons, '0.1'));
+  await decide(daemons, 'alice', rejected, ['ann', PEOPLE.ann], 'paid already');
+  await daemons.order('alice', 'request-state', { id: rejected, wait: 60_000 });
+  const waiting = await ask(daemons, 'alice', ...paymentOf(daemons, '0.2'));
+  await decide(daemons, 'alice', waiting, ['ann', PEOPLE.ann]);
+
+  const orders = [
+    ['clients', {}],
+    ['history', { key: 'ecdsa' }],
+    ['kept-request', { id: paid }],
+    ['request-state', { id: paid, messages: true }],
+    ['request-state', { id: rejected }],
+  ] as const;
+  const answers = [];
+  for (const [name, order] of orders)
+    answers.push([name, order, await daemons.order('alice', name, order)] as const);
+  const ecdsa = await cutOff(daemons, 'alice', 'ecdsa');
+  await daemons.stopAll();
+
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder);
+  const inside: Record<string, object> = {};
+  for (const [name, party] of Object.entries(FOLDERS)) {
+    saveState(daemons.stateOf(name), join(folder, name), SETTINGS_FILE);
+    inside[name] = await insideOf(daemons.stateOf(name), party);
+  }
+  const known: Known = {
+    bea: PEOPLE.bea.save(),
+    ids: { paid, rejected, waiting, ecdsa, schnorr },
+    answers,
+    inside,
+  };
+  writeFileSync(join(folder, 'known.json'), `${JSON.stringify(known, null, 2)}\n`);
+  writeFileSync(join(folder, 'README.md'), README);
+}

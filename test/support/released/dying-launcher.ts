@@ -1,0 +1,12 @@
+/** Starts the command. Once its working folder has a file `kill-SELF`, a daemon dies just before it would record a request as done. */
+import { existsSync } from 'node:fs';
+import { AuditLog } from '#src/storage/audit/log.js';
+
+const [, self] = /--self=(\S+)/.exec(process.argv.join(' '))!;
+const { append } = AuditLog.prototype;
+AuditLog.prototype.append = function (this: AuditLog, ...args) {
+  if (args[0].event === 'done' && existsSync(`kill-${self}`)) process.kill(process.pid, 'SIGKILL');
+  return append.apply(this, args);
+};
+
+await import('#src/cli/main.js');

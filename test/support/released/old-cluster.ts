@@ -1,0 +1,166 @@
+/**
+ * The cluster of test/fixtures/cluster-674ad75, as its users reach it. Commit 674ad75 has run it for the fixture, and this version runs
+ * it in test/cli/upgraded-cluster.test.ts. Both get the same orders.
+ */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { encodeFunctionData, erc20Abi, type Hex, hexToBytes, parseEther, serializeTransaction } from 'viem';
+import { type Answer, Product, type Started } from '../../interface/product.js';
+import { type Authenticator, CONSOLES, PAYEE, type SavedPasskey } from '../approvals/approvals.js';
+import { until } from '../until.js';
+import { FIXTURES } from './released-formats.js';
+
+export const OLD_CLUSTER = join(FIXTURES, 'cluster-674ad75');
+export const PARTIES = ['alice', 'bob', 'charlie'] as const;
+type Party = (typeof PARTIES)[number];
+
+/** What people and programs have kept outside the state folders: the file outside.json of the fixture. */
+export interface Outside {
+  readonly passkeys: Readonly<Record<'ann' | 'bea' | 'cleo' | 'dora', SavedPasskey>>;
+  /** The bearer tokens of the client `shop`, and of one that was removed. */
+  readonly tokens: Readonly<Record<'shop' | 'removed', string>>;
+  /** The answers to `public-key`. */
+  readonly keys: Readonly<Record<'treasury' | 'login', Answer>>;
+  /** The answer to `approval-policy` at alice. */
+  readonly policy: Answer;
+  /** All signatures in DER, the oldest first. */
+  readonly signatures: readonly string[];
+  /** The error code of each of {@link OldCluster.refusals}. */
+  readonly refusals: Readonly<Record<string, string>>;
+}
+
+export const USDC = `0x${'11'.repeat(20)}` as const;
+const STRANGER = `0x${'22'.repeat(20)}` as const;
+const CHAIN = { type: 'eip1559', chainId: 1, gas: 60_000n, maxFeePerGas: 30_000_000_000n } as const;
+
+const transaction = (fields: {
+  to: Hex;
+  value?: bigint;
+  data?: Hex;
+  chainId?: number;
+  gas?: bigint;
+}): Buffer => Buffer.from(hexToBytes(serializeTransaction({ ...CHAIN, ...fields })));
+
+export const ether = (amount: string, more: object = {}): Buffer =>
+  transaction({ to: PAYEE, value: parseEther(amount), ...more });
+
+export const dollars = (amount: bigint, functionName: 'transfer' | 'approve' = 'transfer'): Buffer =>
+  transaction({
+    to: USDC,
+    data: encodeFunctionData({ abi: erc20Abi, functionName, args: [PAYEE, amount * 1_000_000n] }),
+  });
+
+/** The order to sign `message` with `key`. */
+export const signing = (key: string, message: Buffer | string, quorum = ['alice', 'bob']): object => ({
+  key,
+  items: [{ message: Buffer.from(message).toString('base64') }],
+  quorum,
+});
+
+/** Runs the daemons of a built checkout. */
+export class OldCluster implements Disposable {
+  readonly product: Product;
+  readonly #daemons: Started[] = [];
+
+  constructor(checkout: string) {
+    this.product = new Product(checkout);
+  }
+
+  stateOf(self: Party): string {
+    return join(this.product.folder, 'state', self);
+  }
+
+  async start(): Promise<void> {
+    for (const self of PARTIES)
+      this.#daemons.push(this.product.start(`serve --self ${self} --json --timeout 10m`));
+    for (const { child, output } of this.#daemons) {
+      await until(() => child.exitCode !== null || output.stdout.includes('"serving"'), 'a daemon', 300);
+      assert.equal(child.exitCode, null, output.stdout + output.stderr);
+    }
+    await this.untilAll('status', ({ links }) => links.every(({ up }: Answer) => up));
+  }
+
+  async stop(): Promise<void> {
+    await this.atRest();
+    for (const { child, status } of this.#daemons.splice(0)) {
+      child.kill('SIGTERM');
+      assert.equal(await status, 0);
+    }
+  }
+
+  /** The result or the error that the control socket of `self` gives. */
+  async try(self: Party, name: string, order: object = {}): Promise<Answer> {
+    return (await this.product.ask(self, { do: name, ...order })).findLast(({ event }) => event !== 'end');
+  }
+
+  async order(self: Party, name: string, order: object = {}): Promise<Answer> {
+    const answer = await this.try(self, name, order);
+    assert.notEqual(answer.event, 'error', `${name} at ${self}: ${answer.message}`);
+    return answer;
+  }
+
+  /** Waits until the answer of each party to the command `name` is as `isWanted` says. */
+  async untilAll(name: string, isWanted: (answer: Answer) => boolean): Promise<void> {
+    for (const self of PARTIES)
+      await until(async () => isWanted(await this.order(self, name)), `${isWanted} at ${self}`, 300);
+  }
+
+  atRest(): Promise<void> {
+    return this.untilAll('requests', ({ requests }) => requests.length === 0);
+  }
+
+  /** The answer that a client of alice gets over HTTPS to an order to sign. */
+  async askAsClient(token: string, body: object): Promise<Answer> {
+    const port = Number(JSON.parse(this.product.read('state/alice/settings.json')).api.address.split(':')[1]);
+    const way = { headers: { authorization: `Bearer ${token}` }, ca: this.product.read('certs/ca.pem') };
+    let reply = await this.product.fetch(port, '/v1/sign', { ...way, body });
+    while (reply.status === 202)
+      reply = await this.product.fetch(port, `/v1/requests/${JSON.parse(reply.text).request}?wait=30s`, way);
+    return JSON.parse(reply.text);
+  }
+
+  /** `person` approves the one open request at the console of `self`. Returns the answer of the daemon. */
+  async approve(self: Party, person: string, authenticator: Authenticator): Promise<Answer> {
+    const { hash: policy } = await this.order(self, 'approval-policy');
+    const decided = { person, decision: 'approved', until: Date.now() + 3_600_000, policy } as const;
+    return await until(async () => {
+      const { requests } = await this.order(self, 'requests');
+      const id = requests.find(({ state }: Answer) => state === 'waiting')?.id;
+      const approval = id && authenticator.approve(id, decided, { origin: CONSOLES[self] });
+      const answer = id && (await this.try(self, 'give-approval', { id, approval }));
+      // The request is listed a moment before its party takes decisions on it.
+      return answer?.message !== 'there is no open request of that id' && answer;
+    }, `a request waits at ${self}`);
+  }
+
+  /** Asks for all that rules, sums and rights forbid once 0.8 of the daily ether is paid. Returns the error code of each order. */
+  async refusals({ shop, removed }: Outside['tokens']): Promise<Record<string, string>> {
+    const pay = (message: Buffer) => () => this.askAsClient(shop, signing('treasury', message));
+    const orders = {
+      'more than the day has left': pay(ether('0.3')),
+      'the same through charlie, whom only the sum of bob stops': () =>
+        this.try('charlie', 'sign', signing('treasury', ether('0.3'), ['bob', 'charlie'])),
+      'another payee': pay(ether('0.1', { to: STRANGER })),
+      'another chain': pay(ether('0.1', { chainId: 10 })),
+      'a higher fee': pay(ether('0.1', { gas: 1_000_000n })),
+      'more dollars than people may approve': pay(dollars(5_001n)),
+      'an allowance in the place of a transfer': pay(dollars(1n, 'approve')),
+      'a text that another party asks for': () => this.try('bob', 'sign', signing('login', 'hello')),
+      'an operation without a rule': () => this.try('alice', 'delete', { key: 'login' }),
+      'a key that the client was not given': () => this.askAsClient(shop, signing('login', 'hello')),
+      'a client that was removed': () => this.askAsClient(removed, signing('treasury', ether('0.1'))),
+    };
+    const codes: Record<string, string> = {};
+    for (const [what, ask] of Object.entries(orders)) {
+      const answer = await ask();
+      assert.ok(answer.code, `${what}: ${JSON.stringify(answer)}`);
+      codes[what] = answer.code;
+    }
+    await this.atRest();
+    return codes;
+  }
+
+  [Symbol.dispose](): void {
+    this.product[Symbol.dispose]();
+  }
+}

@@ -1,0 +1,137 @@
+/** Has a built checkout of 674ad75 write test/fixtures/cluster-674ad75: `node dist/test/support/released/record-old-cluster.js CHECKOUT`. */
+import assert from 'node:assert/strict';
+import { cpSync, rmSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { enrolmentId } from '#src/approvals/people.js';
+import { type Answer, freePort } from '../../interface/product.js';
+import { Authenticator, CONSOLES, PEOPLE, policyFile } from '../approvals/approvals.js';
+import { dollars, ether, OLD_CLUSTER, OldCluster, type Outside, PARTIES, signing } from './old-cluster.js';
+import { saveState } from './state-folders.js';
+
+const README = `A cluster as commit 674ad75 left it: keys, people, rules, a running sum, clients and audit logs.
+outside.json has what people and programs kept. test/support/released/record-old-cluster.ts made all of it.
+The passphrase is "a passphrase for tests". It, the passkeys and the tokens protect nothing else.
+`;
+
+const transfers = {
+  operation: 'sign',
+  key: 'treasury',
+  chain: 1,
+  function: 'transfer',
+  to: '@payees',
+  fee: '0.01',
+};
+const twoPeople = { approvals: 2, of: '@treasury', consoles: 2 };
+const first = {
+  ...policyFile(),
+  rules: [
+    { name: 'small payments', ...transfers, asset: 'ETH', amount: '0.5', perDay: '1', approvals: 0 },
+    { name: 'payments in dollars', ...transfers, asset: 'USDC', amount: '5000', ...twoPeople },
+    { name: 'texts', operation: 'sign', from: 'alice', kind: 'text', approvals: 0 },
+    { name: 'new keys', operation: 'keygen', approvals: 1 },
+    { name: 'new shares', operation: 'refresh', approvals: 0 },
+    { name: 'changes of this file', operation: 'approvals', ...twoPeople },
+  ],
+};
+
+const [checkout] = process.argv.slice(2);
+if (checkout === undefined) throw new Error('name the folder of a built checkout');
+using cluster = new OldCluster(resolve(checkout));
+const { product } = cluster;
+
+async function run(line: string): Promise<void> {
+  const { status, stdout } = await product.output(line);
+  assert.equal(status, 0, `${line}: ${stdout}`);
+}
+
+async function install(): Promise<void> {
+  const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
+  const parties = [];
+  for (const name of PARTIES)
+    parties.push({ name, address: await address(), cert: `certs/${name}.pem`, key: `certs/${name}.key` });
+  product.write('cluster.json', { ca_cert: 'certs/ca.pem', policy: { threshold: 2, of: PARTIES }, parties });
+  await run('certs');
+  for (const self of PARTIES) {
+    await run(`init --self ${self}`);
+    const api = self === 'alice' ? { address: await address() } : undefined;
+    product.write(`state/${self}/settings.json`, { approval: 'policy', presignatures: 0, api });
+  }
+  await cluster.start();
+  for (const self of PARTIES) await cluster.order(self, 'install-approvals', { text: JSON.stringify(first) });
+  await cluster.untilAll('status', ({ approvalPolicy }) => approvalPolicy.otherAt.length === 0);
+}
+
+/** Alice asks. The first of `people` approves at the console of alice, the second at that of bob. */
+async function approved(name: string, order: object, ...people: (keyof typeof PEOPLE)[]): Promise<Answer> {
+  await cluster.atRest();
+  const result = cluster.order('alice', name, order);
+  for (const [at, person] of people.entries()) await cluster.approve(PARTIES[at]!, person, PEOPLE[person]);
+  return await result;
+}
+
+/** Makes a passkey at the console of alice, and confirms it at that of bob. */
+async function enrol(person: string): Promise<Authenticator> {
+  const authenticator = new Authenticator();
+  const { passkey } = authenticator;
+  const { hash: policy } = await cluster.order('alice', 'approval-policy');
+  const decided = { person, decision: 'approved', until: Date.now() + 3_600_000, policy } as const;
+  for (const self of ['alice', 'bob'] as const) {
+    const proof = authenticator.approve(enrolmentId(person, passkey), decided, { origin: CONSOLES[self] });
+    await cluster.order(self, 'enrol', { person, passkey, proof });
+    await cluster.untilAll('approval-policy', ({ enrolments }) => enrolments.length > 0);
+  }
+  return authenticator;
+}
+
+async function addClient(name: string): Promise<string> {
+  const added = await cluster.order('alice', 'add-client', { name, keys: ['treasury'], may: ['sign'] });
+  return `${added.accessKeyId}.${added.secretAccessKey}`;
+}
+
+await install();
+await approved('keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] }, 'ann');
+await approved('keygen', { name: 'login', curve: 'P-256', kinds: ['text'] }, 'cleo');
+await approved('refresh', { key: 'treasury' });
+
+const dora = await enrol('dora');
+const second = {
+  ...first,
+  previous: (await cluster.order('alice', 'approval-policy')).hash,
+  people: { ...first.people, dora: { passkeys: [dora.passkey] } },
+  groups: { treasury: ['ann', 'bea', 'cleo', 'dora'] },
+};
+const { hash } = await approved('approvals', { text: JSON.stringify(second) }, 'ann', 'bea').then(() =>
+  cluster.order('alice', 'approval-policy'),
+);
+await cluster.untilAll('approval-policy', (policy) => policy.hash === hash);
+await enrol('erik');
+
+const tokens = { shop: await addClient('shop'), removed: await addClient('removed') };
+await cluster.order('alice', 'remove-client', { name: 'removed' });
+const results = [
+  await cluster.askAsClient(tokens.shop, signing('treasury', ether('0.5'))),
+  await cluster.askAsClient(tokens.shop, signing('treasury', ether('0.3', { nonce: 1 }))),
+  await approved('sign', signing('treasury', dollars(1_000n)), 'cleo', 'bea'),
+  await approved('sign', signing('login', 'before the upgrade')),
+];
+await cluster.order('alice', 'suspend', { person: 'cleo', on: true });
+await cluster.untilAll('approval-policy', ({ people }) => people.some(({ suspended }: Answer) => suspended));
+
+const outside: Outside = {
+  passkeys: { ann: PEOPLE.ann.save(), bea: PEOPLE.bea.save(), cleo: PEOPLE.cleo.save(), dora: dora.save() },
+  tokens,
+  keys: {
+    treasury: await cluster.order('alice', 'public-key', { key: 'treasury' }),
+    login: await cluster.order('alice', 'public-key', { key: 'login' }),
+  },
+  policy: await cluster.order('alice', 'approval-policy'),
+  signatures: results.map(({ signatures }) => signatures[0].der),
+  refusals: await cluster.refusals(tokens),
+};
+await cluster.stop();
+
+rmSync(OLD_CLUSTER, { recursive: true, force: true });
+for (const self of PARTIES) saveState(cluster.stateOf(self), join(OLD_CLUSTER, self));
+cpSync(join(product.folder, 'cluster.json'), join(OLD_CLUSTER, 'cluster.json'));
+writeFileSync(join(OLD_CLUSTER, 'outside.json'), `${JSON.stringify(outside, null, 2)}\n`);
+writeFileSync(join(OLD_CLUSTER, 'README.md'), README);

@@ -1,0 +1,22 @@
+/** All shelves of the journal, with the schemas of their values. */
+import { z } from 'zod';
+import { unacknowledged } from '#src/daemon/approvals/rejections.js';
+import { earlierRejectionSchema } from '#src/daemon/history/earlier-rejections.js';
+import { keptSchema } from '#src/daemon/history/kept-requests.js';
+import { endedSchema, openSchema } from '#src/daemon/requests/lasting/store.js';
+import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-shares.js';
+import { storedSchema } from '#src/service/ethereum/transaction-store.js';
+
+export const SHELVES: Readonly<Record<string, z.ZodType>> = {
+  'attempts given up': givenUpSchema,
+  cancellations: z.literal(true),
+  'ethereum transactions': storedSchema,
+  'kept requests': keptSchema,
+  'lasting-ended': endedSchema,
+  'lasting-open': openSchema,
+  'rejected messages': earlierRejectionSchema,
+  rejections: unacknowledged,
+  'shares of signatures': entrySchema,
+  'signed seconds': z.null(),
+  webhooks: z.null(),
+};

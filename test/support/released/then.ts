@@ -1,0 +1,47 @@
+/** Takes a test back to the day of its fixture. Sums, results and open requests end with time, and a test must pass on any day. */
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { TestAuthority } from '../network/certs.js';
+import { RealDate, SHIFT } from './shifted-date.js';
+
+const MINUTE = 60_000;
+const MONTH = 30 * 24 * 60 * MINUTE;
+
+const PRELOAD = `--import=${import.meta.resolve('./shifted-date.js')}`;
+
+/**
+ * Sets the date of this process, and of those that it starts, to ten minutes after the last record of the audit log `log`. Gives the
+ * cluster in `cwd` certificates that hold on both days, because TLS goes by the real date.
+ */
+export async function goBackTo(log: string, cwd: string): Promise<void> {
+  const { time } = JSON.parse(readFileSync(log, 'utf8').trimEnd().split('\n').at(-1)!);
+  const [then, now] = [Date.parse(time) + 10 * MINUTE, RealDate.now()];
+  process.env[SHIFT] = String(then - now);
+  const { NODE_OPTIONS = '' } = process.env;
+  if (!NODE_OPTIONS.includes(PRELOAD)) process.env.NODE_OPTIONS = `${NODE_OPTIONS} ${PRELOAD}`;
+
+  const validity = {
+    notBefore: new Date(Math.min(then, now) - MONTH),
+    notAfter: new Date(Math.max(then, now) + 12 * MONTH),
+  };
+  const write = (file: string, pem: string): void => {
+    mkdirSync(dirname(join(cwd, file)), { recursive: true, mode: 0o700 });
+    writeFileSync(join(cwd, file), pem, { mode: 0o600 });
+  };
+  const cluster = JSON.parse(readFileSync(join(cwd, 'cluster.json'), 'utf8'));
+  const authority = await TestAuthority.create('test authority', 0, validity);
+  write(cluster.ca_cert, authority.cert);
+  for (const party of cluster.parties) {
+    const { cert, key } = await authority.issue([party.name, 'localhost'], {
+      ...validity,
+      ips: ['127.0.0.1'],
+    });
+    write(party.cert, cert);
+    write(party.key, key);
+  }
+}
+
+/** Undoes {@link goBackTo}. */
+export function returnToToday(): void {
+  process.env[SHIFT] = '0';
+}
