@@ -95,8 +95,8 @@ for (const release of releases)
       await resultOf('alice', known.ids.waiting);
       const pay = (amount: string) =>
         daemons.run('alice', 'sign', '--quorum=alice,bob', '--json', ...paymentOf(daemons, amount));
-      const { r } = await resultOf('alice', known.ids.paid);
-      assert.ok(resultIn(await pay('0.7')).signature?.includes(r!));
+      const { der } = await resultOf('alice', known.ids.paid);
+      assert.equal(resultIn(await pay('0.7')).signature, der);
       assert.match(errorIn(await pay('0.11')).message, /24 hours|per day/);
     });
 

@@ -4,8 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { request } from 'node:https';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { SETTINGS_FILE } from '#src/config/settings.js';
 import { systemClock } from '#src/core/clock.js';
@@ -193,15 +196,17 @@ async function serveClients(daemons: DaemonProcesses, api: string): Promise<void
   const { ethereum: from } = await daemons.order('alice', 'public-key', { key: 'ecdsa' });
   const fees = { gas: '0x5208', maxFeePerGas: '0x64', maxPriorityFeePerGas: '0x1' };
   const params = [{ from, to: PAYEE, value: '0x1', nonce: '0x0', ...fees }];
-  const response = await fetch(`http://${api}/v1/ethereum/1`, {
+  const call = request(`https://${api}/v1/ethereum/1`, {
     method: 'POST',
+    ca: readFileSync(join(daemons.cwd, 'certs', 'rootCA.pem')),
     headers: {
       authorization: `Bearer ${accessKeyId}.${secretAccessKey}`,
       'content-type': 'application/json',
     },
-    body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'eth_signTransaction', params }),
   });
-  assert.match(await response.text(), /"result"/);
+  call.end(JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'eth_signTransaction', params }));
+  const [response] = await once(call, 'response');
+  assert.match(await text(response), /"result"/);
 }
 
 /** Has the daemons work, ends them in the middle of it, and writes what they leave to `folder`. */
@@ -211,7 +216,7 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
   writeFileSync(at('safe.key'), safe.privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
   writeFileSync(at('safe.pem'), safe.publicKey.export({ type: 'spki', format: 'pem' }));
   const api = `127.0.0.1:${await freePort()}`;
-  daemons.configure('alice', { ...SETTINGS, api: { address: api, tls: false } });
+  daemons.configure('alice', { ...SETTINGS, api: { address: api } });
   daemons.configure('charlie', { ...SETTINGS, backup: { to: at('safe.pem') } });
   for (const self of PARTIES)
     daemons.install(self, fileURLToPath(import.meta.resolve('./dying-launcher.js')));

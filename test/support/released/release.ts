@@ -26,7 +26,7 @@ export const TRUSTEES = ['ann', 'ben'];
 
 /** Further keys, so that all curves have one. A key on a test network has backups of format 3. Bob's backups are KEY.backup. */
 const FURTHER_KEYS = {
-  edwards: { curve: 'Ed25519', kinds: ['text', 'solana'] },
+  edwards: { curve: 'Ed25519', kinds: ['text'] },
   taproot: { curve: 'BIP-340', kinds: ['bitcoin'], network: 'signet' },
   testnet: { curve: 'secp256k1', kinds: ['bitcoin'], network: 'testnet' },
 } as const;
