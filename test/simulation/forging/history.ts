@@ -108,7 +108,9 @@ export class Cluster {
         if (life.end.signal.aborted) return;
         asked.error = asMpcError(cause);
         this.world.tell(party, `${operation} fails: ${asked.error.message}`);
-        if (asked.error.code === 'BUG') this.faults.push(`${party} reports a bug: ${asked.error.stack}`);
+        // The liar checks no share, so its own daemon cannot explain a wrong signature.
+        if (asked.error.code === 'BUG' && party !== this.plan.liar)
+          this.faults.push(`${party} reports a bug: ${asked.error.stack}`);
       },
     );
     return asked;
