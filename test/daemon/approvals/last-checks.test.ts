@@ -84,13 +84,12 @@ test('a party that was not asked cannot refuse a request', async () => {
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const signed = ask(daemons, 'alice', sharing);
   const id = fromHex(await waitingAt(bob))!;
-  await alice.daemon.receive(
-    'charlie',
-    'answer',
-    encodeControl('answer', { id, approved: false, reason: '' }),
-  );
+  // Every holder of the key is asked, and dave is none.
+  await alice.daemon.receive('dave', 'answer', encodeControl('answer', { id, approved: false, reason: '' }));
   await approveAt(alice, bob);
   assertSigned(sharing, await signed);
+  const deciders = alice.events.flatMap((each) => (each.event === 'decision' ? [each.peer] : []));
+  assert.deepEqual([deciders.includes('bob'), deciders.includes('dave')], [true, false]);
 });
 
 test('a request is judged again before it begins', async (context) => {
