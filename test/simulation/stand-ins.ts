@@ -93,8 +93,6 @@ function replaceGroup(curve: Curve): Curve {
     areMultiples: (...[Ps, ks, Qs, ds]: Parameters<Curve['areMultiples']>) =>
       multiplyAll(Ps, ks).every((multiple, i) => multiple.equals(Qs[i]!.add(pointOf(ds[i]!)))),
     multiplyAllPublic: multiplyAll,
-    sumOfMultiples: (points: readonly Point[], scalars: readonly bigint[]) =>
-      curve.sum(multiplyAll(points, scalars)),
     addAll: (points: readonly Point[], others: readonly Point[]) =>
       points.map((point, i) => point.add(others[i]!)),
     normalized: (points: readonly Point[]) => points,

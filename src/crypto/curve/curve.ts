@@ -205,12 +205,6 @@ export class Curve {
     return this.#points(this.parameters.multiplyAllPublic(values, this.#reduced(scalars)));
   }
 
-  /** Σ k_i·P_i for public k_i, in time that depends on them. */
-  sumOfMultiples(points: readonly Point[], scalars: readonly bigint[]): Point {
-    const sum = this.parameters.sumOfMultiples?.(Point.valuesOf(points, this), this.#reduced(scalars));
-    return sum === undefined ? this.sum(this.multiplyAllPublic(points, scalars)) : new Point(this, sum);
-  }
-
   /** All k_i·G, all k_i·P_i and all k_i·Q_i for secret k_i that are used in one session only. */
   multiplyPairs(
     Ps: readonly Point[],

@@ -42,6 +42,4 @@ export interface Group {
   multiplyAll(points: readonly GroupPoint[], scalars: readonly bigint[]): GroupPoint[];
   xsOfMultiples?(points: readonly GroupPoint[], scalars: readonly bigint[]): bigint[];
   multiplyAllPublic(points: readonly GroupPoint[], scalars: readonly bigint[]): GroupPoint[];
-  /** Σ k_i·P_i for public k_i, where that is faster than adding the multiples. */
-  sumOfMultiples?(points: readonly GroupPoint[], scalars: readonly bigint[]): GroupPoint;
 }

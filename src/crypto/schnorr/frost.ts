@@ -35,11 +35,11 @@ export function bindingFactors(K: Point, M: Uint8Array, commitments: readonly Co
 
 /** R = Σ D_j + ρ_j·E_j (§4.5), which may be the identity. */
 export function noncePoint(curve: Curve, commitments: readonly Commitment[], rhos: readonly bigint[]): Point {
-  const bound = curve.sumOfMultiples(
+  const bound = curve.multiplyAllPublic(
     commitments.map(({ E }) => E),
     rhos,
   );
-  return curve.normalized([curve.sum([bound, ...commitments.map(({ D }) => D)])])[0]!;
+  return curve.normalized([curve.sum([...bound, ...commitments.map(({ D }) => D)])])[0]!;
 }
 
 /** c (§4.6). */

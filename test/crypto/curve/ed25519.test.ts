@@ -45,6 +45,28 @@ test('no encoding with y ≥ p decodes, and none of x = 0 with a sign', () => {
       assert.equal(decoded(bigintToBytes(y | sign, 32).reverse()), undefined);
 });
 
+test('public multiples are those of noble, also where the ladder has no scalar or gives the identity', () => {
+  const { q } = curve;
+  const eighths = [0n, 1n, q - (1n << 252n), 1n << 251n, q - (1n << 251n), 1n << 252n, (q - 1n) / 2n];
+  const edges = eighths.flatMap((each) =>
+    [-9n, -8n, -2n, -1n, 0n, 1n, 7n, 8n].map((step) => 8n * each + step),
+  );
+  const scalars = [
+    ...edges,
+    (q - 1n) / 2n,
+    ...Array.from({ length: 200 }, () => curve.randomScalar(randomBytes)),
+  ];
+  for (const k of scalars) {
+    const P = anyPoint();
+    const own = decoded(P.toBytes())!;
+    const [multiple, ofIdentity] = curve.multiplyAllPublic([own.add(own), curve.identity], [k, k]);
+    // The sum also tries the coordinate T, which an encoding does not read.
+    const expected = P.double().multiplyUnsafe(curve.mod(k)).add(ed25519.Point.BASE);
+    assert.deepEqual(multiple!.add(curve.G).toUncompressed(), expected.toBytes(), `${k}`);
+    assert.ok(ofIdentity!.isIdentity);
+  }
+});
+
 test('the scalar of a seed gives the public key that OpenSSL has', () => {
   for (let round = 0; round < 20; round += 1) {
     const { privateKey, publicKey } = generateKeyPairSync('ed25519');
