@@ -13,6 +13,7 @@ import type { Policy } from '../crypto/access/policy.js';
 import { leaves, policyBytes } from '../crypto/access/policy.js';
 import type { Curve, Point } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
+import { isShareOf } from './share-check.js';
 
 /** How a sharing and its key came about. */
 export interface SharingHistory {
@@ -94,7 +95,7 @@ export function makeSharing(
 /** Combines a share with its sharing, and takes ownership of `x`. Throws `BUG` unless x·G = X_self. */
 export function makeKeyShare(sharing: Sharing, self: PartyName, x: Secret): KeyShare {
   const expected = sharing.publicShares.get(self);
-  invariant(expected?.equals(sharing.curve.multiplyBase(x.toBigint())), 'share and public share differ');
+  invariant(expected !== undefined && isShareOf(expected, x), 'share and public share differ');
   return { sharing, self, x, [Symbol.dispose]: () => x.dispose() };
 }
 

@@ -23,6 +23,7 @@ import { MAX_PARTIES } from '../../crypto/access/policy.js';
 import type { Confirmation } from '../../protocol/key-share.js';
 import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import type { PeerMap } from '../../protocol/session/run.js';
+import { isShareOf } from '../../protocol/share-check.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../files/files.js';
 import { folderInMemory, folderOnDisk } from '../files/folder.js';
@@ -43,7 +44,6 @@ import {
 } from './manifest.js';
 import { type KeystoreOptions, prepareFolder, unlockFolder } from './opening.js';
 import { mayFollow, notedAfter, replacedBy, withoutRecord } from './replaced.js';
-import { isShareOf } from './share-check.js';
 import { DEFAULT_TERMS, type KeyTerms } from './terms.js';
 
 export type { BackupRecord, ListedSharing, SetupInfo, SharingInfo } from './manifest.js';

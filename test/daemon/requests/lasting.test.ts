@@ -190,19 +190,21 @@ test('an end that the journal has and the log lacks is recorded', async () => {
   assert.deepEqual(await pair.stateOf(signed), done);
 });
 
-test('a request that has ended in the log is not made again from an old journal', async () => {
+test('a request that has ended in the log is not made again from an old journal', async (context) => {
   const pair = await LastingPair.of(shared);
   const [withdrawn, signed] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
   const setBack = pair.copyJournal();
   await pair.run('cancel', { id: withdrawn }, nobody());
   pair.decide(APPROVED);
   await pair.endOf(signed);
-  await pair.restart(setBack);
+  await pair.restart(setBack, { resumes: false });
+  const { mock } = context.mock.method(pair.alice.daemon, 'read');
+  await pair.alice.daemon.lasting.resume();
   assert.deepEqual(
     [(await pair.stateOf(withdrawn)).state, (await pair.stateOf(signed)).state],
     ['cancelled', 'undecided'],
   );
-  assert.deepEqual([pair.made, pair.alice.faults], [2, []]);
+  assert.deepEqual([pair.made, mock.callCount(), pair.alice.faults], [2, 0, []]);
 });
 
 test('a request that lasts in the log and is missing in the journal ends at all parties', async () => {

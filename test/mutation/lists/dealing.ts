@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a share need not fit its public share',
     file: 'protocol/key-share',
-    edits: [['invariant(expected?.equals(', 'void (expected?.equals(']],
+    edits: [['isShareOf(expected, x)', 'true']],
     test: 'protocol/share-proof',
     named: 'a share that does not fit',
   },

@@ -38,7 +38,10 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a request that is cancelled while it is read is resumed',
     file: `${DAEMON}/resuming`,
-    edits: [['store.catalogue.get(entry.id) === entry', 'true']],
+    edits: [
+      ['store.catalogue.get(entry.id) === entry', 'true'],
+      ['ended !== undefined', 'false'],
+    ],
     test: DAEMON,
     named: 'while a daemon resumes',
   },

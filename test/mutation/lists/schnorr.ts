@@ -145,9 +145,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'any share is taken once the right one has been read',
-    file: 'storage/keystore/share-check',
+    file: 'protocol/share-check',
     edits: [['equalBytes(known, digest)', 'true']],
-    test: 'storage/keystore/share-check',
+    test: 'protocol/share-check',
     named: 'a wrong share is refused',
   },
   {

@@ -1,7 +1,7 @@
-/** Checks a share that was read from its file. Every Schnorr signature reads one, and a multiplication would be 5 % of its CPU. */
+/** Checks a share against its public share. Every Schnorr signature reads a share, and a multiplication each time would be 5 % of its CPU. */
 import { createHash } from 'node:crypto';
-import { equalBytes, type Secret } from '../../core/bytes.js';
-import { type Point, SCALAR_BYTES } from '../../crypto/curve/curve.js';
+import { equalBytes, type Secret } from '../core/bytes.js';
+import { type Point, SCALAR_BYTES } from '../crypto/curve/curve.js';
 
 /** SHA-256 of the share that has been found right for a public share. It tells no more than the public share. */
 const checked = new WeakMap<Point, Uint8Array>();

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { isShareOf } from '#src/storage/keystore/share-check.js';
+import { isShareOf } from '#src/protocol/share-check.js';
 
 test('a wrong share is refused before and after the right one has been read', () => {
   const curve = curveByName('Ed25519');
