@@ -66,9 +66,8 @@ export const mutants: readonly Mutant[] = [
       ['this.rejections.sendAgain(peer); this.#tell', 'this.#tell'],
       ['if (isNews) this.rejections.sendAgain(peer);', ''],
     ],
-    test: 'daemon/approvals/rejections',
-    named: 'after its party was replaced',
-    hangs: true,
+    test: 'daemon/approvals/rejections-everywhere',
+    named: 'cannot show the approvals alone',
   },
   {
     name: 'a rejection of an unread request is forgotten',

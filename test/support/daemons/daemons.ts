@@ -279,6 +279,8 @@ export class DaemonsWithKey implements Disposable {
     this.#generated = this.#homes
       .command(({ keys, work }) => keys.generate(work, 'keygen'))
       .then((outcomes) => valuesOf(outcomes)[0]!);
+    // A run of some tests only may end before an unused key is made. `make` throws every other failure.
+    this.#generated.catch(() => {});
   }
 
   async make(intercept?: Intercept): Promise<{ readonly daemons: Daemons; readonly sharing: Sharing }> {
