@@ -15,14 +15,15 @@ const TABLES: Benches = {
   defaults: benchDefaults,
   service: benchService,
   scaling: benchScaling,
+  schemes: benchSchemes,
   waiting: benchWaiting,
   growth: benchGrowth,
   keys: benchKeys,
   commands: benchCommands,
   history: benchHistory,
 };
-/** These run only when they are named. The search for leaks takes an hour. */
-const ALL: Benches = { ...TABLES, schemes: benchSchemes, leaks: benchLeaks };
+/** The search for leaks takes an hour, and runs only when it is named. */
+const ALL: Benches = { ...TABLES, leaks: benchLeaks };
 
 const named = process.argv.slice(2);
 const unknown = named.filter((name) => !(name in ALL));
