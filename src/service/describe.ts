@@ -241,7 +241,7 @@ export function describeWithKeyName({ store }: DaemonContext, listed: ListedRequ
 export const describeForApprovers = (context: DaemonContext, listed: ListedRequest): RequestDescription => ({
   ...describeWithKeyName(context, listed),
   earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
-  waitsForPeople: context.policyApprovals.isWaiting(listed.request.id) || undefined,
+  waitsForPeople: context.policyApprovals.waitsForPeople(listed.request) || undefined,
 });
 
 /** One request with all that it says. Throws `USAGE` for an id that is not open. */

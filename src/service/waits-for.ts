@@ -14,7 +14,7 @@ export function waitsFor(
   const listed = findRequest(daemon, self, id);
   if (listed === undefined) throw notOpen();
   const { valid, waitingFor, keyTakenBy } = listed;
-  const isForPeople = valid !== undefined && policyApprovals.isWaiting(id);
+  const isForPeople = valid !== undefined && policyApprovals.waitsForPeople(valid);
   const verdicts = isForPeople ? policyApprovals.judge(approvalRequest(valid)).verdicts : [];
   return {
     event: 'waits-for',

@@ -159,6 +159,17 @@ export class PolicyApprovals {
     return this.#waiting.isWaiting(id);
   }
 
+  /** Whether people at the consoles have to decide on the request, and not the operator. */
+  waitsForPeople({
+    id,
+    operation,
+  }: {
+    readonly id: string;
+    readonly operation: { readonly name: string };
+  }): boolean {
+    return this.decides(operation.name) && this.isWaiting(id);
+  }
+
   /** The approvals of a request that were checked here. */
   given(id: string): readonly CheckedApproval[] {
     return this.#decisions.given(id);

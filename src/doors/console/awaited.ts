@@ -36,8 +36,7 @@ export class Awaited {
         await setImmediate();
         turn = clock.millis();
       }
-      if (valid === undefined || !policyApprovals.isWaiting(valid.id)) continue;
-      if (!policyApprovals.decides(valid.operation.name)) continue;
+      if (valid === undefined || !policyApprovals.waitsForPeople(valid)) continue;
       const grounds = `${common} ${policyApprovals.given(valid.id).length}`;
       let answer = this.#answers.get(valid);
       if (answer?.grounds !== grounds || answer.until <= turn) {
