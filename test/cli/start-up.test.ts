@@ -27,6 +27,7 @@ test('help loads nothing but the command line', async () => {
     'core/duration',
     'core/errors',
     'core/json',
+    'core/request-states',
     'core/saved-text',
     'core/similar',
     'core/untrusted',

@@ -209,7 +209,7 @@ test('an order that no command understands is refused', async () => {
   ])
     await assert.rejects(
       handleLine(alice, line, { emit: () => assert.fail('it has begun'), signal }),
-      { code: 'USAGE', hint: /docs\/api\.md/ },
+      { code: 'USAGE', hint: /docs\/control-socket\.md/ },
       JSON.stringify(line),
     );
 });

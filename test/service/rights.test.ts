@@ -267,7 +267,7 @@ test("a client's backup goes into the folder of the settings, once for each shar
 test('the reason of a rejection names no other key', async () => {
   const { daemons: others, sharing } = await shared.make();
   const rules = [
-    { name: 'for the treasury', operation: 'sign', key: 'treasury', kind: 'ethereum', approvals: 0 },
+    { name: 'for the treasury', operation: 'sign', key: 'treasury', approvals: 0 },
     { name: 'texts', operation: 'sign', kind: 'text', approvals: 0 },
     { name: 'for the vault', operation: 'sign', key: ['vault', 'reserve'], approvals: 0 },
   ];
@@ -283,11 +283,11 @@ test('the reason of a rejection names no other key', async () => {
     announcements: new Announcements(systemClock),
   };
   const asked = { items: [{ message: 'aGk=' }] };
-  assert.match((await failure(order(commands, { do: 'sign', ...asked }))).message, /vault.*treasury/);
+  assert.match((await failure(order(commands, { do: 'sign', ...asked }))).message, /treasury.*vault/);
   const { code, message } = await failure(
     (await new ClientSession(context, client).ask('sign', asked)).outcome,
   );
   assert.equal(code, 'REJECTED');
   assert.match(message, /^bob does not take part: .*texts: the kind bytes is not text/);
-  assert.doesNotMatch(message, /treasury|ethereum|vault|reserve/);
+  assert.doesNotMatch(message, /treasury|vault|reserve/);
 });
