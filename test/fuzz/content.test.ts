@@ -191,12 +191,15 @@ test('Ethereum transactions, beside viem', async () => {
     serializeTransaction({ ...common, type: 'eip2930', gasPrice: 5n }),
     serializeTransaction({ ...common, type: 'legacy', gasPrice: 5n }),
   ].map((hex) => hexToBytes(hex));
-  await fuzz('ethereum', { ...secp256k1, tokens }, honest, (message, { facts, digests }) => {
+  await fuzz('ethereum', { ...secp256k1, tokens }, honest, (message, { facts, digests, grave }) => {
     const serialized = `0x${toHex(message)}` as const;
     const { chainId, to, value = 0n, data: call } = parseTransaction(serialized);
     assert.equal(facts.chain, chainId);
     assert.equal(`0x${toHex(digests[0]!.digest)}`, keccak256(serialized));
-    if (call !== undefined && call !== '0x') return assert.equal(facts.asset, 'USDC');
+    const hasData = call !== undefined && call !== '0x';
+    if (hasData && getAddress(to!) === tokens[0]!.address) return assert.equal(facts.asset, 'USDC');
+    // Other data is the reference of a payment.
+    if (hasData) assert.ok(grave?.length);
     assert.deepEqual(facts.to, [getAddress(to!)]);
     assert.equal(facts.amount, formatEther(value));
   });
@@ -221,7 +224,8 @@ test('typed data, beside viem', async () => {
   await fuzz('ethereum-typed-data', secp256k1, [utf8(JSON.stringify(data))], (message, { digests }) => {
     assert.equal(
       `0x${toHex(digests[0]!.digest)}`,
-      hashTypedData(JSON.parse(Buffer.from(message).toString())),
+      // The reader finds a primary type that is left out, as ethers does.
+      hashTypedData({ primaryType: 'Order', ...JSON.parse(Buffer.from(message).toString()) }),
     );
   });
 });

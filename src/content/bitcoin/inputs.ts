@@ -150,6 +150,9 @@ const lacksCoin = (which: string, { isTaproot }: OwnKeys): Error =>
       )
     : lacksPrevious(which, 'nobody can tell the amount, and so the fee');
 
+/** No output holds more satoshis. */
+const ALL_COINS = 2_100_000_000_000_000n;
+
 /**
  * A SegWit signature covers the amount of its own input only, so a lie makes just that signature void. With two inputs, two PSBTs
  * could each lie about the other one, and the two good signatures would pay a fee that nobody has seen (CVE-2020-14199).
@@ -161,6 +164,8 @@ function checkAmount(input: PsbtInput, { amount }: Coin, lock: Lock, count: numb
       throw lacksPrevious(which, 'the fee could be any, since a signature for P2PKH covers no amount');
     if (count > 1) throw lacksPrevious(which, 'the fee of a transaction with several inputs could be any');
   }
+  if (amount > ALL_COINS)
+    throw refusal(`${which} claims more than 21 million bitcoins`, 'have the wallet write the PSBT again');
   if (amount <= 0n)
     throw refusal(
       `${which} has the value 0: its signature could be the proof of any message (BIP-322)`,

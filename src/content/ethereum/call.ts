@@ -66,7 +66,7 @@ function unlistedContract({ to, value, data }: Call, { chain, context }: Scene):
   const hints = [
     ...(elsewhere === undefined ? [] : [`the address is listed for chain ${elsewhere.chain} only`]),
     isLikeToken
-      ? `if it is a token, add { "chain": ${chain}, "address": "${to}", "symbol": …, "decimals": … } to tokens in ${catalogFile(context)}; add any other contract to contracts`
+      ? `if it is a token, add { "chain": ${chain}, "address": "${to}", "symbol": SYMBOL, "decimals": DIGITS } to tokens in ${catalogFile(context)}; add any other contract to contracts`
       : `add it to contracts in ${catalogFile(context)}, with the function ${selector}: ${entryHint(chain, to)}`,
     ...(value === 0n
       ? []

@@ -112,7 +112,7 @@ function movementOf(roles: Roles, { tree }: Decoded, value: bigint, scene: Scene
     if (unit !== undefined) return unit;
     throw refusal(
       `${subject} moves the token ${address} on ${chainText(chain, context)}, which is not in the list of tokens`,
-      `add { "chain": ${chain}, "address": "${address}", "symbol": …, "decimals": … } to tokens in ${catalogFile(context)}`,
+      `add { "chain": ${chain}, "address": "${address}", "symbol": SYMBOL, "decimals": DIGITS } to tokens in ${catalogFile(context)}`,
     );
   };
   const unit =
