@@ -9,6 +9,7 @@ import { isIPv6 } from 'node:net';
 import { test } from 'node:test';
 import { HDKey } from '@scure/bip32';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
+import { TypedDataEncoder } from 'ethers';
 import fc from 'fast-check';
 import { decodeJwt, decodeProtectedHeader } from 'jose';
 import {
@@ -222,11 +223,12 @@ test('typed data, beside viem', async () => {
     message: { to: [bob], item: { amount: '5', name: 'x' } },
   };
   await fuzz('ethereum-typed-data', secp256k1, [utf8(JSON.stringify(data))], (message, { digests }) => {
-    assert.equal(
-      `0x${toHex(digests[0]!.digest)}`,
-      // The reader finds a primary type that is left out, as ethers does.
-      hashTypedData({ primaryType: 'Order', ...JSON.parse(Buffer.from(message).toString()) }),
-    );
+    // Viem refuses an address in capitals, which has no checksum.
+    const text = Buffer.from(message).toString();
+    const read = JSON.parse(text.replace(/"0x[0-9A-F]{40}"/g, (address) => address.toLowerCase()));
+    // Viem needs the primary type. The reader finds one that is left out, as ethers does.
+    const primaryType = read.primaryType ?? TypedDataEncoder.getPrimaryType(read.types);
+    assert.equal(`0x${toHex(digests[0]!.digest)}`, hashTypedData({ ...read, primaryType }));
   });
 });
 
