@@ -16,6 +16,7 @@ import {
   bindingFactors,
   challengeOf,
   isSignatureShare,
+  MASK_BYTES,
   nonceOf,
   noncePoint,
   type ShareStatement,
@@ -186,7 +187,7 @@ async function makeShares(run: Run, share: KeyShare, items: readonly SchnorrItem
       rho: rhos[signers.indexOf(party)]!,
       weight: curve.mod(c * g * ofPeer(lambdas, party)),
     });
-    const summands = summandsOf(curve, share.x, curve.randomScalar(run.random));
+    const summands = summandsOf(curve, share.x, run.random(MASK_BYTES));
     const z = signatureShare(R, statementOf(run.self), pair, summands);
     return { R, z, peers: peerMap(run.peers, statementOf) };
   });

@@ -9,7 +9,7 @@ import { securityLevel } from '#src/crypto/math/params.js';
 import { sampleUnit } from '#src/crypto/math/sample.js';
 import { decrypt, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import { PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
-import { nonceOf, signatureShare, summandsOf } from '#src/crypto/schnorr/frost.js';
+import { MASK_BYTES, nonceOf, signatureShare, summandsOf } from '#src/crypto/schnorr/frost.js';
 import { scalarBytes } from '#src/protocol/multiplication/multiplication.js';
 import * as ot from '#src/protocol/multiplication/ot-jobs.js';
 import * as paillier from '#src/protocol/multiplication/paillier-jobs.js';
@@ -24,8 +24,10 @@ import type { Operation } from './compare.js';
  * kind is nearer to the processor than the other.
  */
 function on<T>(make: () => T, prepare: (secret: T) => () => unknown, fixed = make()): Operation {
-  const random = Array.from({ length: 64 }, make);
-  return (isFixed) => prepare(isFixed ? fixed : random[Math.floor(Math.random() * random.length)]!);
+  // Both kinds take the same steps, and lie at as many places. What happens just before the clock starts shows in the time.
+  const again = (): T => (fixed instanceof Uint8Array ? (Uint8Array.from(fixed) as T) : fixed);
+  const pairs = Array.from({ length: 64 }, () => [make(), again()] as const);
+  return (isFixed) => prepare(pairs[Math.floor(Math.random() * pairs.length)]![Number(isFixed)]!);
 }
 
 /** The same for a secret number, given by its bytes. */
@@ -113,10 +115,10 @@ function schnorrShare(name: 'Ed25519' | 'BIP-340'): Operation {
     make,
     (bytes) => {
       const x = Secret.own(bytes.slice());
-      const [first, second, mask] = [randomBytes(32), randomBytes(32), group.randomScalar(randomBytes)];
+      const [first, second, mask] = [randomBytes(32), randomBytes(32), randomBytes(MASK_BYTES)];
       return () => {
         const nonces = [nonceOf(group, first, x), nonceOf(group, second, x)] as const;
-        return signatureShare(group.G, factors, nonces, summandsOf(group, x, mask));
+        return signatureShare(group.G, factors, nonces, summandsOf(group, x, Uint8Array.from(mask)));
       };
     },
     // A share far below the average shows whether its size matters.

@@ -11,10 +11,12 @@ import {
   bindingFactors,
   challengeOf,
   isSignatureShare,
+  MASK_BYTES,
   nonceOf,
   noncePoint,
   signatureBytes,
   signatureShare,
+  summandsOf,
 } from '#src/crypto/schnorr/frost.js';
 import { short, suiteOf } from '#src/crypto/schnorr/suites.js';
 import { plainTarget, targetOf } from '#src/crypto/schnorr/target.js';
@@ -201,4 +203,16 @@ test('BIP-341 and BIP-86: the output key of an internal key without scripts, wha
       assert.equal(toHex(K.toBytes()), `02${output}`);
       assert.ok(K.equals(X.multiplyPublic(g).add(TAPROOT.multiplyBase(t))));
     }
+});
+
+test('the summands of a share add up to it, whatever the mask carries, and the mask is wiped', () => {
+  for (const curve of [curveByName('Ed25519'), TAPROOT])
+    for (const x of [1n, curve.q - 1n, curve.randomScalar(randomBytes)])
+      for (const byte of [0, 0xff, undefined]) {
+        const mask = byte === undefined ? randomBytes(MASK_BYTES) : new Uint8Array(MASK_BYTES).fill(byte);
+        const masked = curve.mod(x + bytesToBigint(mask));
+        using share = Secret.own(curve.scalarBytes(x));
+        assert.deepEqual(summandsOf(curve, share, mask), [masked, curve.mod(x - masked)]);
+        assert.deepEqual(Uint8Array.from(mask), new Uint8Array(MASK_BYTES));
+      }
 });
