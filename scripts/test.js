@@ -1,7 +1,7 @@
 // Runs every compiled test file under dist/test with node:test, and fails when fewer files ran than exist.
 // `node scripts/test.js [substring ...]` runs only the files whose path contains one of the substrings. TEST_CONCURRENCY
 // files run at a time, and none takes longer than TEST_MINUTES (30). The output ends with the sums of what tests count, the
-// slowest files, and the failed tests. Without a substring the `SLOW` files are left out, and `--slow` runs only those.
+// slowest files, and why tests failed. Without a substring the `SLOW` files are left out, and `--slow` runs only those.
 import { readdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -127,8 +127,9 @@ stream.on('test:fail', (data) => {
   silent.delete(data.file);
   const { error } = data.details;
   if (error.failureType === 'subtestsFailed') return;
-  const what = isOfFile(data) ? `the file as a whole (${error.message})` : data.name;
-  failures.push(`${data.file === undefined ? 'unknown file' : sourceOf(data.file)}: ${what}`);
+  const what = isOfFile(data) ? 'the file as a whole' : data.name;
+  const why = error.message.replace(/\s+/g, ' ').slice(0, 400);
+  failures.push(`${data.file === undefined ? 'unknown file' : sourceOf(data.file)}: ${what}: ${why}`);
 });
 
 const millis = new Map();

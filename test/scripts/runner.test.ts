@@ -18,7 +18,7 @@ function write(path: string, text: string): void {
 const NPM = import.meta.resolve('../support/programs/npm.js');
 for (const [name, code] of Object.entries({
   'a/crashes': 'process.exit(3)',
-  'a/fails': "test('outer', (t) => t.test('inner', () => assert.fail())); test('sound', () => {})",
+  'a/fails': "test('outer', (t) => t.test('inner', () => assert.fail('too  few'))); test('sound', () => {})",
   'a/good': "test('short', (t) => t.diagnostic('count: things 2'))",
   'scripts/package': "test('packs', () => {})",
   'interface/interface': `
@@ -64,14 +64,14 @@ test('slow files run by their name, with --slow and in the long form, and not ot
   );
 });
 
-test('the very end names each failed test with its file', async () => {
+test('the very end names each failed test with its file and its reason', async () => {
   const { status, stdout, stderr } = await run('crashes', 'fails', 'good');
   assert.equal(status, 1);
   assert.deepEqual(stderr.match(/\w+(?=\.test\.ts has failed)/g)?.sort(), ['crashes', 'fails']);
   assert.deepEqual(stdout.split('\n').slice(-4), [
     'failed',
-    '  test/a/crashes.test.ts: the file as a whole (test failed)',
-    '  test/a/fails.test.ts: inner',
+    '  test/a/crashes.test.ts: the file as a whole: test failed',
+    '  test/a/fails.test.ts: inner: too few',
     '',
   ]);
 });
