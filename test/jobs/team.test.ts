@@ -99,7 +99,10 @@ test('docs/approvals.md leads three people to a signature in five commands', {
     assert.match(readFileSync(join(daemons.stateOf(party), 'settings.json'), 'utf8'), /"approval":"policy"/);
   }
 
-  /** ann is at bob's console, and bea at charlie's. */
+  /**
+   * ann is at bob's console, and bea at charlie's. A console shows a request for up to a second after its end, so `title` must
+   * not fit the request before.
+   */
   const approved = async (line: string, title: RegExp): Promise<string> => {
     const asked = type('alice', line);
     for (const person of people.slice(0, 2)) {
@@ -110,7 +113,7 @@ test('docs/approvals.md leads three people to a signature in five commands', {
   };
   const [keygen = '', sign = ''] = next('keygen').split('\n');
   await approved(keygen, /make a key/i);
-  assert.match(await approved(sign, /sign|text/i), /Signature: 30/);
+  assert.match(await approved(sign, /first of March/), /Signature: 30/);
   assert.equal(typed.length, 5);
 
   assert.match(await approved(next('add-payee'), /Acme Ltd|0x7099/), /Acme Ltd.*policy is in force/s);
