@@ -296,7 +296,9 @@ export class Forger {
 
   #changeList(item: Place, list: readonly Plain[]): Plain {
     const dice = this.#dice;
-    if (list.length === 0) return item.schema === undefined ? list : [this.make(item.schema, item.name)];
+    // Without a schema nothing tells what an empty list holds. Most lists hold names.
+    if (list.length === 0)
+      return [item.schema ? this.make(item.schema, item.name) : (dice.pick(this.#seen.like('')) ?? '')];
     const at = dice.below(list.length);
     const other = (): Plain => this.#change(item, list[at]!);
     return this.#choose(item.name, [

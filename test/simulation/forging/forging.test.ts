@@ -74,7 +74,8 @@ describe('the forger', () => {
         const message = plainOf(bytes);
         const left = new Map(fieldsOf(message, subject));
         // These have one value only.
-        for (const name of ['operation', 'terms.deletedAt']) left.delete(`request.content.${name}`);
+        for (const name of ['operation', 'terms.deletedAt', 'entries.0.resharing.terms.deletedAt'])
+          left.delete(`request.content.${name}`);
         for (const path of left.keys()) paths.add(path);
         for (let tries = 0; left.size > 0 && tries < 50_000; tries += 1)
           for (const [path, value] of fieldsOf(
