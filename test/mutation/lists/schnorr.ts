@@ -2,6 +2,7 @@
 import type { Mutant } from '../mutant.js';
 
 const session = { file: 'protocol/sign-schnorr', test: 'protocol/sign-schnorr' };
+const known = { ...session, test: 'protocol/known-answers/schnorr', named: 'the program gives' };
 const vectors = { file: 'crypto/schnorr/frost', test: 'crypto/schnorr/frost', named: 'RFC 9591' };
 const group = { file: 'crypto/curve/ed25519', test: 'crypto/curve/ed25519' };
 const recovered = { test: 'daemon/keys/recovery', named: 'a key on Ed25519 whose terms' };
@@ -19,6 +20,31 @@ export const mutants: readonly Mutant[] = [
     ...group,
     edits: [['bytes[0] !== ED25519_PREFIX ||', '']],
     named: 'has no other prefix',
+  },
+  {
+    name: 'a session binds neither message nor nonce points',
+    ...known,
+    edits: [
+      [
+        'bindingFactors(K, M, commitments)',
+        'bindingFactors(K, new Uint8Array(), commitments.map(({ id }) => ({ id, D: K, E: K })))',
+      ],
+    ],
+  },
+  {
+    name: 'a session binds no D',
+    ...known,
+    edits: [['M, commitments)', 'M, commitments.map((each) => ({ ...each, D: K })))']],
+  },
+  {
+    name: 'a session binds no E',
+    ...known,
+    edits: [['M, commitments)', 'M, commitments.map((each) => ({ ...each, E: K })))']],
+  },
+  {
+    name: 'a session binds other ids',
+    ...known,
+    edits: [['holders.indexOf(party)', 'signers.indexOf(party)']],
   },
   { name: 'ρ without the key', ...vectors, edits: [['concatBytes(element(K), ', 'concatBytes(']] },
   { name: 'ρ without the message', ...vectors, edits: [["toBytes('msg', M), ", '']] },

@@ -23,7 +23,7 @@ import { pairKeys, receiverKept, senderKept } from '../../support/protocol/ot.js
 import { type Answers, type ByParty, byParty, type CurveName, type Drawn, type Inputs } from './vectors.js';
 
 /** AES-256-CTR under the SHA-256 of `seed`. */
-function seeded(seed: string): Random {
+export function seeded(seed: string): Random {
   const stream = createCipheriv(
     'aes-256-ctr',
     createHash('sha256').update(seed).digest(),
@@ -46,7 +46,7 @@ export function inputsOf(seed: string): Inputs {
 }
 
 /** `value` as the file has it. */
-function shown(value: unknown): unknown {
+export function shown(value: unknown): unknown {
   if (typeof value === 'bigint') return value.toString(16).padStart(64, '0');
   if (value instanceof Uint8Array) return toHex(value);
   if (value instanceof Point) return toHex(value.toBytes());
@@ -58,7 +58,7 @@ function shown(value: unknown): unknown {
 const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest();
 
 /** One session of `parties`. */
-async function session<T>(
+export async function session<T>(
   seed: string,
   parties: readonly string[],
   options: (self: string) => Partial<SessionOptions>,
@@ -91,6 +91,7 @@ async function session<T>(
   return {
     opening: { descriptor, sid },
     results,
+    recording,
     /** Each party's draws under their names. A name with a count takes a list. */
     drawn: (...names: readonly (string | readonly [string, number])[]): ByParty<unknown> =>
       byParty(parties, (party) => {

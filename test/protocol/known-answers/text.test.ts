@@ -13,7 +13,7 @@ for (const curve of CURVES)
   });
 
 test('the recomputation uses nothing of the program', () => {
-  const own = ['./text.js', './text-notation.js', './text-ot.js', './vectors.js'];
+  const own = ['./text.js', './text-notation.js', './text-ot.js', './text-schnorr.js', './vectors.js'];
   const imported = own.flatMap((file) =>
     Array.from(
       readFileSync(new URL(file, import.meta.url), 'utf8').matchAll(/ from '(.+)';/g),

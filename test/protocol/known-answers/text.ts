@@ -27,7 +27,7 @@ import {
 
 // §1
 
-function open(fields: object, shid: Buffer, drawn: ByParty<{ readonly nonce: string }>) {
+export function open(fields: object, shid: Buffer, drawn: ByParty<{ readonly nonce: string }>) {
   const parties = Object.keys(drawn).sort();
   const descriptor = { ...fields, parties: parties.join(', ') };
   const nonces = parties.map((party) => [party, bytesOf(drawn[party]!.nonce)]);
@@ -42,7 +42,7 @@ function gateOf([kind, ...rest]: Exclude<PolicyList, string>) {
 }
 
 /** The value of each leaf, in the policy's order. Takes the coefficients out of `rest`. */
-function shares(node: PolicyList, value: bigint, rest: bigint[]): [string, bigint][] {
+export function shares(node: PolicyList, value: bigint, rest: bigint[]): [string, bigint][] {
   if (typeof node === 'string') return [[node, value]];
   const { k, children } = gateOf(node);
   const f = [value, ...rest.splice(0, k - 1)];
@@ -52,7 +52,11 @@ function shares(node: PolicyList, value: bigint, rest: bigint[]): [string, bigin
 }
 
 /** λ of each leaf that signs; none if `present` do not satisfy the node. */
-function lambdas(group: Group, node: PolicyList, present: readonly string[]): [string, bigint][] {
+export function lambdas(
+  group: Pick<Group, 'mod' | 'over'>,
+  node: PolicyList,
+  present: readonly string[],
+): [string, bigint][] {
   if (typeof node === 'string') return present.includes(node) ? [[node, 1n]] : [];
   const { k, children } = gateOf(node);
   const all = children.map((child, at) => ({ u: BigInt(at + 1), below: lambdas(group, child, present) }));

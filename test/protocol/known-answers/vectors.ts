@@ -49,3 +49,32 @@ export const readVectors = (): Vectors => JSON.parse(readFileSync(FILE, 'utf8'))
 
 export const byParty = <T>(parties: readonly string[], of: (party: string) => T): ByParty<T> =>
   Object.fromEntries(parties.map((party) => [party, of(party)]));
+
+export const SCHNORR_FILE = new URL('known-answers-schnorr.json', FILE);
+export const SCHNORR_CURVES = ['Ed25519', 'BIP-340'] as const;
+export type SchnorrCurve = (typeof SCHNORR_CURVES)[number];
+
+export interface SchnorrInputs {
+  readonly policy: PolicyList;
+  /** The private key, and the coefficients that share it (§4). */
+  readonly x: string;
+  readonly coefficients: readonly string[];
+  readonly chainCode: string;
+  /** The sid of the key generation. */
+  readonly keygenSid: string;
+  readonly quorum: readonly string[];
+  /** On BIP-340, M is the SHA-256 of the message. */
+  readonly items: readonly { readonly message: string; readonly path: readonly number[] }[];
+}
+
+/** The nonce of the hello, and the fresh bytes of d_i and e_i for each signature in turn. */
+export type SchnorrDrawn = ByParty<{ readonly nonce: string; readonly fresh: readonly string[] }>;
+
+export interface SchnorrVectors {
+  readonly seed: string;
+  readonly inputs: SchnorrInputs;
+  readonly drawn: SchnorrDrawn;
+  readonly answers: Readonly<
+    Record<SchnorrCurve, { readonly signatures: readonly Record<'g' | 'R', unknown>[] }>
+  >;
+}
