@@ -1,0 +1,255 @@
+// What the commands of recovery refuse, skip and ask again. Their actions run in this process.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { inFile, type OpenOptions, type RecoverOptions } from '#src/cli/actions/backup-files.js';
+import { answer, openWithTrustees } from '#src/cli/actions/backup-open.js';
+import { recover } from '#src/cli/actions/backup-recover.js';
+import { openAllWithTrustees } from '#src/cli/actions/backup-trustees.js';
+import type { Answers } from '#src/cli/answers.js';
+import { loadCluster } from '#src/config/cluster.js';
+import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import { MpcError } from '#src/core/errors.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
+import { BackupMaker } from '#src/party/backups/recovery.js';
+import { backUpStored, newTarget, storeRecovered } from '#src/party/backups/stored-backup.js';
+import { backupToText, encodeBackup, parseBackup } from '#src/protocol/backup/backup-file.js';
+import { answerRequest, requestFromText, type TrusteeBackup } from '#src/protocol/backup/opening.js';
+import { recipientFromText } from '#src/protocol/backup/trustees-file.js';
+import { inlineCompute } from '#src/protocol/compute/inline.js';
+import { type KeyShare, makeKeyShare, makeSharing } from '#src/protocol/key-share.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import {
+  allShares,
+  backupOf,
+  newRecoveryKey,
+  type RecoveryKey,
+  type Shared,
+} from '../support/protocol/backups.js';
+import { openKeystore, PASSPHRASE } from '../support/storage/stored-keys.js';
+
+const PARTIES = ['alice', 'bob'];
+const { cwd } = await clusterFolders()('guards', PARTIES);
+const [config, passphraseFile, recoveryKey] = [
+  join(cwd, 'cluster.json'),
+  join(cwd, 'passphrase'),
+  join(cwd, 'key.pem'),
+];
+const newKey = (): Promise<RecoveryKey> => newRecoveryKey('hpke-p256');
+const [own, ann, ben] = await Promise.all([newKey(), newKey(), newKey()]);
+writeFileSync(passphraseFile, PASSPHRASE, { mode: 0o600 });
+writeFileSync(recoveryKey, own.privatePem, { mode: 0o600 });
+const { signal } = new AbortController();
+
+const sharedAt = (epoch: number): Shared =>
+  allShares('P-256', parsePolicy({ and: PARTIES }, PARTIES), { secret: 5n, epoch })[0]!;
+const shareOf = ({ subject, x }: Shared): KeyShare => makeKeyShare(subject, 'alice', Secret.own(x.slice()));
+const pemOf = ({ recipient }: RecoveryKey): string =>
+  `-----BEGIN PUBLIC KEY-----\n${Buffer.from(recipient.encoded).toString('base64')}\n-----END PUBLIC KEY-----\n`;
+const shared = sharedAt(2);
+const newest = backupOf(shared, own.recipient);
+const trustees = { policy: { and: ['ann', 'ben'] }, keys: { ann: pemOf(ann), ben: pemOf(ben) } };
+const guardedFile = backupOf(shared, recipientFromText(JSON.stringify(trustees)));
+const guarded = parseBackup(guardedFile) as TrusteeBackup;
+
+function folderOf(...backups: readonly Uint8Array[]): string {
+  const folder = mkdtempSync(join(cwd, 'folder-'));
+  for (const [at, bytes] of backups.entries())
+    writeFileSync(join(folder, `${at}.backup`), backupToText(bytes));
+  return folder;
+}
+const fileOf = (backup: Uint8Array): string => join(folderOf(backup), '0.backup');
+
+const recovering = (path: string, more: object = {}, until = signal): Promise<void> =>
+  recover(
+    path,
+    {
+      self: 'alice',
+      config,
+      passphraseFile,
+      recoveryKey,
+      state: folderOf(),
+      json: true,
+      ...more,
+    } as RecoverOptions,
+    { signal: until, becomeService: () => {} },
+  );
+
+/** The events that commands print from now on. The report of the tests passes through. */
+function eventsOf(t: TestContext): { event: string; present?: string[] }[] {
+  const events: { event: string }[] = [];
+  const write = process.stdout.write.bind(process.stdout);
+  t.mock.method(process.stdout, 'write', (...args: Parameters<typeof write>) =>
+    String(args[0]).startsWith('{') ? events.push(JSON.parse(String(args[0]))) > 0 : write(...args),
+  );
+  return events;
+}
+
+test('options that do not fit a single backup are refused', async () => {
+  const file = fileOf(newest);
+  await assert.rejects(recovering(file, { check: true, out: join(cwd, 'share') }), /--check writes nothing/);
+  await assert.rejects(recovering(file, { trust: ['bob'] }), /--trust is for a folder/);
+  await assert.rejects(recovering(file, { recoveryKey: undefined }), /--recovery-key is missing/);
+  await assert.rejects(recovering(file, { self: 'bob', recoveryKey: undefined }), /share of alice, not bob/);
+});
+
+test('a trustee is asked only about backups of that trustee and of the named party', async () => {
+  const opening = (path: string, shareOf = 'alice') =>
+    answer(path, { config, recoveryKey, request: '', shareOf } as OpenOptions, signal);
+  await assert.rejects(opening(fileOf(newest)), /has no trustees/);
+  await assert.rejects(opening(fileOf(guardedFile), 'bob'), /share of alice, not bob/);
+  await assert.rejects(opening(folderOf(guardedFile), 'bob'), /no backup of bob/);
+  await assert.rejects(opening(folderOf(guardedFile)), /not that of a trustee of any backup/);
+});
+
+test('copies of a backup, and two sharings of one epoch, count as one recovered key', async (t) => {
+  const events = eventsOf(t);
+  const { mock } = t.mock.method(Keystore.prototype, 'addSharing');
+  await recovering(folderOf(newest, newest, backupOf(sharedAt(2), own.recipient)));
+  assert.deepEqual(
+    events.map(({ event }) => event),
+    ['backup-opened', 'result'],
+  );
+  assert.equal(mock.callCount(), 2);
+});
+
+test('an earlier share is not stored if the newest backup does not open', async (t) => {
+  eventsOf(t);
+  const { mock } = t.mock.method(Keystore.prototype, 'addSharing');
+  const damaged = encodeBackup(shared.subject, own.recipient, {
+    ...parseBackup(newest).ciphertext,
+    salt: guarded.ciphertext.salt,
+  });
+  await assert.rejects(recovering(folderOf(damaged, backupOf(sharedAt(1), own.recipient))), /1 file is left/);
+  assert.equal(mock.callCount(), 0);
+});
+
+test('a backup is superseded by a later confirmed share, and not by an earlier one', async (t) => {
+  const events = eventsOf(t);
+  for (const [epoch, present] of [
+    [3, 1],
+    [1, 0],
+  ] as const) {
+    const state = folderOf();
+    {
+      using store = await openKeystore(state);
+      using share = shareOf(sharedAt(epoch));
+      store.addSharing(share, 'keygen');
+      store.confirmSharing(share.sharing.keyId, share.sharing.shid);
+    }
+    await recovering(folderOf(newest), { state });
+    assert.equal(events.at(-1)?.present?.length, present);
+  }
+});
+
+test('an interruption or a bug ends a recovery, and is not blamed on a file', async (t) => {
+  const interrupted = AbortSignal.abort(new MpcError('INTERRUPTED', 'interrupted'));
+  await assert.rejects(recovering(folderOf(newest), { check: true }, interrupted), { code: 'INTERRUPTED' });
+  const bug = (): never => assert.fail(new RangeError('a bug'));
+  t.mock.method(Keystore.prototype, 'addSharing', bug);
+  await assert.rejects(recovering(folderOf(newest)), RangeError);
+  await assert.rejects(inFile('file', bug), RangeError);
+});
+
+test('a backup of the same key for another Bitcoin network is refused', () => {
+  const store = Keystore.inMemory('alice');
+  const { subject, x } = allShares('secp256k1', shared.subject.policy)[0]!;
+  storeRecovered(store, loadCluster(config), subject, Secret.own(x));
+  const other = { ...subject, ...makeSharing(subject, { ...subject.history!, network: 'testnet' }) };
+  assert.throws(
+    () => storeRecovered(store, loadCluster(config), other, Secret.own(x)),
+    /for Bitcoin's testnet/,
+  );
+});
+
+test('a backup is written only if it verifies, and only to a new file', async (t) => {
+  assert.throws(() => newTarget({ to: pemOf(own), file: config }), { code: 'FILE' });
+  const target = () => newTarget({ to: pemOf(own), file: join(cwd, 'new.backup') });
+  const store = Keystore.inMemory('alice');
+  t.mock.method(BackupMaker.prototype, 'create', async () => ({ bytes: newest }));
+  const context = { store, signal, clock: systemClock, compute: inlineCompute(randomBytes), emit: () => {} };
+  await assert.rejects(backUpStored(shareOf(sharedAt(2)), target(), context), /the backup is of the share/);
+  assert.doesNotThrow(target);
+});
+
+test('a trial recovery needs the private key, and must give the same share', async () => {
+  const compare = (key: object) =>
+    new BackupMaker({
+      key: Promise.resolve({ recipient: own.recipient, ...key }),
+      compute: inlineCompute(randomBytes),
+      label: () => '',
+      signal,
+    }).recoverAndCompare({ bytes: newest, label: '', scheme: '', ownKey: true }, shareOf(sharedAt(2)));
+  assert.equal(await compare({}), false);
+  await assert.rejects(
+    compare({ privatePem: Secret.own(new TextEncoder().encode(own.privatePem)) }),
+    /not the one it was made of/,
+  );
+});
+
+/** Input of these lines. A key stands for its trustee's answer to the last request, and `undefined` for the end. */
+function typing(t: TestContext, lines: (string | RecoveryKey | undefined)[], prefix = '') {
+  let shown = '';
+  t.mock.restoreAll();
+  t.mock.method(process.stderr, 'write', (text: string) => {
+    shown += text;
+    return true;
+  });
+  const ask = async (): Promise<string | undefined> => {
+    assert.ok(lines.length > 0, 'asked after the end');
+    const line = lines.shift();
+    if (typeof line !== 'object') return line;
+    const request = requestFromText(guarded, /.*--request (\w+)/s.exec(shown)![1]!);
+    return prefix + answerRequest(guarded, request, line.privateKey, randomBytes);
+  };
+  return { answers: { ask } as unknown as Answers, shown: () => shown };
+}
+
+test('one backup: too few answers draw no complaint, and "next" asks about another row while there is one', async (t) => {
+  const { answers, shown } = typing(t, [ann, 'next', ben, ann]);
+  using share = await openWithTrustees('file', guarded, answers);
+  assert.deepEqual(share.bytes, shared.x);
+  assert.doesNotMatch(shown(), /do not give the share|not an answer/);
+  assert.match(shown(), /--request 01/);
+  await assert.rejects(
+    openWithTrustees(
+      'file',
+      guarded,
+      typing(
+        t,
+        guarded.ciphertext.rows.map(() => 'next'),
+      ).answers,
+    ),
+    /no row of the backup opens/,
+  );
+});
+
+const tag = `${toHex(guarded.ciphertext.salt).slice(0, 12)}:`;
+
+test('a folder: empty lines and answers about other backups are skipped, and "next" asks about another row', async (t) => {
+  const { answers, shown } = typing(t, [ann, '', '000000000000:ann 00', 'next', ben, ann], tag);
+  const opened: string[] = [];
+  await openAllWithTrustees('folder', [guarded], answers, (_backup, share) =>
+    opened.push(toHex(share.bytes)),
+  );
+  assert.deepEqual(opened, [toHex(shared.x)]);
+  assert.doesNotMatch(shown(), /not for this request|not an answer|give no share/);
+  assert.match(shown(), /--request 01/);
+});
+
+test('a folder: a wrong answer does not count, and "done" or the end of the input ends the questions', async (t) => {
+  for (const end of ['done', undefined]) {
+    const { answers, shown } = typing(t, [`${tag}zoe 00`, end]);
+    const { mock } = t.mock.method(answers, 'ask');
+    await openAllWithTrustees('folder', [guarded], answers, () => assert.fail());
+    assert.match(shown(), /not for this request/);
+    assert.deepEqual(
+      mock.calls.map((call) => call.arguments[0]),
+      ['answers: ', 'answers: '],
+    );
+  }
+});

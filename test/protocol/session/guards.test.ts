@@ -1,0 +1,107 @@
+// Checks of a session that only a certain order of frames reaches. Each test hands alice the frames one by one.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MpcError } from '#src/core/errors.js';
+import { abortReceived, notHeardFrom } from '#src/protocol/session/blame.js';
+import {
+  type AbortFrame,
+  encodeFrame,
+  type HelloFrame,
+  PROTOCOL_VERSION,
+  type SentFrame,
+} from '#src/protocol/session/frames.js';
+import type { NetworkHandler } from '#src/protocol/session/network.js';
+import { SessionRouter } from '#src/protocol/session/session-router.js';
+
+const parties = ['alice', 'bob', 'charlie'];
+const operation = 'test';
+const hello: HelloFrame = {
+  kind: 'hello',
+  operation,
+  version: PROTOCOL_VERSION,
+  descriptor: {},
+  sharings: [],
+  nonce: new Uint8Array(32),
+};
+const abort = (code: string, culprits: string[] = []): AbortFrame => ({
+  kind: 'abort',
+  operation,
+  code,
+  culprits,
+  reason: 'no',
+});
+
+function alice() {
+  let handler: NetworkHandler;
+  const notices: string[] = [];
+  const subscribe = (given: NetworkHandler) => {
+    handler = given;
+    return () => {};
+  };
+  const router = new SessionRouter(
+    { self: 'alice', parties, send: async () => {}, subscribe },
+    { notice: (_from, what) => notices.push(what) },
+  );
+  const channel = router.open({ parties, hello, rounds: [] });
+  return {
+    channel,
+    notices,
+    receive: (from: string, ...frames: SentFrame[]): void => {
+      for (const frame of frames) handler.message(from, encodeFrame(frame));
+    },
+    failure: (): string =>
+      channel.signal.aborted ? `${channel.signal.reason.code}: ${channel.signal.reason.message}` : 'none',
+  };
+}
+
+test('a wrong hello echo that arrives before the last hello ends the session', () => {
+  const { receive, failure } = alice();
+  receive('bob', hello, { kind: 'hello echo', operation, digest: new Uint8Array(32) });
+  assert.equal(failure(), 'none');
+  receive('charlie', hello);
+  assert.match(failure(), /^EQUIVOCATION.*the hellos/);
+});
+
+test('an abort that is not about a disagreement waits for no further hello', () => {
+  const { receive, failure } = alice();
+  receive('bob', hello, abort('PROTOCOL'));
+  assert.match(failure(), /bob aborted/);
+});
+
+for (const how of ['aborts', 'is lost'])
+  test(`an abort for a disagreement waits for a hello only until that peer ${how}`, () => {
+    const { receive, failure, channel } = alice();
+    receive('bob', hello, abort('DISAGREEMENT'));
+    assert.equal(failure(), 'none');
+    if (how === 'aborts') receive('charlie', abort('PROTOCOL'));
+    else channel.lost('charlie', new MpcError('PEER_LEFT', 'gone'));
+    assert.match(failure(), /bob aborted/);
+  });
+
+test('dropped early frames are logged, unless their sender has aborted the operation', () => {
+  for (const [frame, logged] of [
+    [hello, 1],
+    [abort('TIMEOUT'), 0],
+  ] as const) {
+    const { receive, notices } = alice();
+    for (let at = 0; at < 65; at++) receive('bob', { ...frame, operation: `early ${at}` });
+    assert.equal(notices.length, logged);
+  }
+});
+
+test('a peer that leaves and names itself does not count as silent', () => {
+  const both = ['bob', 'charlie'];
+  assert.deepEqual(abortReceived('bob', abort('TIMEOUT', both), parties, both).culprits, ['charlie']);
+});
+
+test('a time-out repeats only names of participants from the note of a peer', () => {
+  const note = { kind: 'waiting' as const, operation, place: 'here', peers: ['charlie', 'zoe'] };
+  const { message, hint } = notHeardFrom(
+    new MpcError('TIMEOUT', 'late'),
+    new Map([['bob', 'here']]),
+    'here',
+    new Map([['bob', note]]),
+    parties,
+  );
+  assert.match(`${message} ${hint}`, /waits for charlie \(here\)/);
+});
