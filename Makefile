@@ -23,7 +23,7 @@ OPTIONS = --config="$$CONFIG" $${MESSAGE:+--message="$$MESSAGE"} $(ARGS)
 ALONE := node scripts/alone.js
 
 .DEFAULT_GOAL := help
-.PHONY: help demo trial test test-slow fuzz simulate forge mutate torture timing check bench bench-against reference package certs build clean
+.PHONY: help demo trial test test-slow fuzz simulate forge mutate mutate-sample torture timing check bench bench-against reference package certs build clean
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
@@ -36,6 +36,7 @@ help:
 	@echo 'make simulate      try 100,000 histories of daemons with faults of every kind; SEEDS=1000 for fewer'
 	@echo 'make forge         try 10,000 histories in which one party forges messages; SEEDS=1000 for fewer'
 	@echo 'make mutate        take out each security check in turn: a test must fail; ARGS=presign for some'
+	@echo 'make mutate-sample try 200 generated mutants of protocol and recovery; SEED=2 SIZE=50 for others'
 	@echo 'make torture       run the long form of all tests: every fault, cheat and installation; an hour or more'
 	@echo 'make timing        measure whether the time of an answer depends on a secret, for some minutes'
 	@echo 'make check         check types, style and format'
@@ -89,6 +90,12 @@ forge: build
 mutate: build
 	@node_modules/.bin/tsc -b test
 	@exec node dist/test/mutation/main.js $(ARGS)
+
+mutate-sample: SEED := 1
+mutate-sample: SIZE := 200
+mutate-sample: build
+	@node_modules/.bin/tsc -b test
+	@exec node dist/test/mutation/generated/main.js --seed='$(SEED)' --size='$(SIZE)' $(ARGS)
 
 torture: build
 	@node_modules/.bin/tsc -b test

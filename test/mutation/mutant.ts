@@ -32,7 +32,7 @@ export async function allMutants(): Promise<Mutant[]> {
   return all;
 }
 
-const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&');
+export const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&');
 
 /** The regular expression for the names of the tests that must fail. */
 export const namePattern = ({ named }: Mutant): string => named.split('…').map(literal).join('.*');

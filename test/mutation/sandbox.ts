@@ -29,13 +29,25 @@ interface Outcome {
   readonly milliseconds: number;
 }
 
+/** The tests of one run. */
+interface Selection {
+  /** The test file below test, without `.test.ts`. */
+  readonly test: string;
+  /** A regular expression for the names of its tests. */
+  readonly pattern: string;
+  /** In milliseconds. */
+  readonly limit: number;
+  /** The run ends when the test of this name has passed. */
+  readonly until?: string;
+}
+
 /** The runs without a mutant, by test file and pattern. Sandboxes of one program share them. */
 export type Controls = Map<string, Promise<Outcome>>;
 
 const REPORTER = new URL('./reporter.js', import.meta.url).href;
 /** Node.js follows links when it loads a module, so whatever leads to the compiled files is copied. */
 const COPIED = ['dist', 'scripts', 'package.json'];
-const CONTROL_LIMIT = 300_000;
+export const CONTROL_LIMIT = 300_000;
 /** A mutant gets five times as long as its control, and these milliseconds more. */
 const grace = ({ hangs }: Mutant): number => (hangs ? 2_000 : 60_000);
 
@@ -55,43 +67,60 @@ export class Sandbox implements Disposable {
   }
 
   async judge(mutant: Mutant): Promise<Verdict> {
-    const path = join(this.#root, 'dist', `${mutant.file}.js`);
     let original: string;
     try {
-      original = readFileSync(path, 'utf8');
+      original = this.read(mutant.file);
     } catch {
       return { is: 'not applied', why: `src/${mutant.file}.ts is not compiled` };
     }
     const mutated = applyEdits(original, mutant.edits);
     if ('problem' in mutated) return { is: 'not applied', why: mutated.problem };
 
-    const key = `${mutant.test} ${mutant.named}`;
-    if (!this.#controls.has(key)) this.#controls.set(key, this.#run(mutant, CONTROL_LIMIT));
-    const control = await this.#controls.get(key)!;
+    const tests = { test: mutant.test, pattern: namePattern(mutant) };
+    const control = await this.control({ ...tests, limit: CONTROL_LIMIT });
     if (control.is !== 'passed')
       return { is: 'broken', why: `without the mutant, ${mutant.test} ${control.is}: ${control.detail}` };
 
-    writeFileSync(path, mutated.text);
+    // A module that is loaded late would fail inside the test, which would look like a kill.
+    const syntax = spawnSync(process.execPath, ['--check', '--input-type=module'], { input: mutated.text });
+    if (syntax.status !== 0) return { is: 'broken', why: `the mutant does not load: ${syntax.stderr}` };
+    const limit = 5 * control.milliseconds + grace(mutant);
+    return verdictOf(mutant, await this.run({ ...tests, limit }, { [mutant.file]: mutated.text }));
+  }
+
+  /** `file` is below dist, without `.js`. */
+  pathOf(file: string): string {
+    return join(this.#root, 'dist', `${file}.js`);
+  }
+
+  read(file: string): string {
+    return readFileSync(this.pathOf(file), 'utf8');
+  }
+
+  /** Runs the tests without a mutant, once for all mutants. */
+  control(selection: Selection): Promise<Outcome> {
+    const key = [selection.test, selection.pattern, selection.until].join('\n');
+    if (!this.#controls.has(key)) this.#controls.set(key, this.#run(selection));
+    return this.#controls.get(key)!;
+  }
+
+  /** Runs the tests with these texts in the place of the compiled files. */
+  async run(selection: Selection, texts: Readonly<Record<string, string>>): Promise<Outcome> {
+    const originals = Object.keys(texts).map((file) => [file, this.read(file)] as const);
     try {
-      // A module that is loaded late would fail inside the test, which would look like a kill.
-      const syntax = spawnSync(process.execPath, ['--check', path], { encoding: 'utf8' });
-      if (syntax.status !== 0) return { is: 'broken', why: `the mutant does not load: ${syntax.stderr}` };
-      return verdictOf(mutant, await this.#run(mutant, 5 * control.milliseconds + grace(mutant)));
+      for (const [file, text] of Object.entries(texts)) writeFileSync(this.pathOf(file), text);
+      return await this.#run(selection);
     } finally {
-      writeFileSync(path, original);
+      for (const [file, text] of originals) writeFileSync(this.pathOf(file), text);
     }
   }
 
-  /** Runs the mutant's tests up to the first failure. */
-  async #run(mutant: Mutant, limit: number): Promise<Outcome> {
+  /** Runs the tests up to the first failure. */
+  async #run({ test, pattern, limit, until }: Selection): Promise<Outcome> {
     const start = performance.now();
     const child = spawn(
       process.execPath,
-      [
-        `--test-reporter=${REPORTER}`,
-        `--test-name-pattern=${namePattern(mutant)}`,
-        `dist/test/${mutant.test}.test.js`,
-      ],
+      [`--test-reporter=${REPORTER}`, `--test-name-pattern=${pattern}`, `dist/test/${test}.test.js`],
       {
         cwd: this.#root,
         // Tests that are cut short leave their files in the sandbox. Under node:test, the child would not use the reporter.
@@ -114,7 +143,8 @@ export class Sandbox implements Disposable {
     createInterface(child.stdout).on('line', (line) => {
       if (!line.startsWith(MARK) || !line.endsWith('}')) return;
       const ended = JSON.parse(line.slice(MARK.length)) as Ended;
-      if (ended.passed) passed++;
+      if (ended.passed && ended.name === until) cutShort('passed', until);
+      else if (ended.passed) passed++;
       else
         cutShort(
           ended.error.includes('testTimeoutFailure') ? 'timed out' : 'failed',
@@ -128,7 +158,7 @@ export class Sandbox implements Disposable {
     const milliseconds = performance.now() - start;
     if (cut !== undefined) return { ...cut, milliseconds };
     if (status !== 0) return { is: 'crashed', detail: stderr, milliseconds };
-    return { is: passed > 0 ? 'passed' : 'ran no test', detail: mutant.named, milliseconds };
+    return { is: passed > 0 ? 'passed' : 'ran no test', detail: pattern, milliseconds };
   }
 
   /** Ends the test's process group, which has the processes that the test has started. */
@@ -148,10 +178,12 @@ export class Sandbox implements Disposable {
   }
 }
 
+/** A slip in the replacement fails any test, and proves nothing about the check. */
+export const isSlip = (error: string): boolean => /ReferenceError| is not defined/.test(error);
+
 function verdictOf(mutant: Mutant, { is, detail }: Outcome): Verdict {
   if (is === 'passed') return { is: 'survived', why: `${mutant.test} passes: ${mutant.named}` };
   if (is === 'timed out' && mutant.hangs) return { is: 'killed', why: 'the test hangs' };
-  // A slip in the replacement fails any test, and proves nothing about the check.
-  if (is === 'failed' && !/ReferenceError| is not defined/.test(detail)) return { is: 'killed', why: detail };
+  if (is === 'failed' && !isSlip(detail)) return { is: 'killed', why: detail };
   return { is: 'broken', why: `with the mutant, ${mutant.test} ${is}: ${detail}` };
 }
