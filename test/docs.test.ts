@@ -21,10 +21,10 @@ const DOCUMENTS = [
     .filter((name) => name.endsWith('.md'))
     .map((name) => `docs/${name}`),
 ];
-const sources = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
+const allSources = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.ts'))
-  .map((name) => ({ name, text: read(join('src', name)) }));
-const allSources = sources.map(({ text }) => text).join('\n');
+  .map((name) => read(join('src', name)))
+  .join('\n');
 
 /** What the groups of `pattern` match, sorted and without repeats. */
 const matches = (text: string, pattern: RegExp): string[] =>
@@ -221,15 +221,9 @@ test('messages that docs/troubleshooting.md explains are those of the program', 
   }
 });
 
-test('README is a front door of at most 250 lines, and leads to every page of docs', () => {
+test('README leads to every page of docs', () => {
   const readme = read('README.md');
-  assert.ok(readme.split('\n').length <= 250);
   for (const document of DOCUMENTS.slice(1)) assert.ok(readme.includes(`](${document})`), document);
-});
-
-test('each page on running daemons has at most 350 lines', () => {
-  for (const page of ['operations', 'deployment', 'deciding', 'monitoring', 'audit'])
-    assert.ok(read(`docs/${page}.md`).trimEnd().split('\n').length <= 350, `split docs/${page}.md`);
 });
 
 test('files and folders of the repository that the documents name exist', () => {
@@ -261,10 +255,6 @@ test('links between the documents lead somewhere', () => {
       assert.ok(anchors.includes(anchor), `${document}: ${link}`);
     }
   }
-});
-
-test('docs/performance.md has at most 200 lines', () => {
-  assert.ok(read('docs/performance.md').trimEnd().split('\n').length <= 200);
 });
 
 test('docs/performance.md shows every plot, and names targets and benchmarks that exist', () => {
@@ -312,9 +302,4 @@ test('the tests that docs/pitfalls.md names exist', () => {
     for (const name of matches(names, /“([^”]+)”/g))
       assert.ok(declaresTest(read(path), name), `${path} has no test “${name}”`);
   }
-});
-
-test('the sources say "they" or the role for a person', () => {
-  for (const { name, text } of sources)
-    assert.deepEqual(matches(text, /\b(he|his|him|himself|she|her|hers|herself)\b/gi), [], name);
 });

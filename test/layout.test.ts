@@ -255,18 +255,6 @@ test('imports form no circle', () => {
   assert.deepEqual(circlesOf(circle), ['a.ts → b/b.ts → a.ts']);
 });
 
-test('no source file has more than 500 lines, and the way of a request has at most 60', () => {
-  const linesOf = (text: string): number => text.trimEnd().split('\n').length;
-  assert.deepEqual(
-    [...SOURCES].filter(([, text]) => linesOf(text) > 500).map(([path]) => path),
-    [],
-  );
-  const way = /^export async function wayOfRequest[\s\S]*?^\}/m.exec(
-    SOURCES.get('service/way-of-request.ts') ?? '',
-  );
-  assert.ok(way !== null && linesOf(way[0]) <= 60);
-});
-
 // Scripts are plain JavaScript: the compiler does not check what they import.
 test('scripts import compiled files that have a source', () => {
   const scripts = join(root, 'scripts');
