@@ -1,56 +1,21 @@
 // Runs every compiled test file under dist/test with node:test, and fails when fewer files ran than exist.
 // `node scripts/test.js [substring ...]` runs only the files whose path contains one of the substrings. TEST_CONCURRENCY
 // files run at a time, and none takes longer than TEST_MINUTES (30). The output ends with the sums of what tests count, the
-// slowest files, and why tests failed. Without a substring the `SLOW` files are left out, and `--slow` runs only those.
-import { readdirSync } from 'node:fs';
+// slowest files, and why tests failed. Without a substring the files of test/quick.txt run, with `--slow` all others, and in
+// the long form (TORTURE=1) both.
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { fileURLToPath } from 'node:url';
 
-/**
- * Beginnings of the files that install the program, fuzz it, need a browser or a chain node, or run clusters of processes.
- * `make test` leaves them out. CI runs them after it, and the long form (TORTURE=1) has them, too.
- */
-const SLOW = [
-  'cli/approvals-setup',
-  'cli/demo',
-  'cli/everyday',
-  'cli/getting-started',
-  'cli/grave-readings',
-  'cli/one-message',
-  'cli/solana',
-  'cli/taproot',
-  'content/solana',
-  'daemon/approvals/processes',
-  'daemon/change-of-multiplication',
-  'daemon/joining',
-  'daemon/keys/network',
-  'daemon/lots/processes',
-  'daemon/processes',
-  'daemon/starting',
-  'daemon/upgrade',
-  'doors/console/approvals',
-  'doors/console/page',
-  'doors/console/people-and-keys',
-  'doors/console/team',
-  'doors/ethereum/tools',
-  'doors/ssh-authority',
-  'faults/',
-  'fuzz/',
-  'jobs/',
-  'library/ethereum',
-  'library/lasting',
-  'scripts/install',
-  'scripts/kubernetes',
-  'scripts/package',
-];
 /** These files start first, in this order, so that no long file runs alone at the end. */
 const LONGEST = [
   'interface/interface',
   'adversary/fields',
   'daemon/processes',
+  'simulation/',
   'scripts/',
   'faults/',
   'cli/',
@@ -61,7 +26,7 @@ const LONGEST = [
   'library/',
 ];
 /** How many of the slowest files the output names. */
-const SLOWEST = 8;
+const SLOWEST = Number(process.env.TEST_SLOWEST ?? 8);
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const built = join(root, 'dist', 'test');
@@ -87,7 +52,19 @@ if (missing.length > 0) {
   process.exit(1);
 }
 const isLong = !['', '0'].includes(process.env.TORTURE ?? '');
-const isSlow = (name) => SLOW.some((beginning) => name.startsWith(beginning));
+const quick = readFileSync(join(root, 'test', 'quick.txt'), 'utf8')
+  .split('\n')
+  .map((line) => line.trim())
+  .filter((line) => line !== '' && !line.startsWith('#'));
+const covers = (entry, name) => (entry.endsWith('/') ? name.startsWith(entry) : name === entry);
+const stale = quick.filter((entry) => !sources.some((name) => covers(entry, name)));
+if (stale.length > 0) {
+  console.error(
+    `test/quick.txt names tests that do not exist: ${stale.join(', ')}. Correct or remove these lines`,
+  );
+  process.exit(1);
+}
+const isSlow = (name) => !quick.some((entry) => covers(entry, name));
 const isWanted = (name) =>
   wanted.length === 0
     ? isLong || !isSlow(name)
@@ -132,10 +109,23 @@ stream.on('test:fail', (data) => {
   failures.push(`${data.file === undefined ? 'unknown file' : sourceOf(data.file)}: ${what}: ${why}`);
 });
 
+const STAT = '/proc/self/stat';
+const knowsCpu = existsSync(STAT);
+let countedTicks = 0;
+
+/** CPU time of the test processes that have ended since the last call, with their children. Files that end at once count as one. */
+function newCpuMillis() {
+  // The fields cutime and cstime of proc(5), in ticks of 10 ms.
+  const [user, system] = readFileSync(STAT, 'utf8').split(') ').at(-1).split(' ').slice(13, 15).map(Number);
+  const ticks = user + system - countedTicks;
+  countedTicks += ticks;
+  return ticks * 10;
+}
+
 const millis = new Map();
 stream.on('test:complete', (data) => {
   if (!isOfFile(data)) return;
-  millis.set(data.file, data.details.duration_ms);
+  millis.set(data.file, knowsCpu ? newCpuMillis() : data.details.duration_ms);
   // The report keeps the order of the files, so in a long run it can be an hour behind.
   if (!data.details.passed) console.error(`${sourceOf(data.file)} has failed; the report will say why`);
 });
@@ -157,11 +147,11 @@ report.on('end', () => {
   const slowest = [...millis]
     .sort(([, a], [, b]) => b - a)
     .slice(0, SLOWEST)
-    .map(([file, time]) => `${(time / 1000).toFixed(0).padStart(4)} s  ${sourceOf(file)}`);
+    .map(([file, time]) => `${(time / 1000).toFixed(1).padStart(6)} s  ${sourceOf(file)}`);
   for (const file of silent) failures.push(`${sourceOf(file)}: the file ran no test`);
   if (silent.size > 0) process.exitCode = 1;
   print('in all', counted);
-  print('slowest files', slowest);
+  print(`slowest files, by ${knowsCpu ? 'CPU' : 'elapsed'} time`, slowest);
   // Last, since CI shows only the end of the output.
   print('failed', failures);
 });

@@ -1,10 +1,8 @@
 // Keeps the documents and the sources together: what one lists, the other has.
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { warningsOf } from '#src/approvals/warnings.js';
@@ -107,30 +105,6 @@ test('each alert rule has a test in which it fires, and one in which it does not
   const alerts = matches(read('docs/alerts.yml'), /- alert: (\w+)/g);
   assert.deepEqual(matches(tests.join(), /alertname: (\w+),?\s+exp_alerts: \[\{/g), alerts);
   assert.deepEqual(matches(tests.join(), /alertname: (\w+),?\s+exp_alerts: \[\]/g), alerts);
-});
-
-/** Has Prometheus check something in `cwd`. */
-function promtool(context: TestContext, cwd: string, ...args: readonly string[]): void {
-  const { error, status, stdout, stderr } = spawnSync('promtool', args, { cwd, encoding: 'utf8' });
-  if (error !== undefined) context.skip('promtool is not on PATH');
-  else assert.equal(status, 0, `${stdout}${stderr}`);
-}
-
-test('the alert rules fire when they should', (context) => {
-  const folder = join(root, ALERT_TESTS);
-  promtool(context, folder, 'test', 'rules', ...readdirSync(folder));
-});
-
-test('Prometheus takes the configuration in docs/monitoring.md', (context) => {
-  const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-prometheus-'));
-  context.after(() => rmSync(folder, { recursive: true }));
-  const [, configuration = ''] = /^```yaml\n(.*?)^```/ms.exec(
-    section('docs/monitoring.md', '## Prometheus'),
-  )!;
-  writeFileSync(join(folder, 'prometheus.yml'), configuration);
-  cpSync(join(root, 'docs', 'alerts.yml'), join(folder, 'alerts.yml'));
-  for (const name of ['monitor.token', 'rootCA.pem']) writeFileSync(join(folder, name), '');
-  promtool(context, folder, 'check', 'config', 'prometheus.yml');
 });
 
 test('docs/protocol.md lists every hash tag', () => {

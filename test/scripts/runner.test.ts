@@ -35,6 +35,8 @@ for (const [name, code] of Object.entries({
     `import assert from 'node:assert'; import test from 'node:test'; ${code}`,
   );
 }
+const QUICK = '# A comment.\na/\n\ninterface/interface\n';
+write('test/quick.txt', QUICK);
 write('package.json', '{"type":"module"}');
 cpSync(join(REPOSITORY, 'scripts/test.js'), join(root, 'scripts/test.js'));
 
@@ -47,7 +49,10 @@ test('the longest files start first, and the end has the sums and the slowest fi
   const { status, stdout } = await run('good', 'interface');
   assert.equal(status, 0, stdout);
   assert.match(stdout, /long .*short /s);
-  assert.match(stdout, /\nin all\n {2}things: 5\n\nslowest files\n( +\d+ s {2}test\/\S+\.test\.ts\n){2}$/);
+  assert.match(
+    stdout,
+    /\nin all\n {2}things: 5\n\nslowest files, by \w+ time\n( +\d+\.\d s {2}test\/\S+\.test\.ts\n){2}$/,
+  );
 });
 
 test('slow files run by their name, with --slow and in the long form, and not otherwise', async () => {
@@ -62,6 +67,14 @@ test('slow files run by their name, with --slow and in the long form, and not ot
       [true, true],
     ],
   );
+});
+
+test('a line of the quick list that names no test is an error', async (context) => {
+  context.after(() => write('test/quick.txt', QUICK));
+  write('test/quick.txt', `${QUICK}a/goo\nb/\n`);
+  const { status, stderr } = await run('good');
+  assert.equal(status, 1);
+  assert.match(stderr, /do not exist: a\/goo, b\/\./);
 });
 
 test('the very end names each failed test with its file and its reason', async () => {
