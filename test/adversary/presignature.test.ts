@@ -22,6 +22,7 @@ import { Presigners, sessionOf } from '../support/cheats/presigning.js';
 import { outcomeOf, runParties, type TestParty, valuesOf } from '../support/protocol/memory-network.js';
 import { signItemsAt } from '../support/protocol/protocols.js';
 import { decodeDer, verify } from '../support/protocol/signatures.js';
+import { settled } from '../support/settled.js';
 import { signRequestOf } from '../support/storage/stores.js';
 import { either } from '../support/torture.js';
 
@@ -50,7 +51,10 @@ async function race(
         return outcomeOf(signWith(context, sharing, [presignature], request));
       });
       // If the parties start different requests, each waits for the other until it gives up.
-      if (stuck) setTimeout(() => over.abort(new MpcError('INTERRUPTED', 'waited long enough')), 200);
+      if (stuck) {
+        await settled();
+        over.abort(new MpcError('INTERRUPTED', 'waited long enough'));
+      }
       return await Promise.all(signed);
     },
     {

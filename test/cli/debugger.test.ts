@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { REPOSITORY, startCommand } from '../support/processes/command.js';
+import { until } from '../support/until.js';
 
 const makeFolder = clusterFolders();
 
@@ -16,22 +17,29 @@ const DEBUGGER = /Debugger listening on/;
 /** Plain Node.js takes a few milliseconds. */
 const WAIT_MILLIS = 700;
 
-/** What the process writes to standard error in the time after the signal. */
-async function afterSignal(child: ChildProcess): Promise<string> {
+/** Sends the signal. The result tells what the process has written to standard error since. */
+function signalled(child: ChildProcess): () => string {
   let text = '';
   child.stderr!.setEncoding('utf8').on('data', (part) => {
     text += part;
   });
   child.kill('SIGUSR1');
-  for (let waited = 0; waited < WAIT_MILLIS && !DEBUGGER.test(text); waited += 50) await sleep(50);
-  return text;
+  return () => text;
+}
+
+/** An ignored signal causes no event to wait for. A process that ignores it passes after any pause. */
+async function afterSignal(child: ChildProcess): Promise<string> {
+  const text = signalled(child);
+  await sleep(WAIT_MILLIS);
+  return text();
 }
 
 test('plain Node.js opens its debugger', async () => {
   const child = spawn(process.execPath, ['-e', 'console.log("up"); setInterval(() => {}, 1000)'], { env });
   try {
     await once(child.stdout, 'data');
-    assert.match(await afterSignal(child), DEBUGGER);
+    const text = signalled(child);
+    await until(() => DEBUGGER.test(text()), 'the debugger');
   } finally {
     child.kill('SIGKILL');
   }

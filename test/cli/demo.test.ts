@@ -149,7 +149,7 @@ test('an interrupted demo ends with all of its parties', async () => {
 
 test('a party that is killed ends the demo, which says so', async () => {
   const { cwd, ports } = await idlePlace('murder');
-  const suicide = `if (process.argv.includes('--self=bob')) setTimeout(() => process.kill(process.pid, 'SIGKILL'), 500)`;
+  const suicide = `if (process.argv.includes('--self=bob')) process.kill(process.pid, 'SIGKILL')`;
   const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(suicide)}`;
   const { status, stderr } = await command(['demo', '--json'], {
     cwd,

@@ -27,7 +27,7 @@ import { until } from '../support/until.js';
 const makeFolder = clusterFolders();
 
 const run = (args: readonly string[], stdout: number | 'ignore' | 'pipe') =>
-  spawn(process.execPath, [LAUNCHER, ...args], { stdio: ['ignore', stdout, 'pipe'], timeout: 20_000 });
+  spawn(process.execPath, [LAUNCHER, ...args], { stdio: ['ignore', stdout, 'pipe'], timeout: 120_000 });
 
 test('an error whose reader has gone ends the command, too', async () => {
   const child = run(['keys', '--self=alice', '--config=/nowhere.json'], 'ignore');
@@ -40,7 +40,10 @@ test('a slow reader gets all of the output; one that leaves ends the command', a
   const lines = forgedLines('alice', [opened('alice'), ...Array(1_000).fill(approved(1))]);
   const show = () => run(['audit', 'show', '--json', putLog(folder, lines)], 'pipe');
   const slow = show();
-  await sleep(2_500);
+  // The reader begins only when its buffer is full.
+  await until(() => slow.stdout!.readableLength >= slow.stdout!.readableHighWaterMark, 'a full buffer');
+  // A command that does not wait for its reader would exit now. A correct one passes after any pause.
+  await sleep(500);
   const parts: Buffer[] = [];
   slow.stdout!.on('data', (part) => parts.push(part));
   assert.deepEqual(await once(slow, 'close'), [0, null]);

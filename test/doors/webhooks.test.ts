@@ -5,7 +5,7 @@ import { createServer, type RequestListener, type ServerResponse } from 'node:ht
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
-import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as turn } from 'node:timers/promises';
 import { Webhook as Verifier } from 'standardwebhooks';
 import { z } from 'zod';
 import { Secret } from '#src/core/bytes.js';
@@ -20,6 +20,7 @@ import { HOST } from '../network/node.js';
 import { openJournal } from '../storage/journal/journals.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { type Credentials, TestAuthority } from '../support/network/certs.js';
+import { settled } from '../support/settled.js';
 import { FolderInMemory } from '../support/storage/growing-folder.js';
 import { until } from '../support/until.js';
 
@@ -60,11 +61,13 @@ function newDaemon() {
   after(() => store[Symbol.dispose]());
   const [disk, time] = [new FolderInMemory(), new TestClock()];
   const pauses: number[] = [];
+  let attempts = 0;
   const clock: Clock = {
     now: () => time.now(),
     millis: () => time.millis(),
     after(millis, act) {
-      if (millis !== ATTEMPT_MILLIS) pauses.push(millis);
+      if (millis === ATTEMPT_MILLIS) attempts += 1;
+      else pauses.push(millis);
       return time.after(millis, act);
     },
   };
@@ -97,7 +100,7 @@ function newDaemon() {
       owed: (): number => journal.shelf('webhooks', z.null()).keys().length,
     };
   };
-  return { start, time, pauses, ends, warnings };
+  return { start, time, pauses, ends, warnings, attempts: () => attempts };
 }
 
 const verified = ({ webhook }: Client, { body, headers }: Post): unknown =>
@@ -105,13 +108,14 @@ const verified = ({ webhook }: Client, { body, headers }: Post): unknown =>
 
 test('an end is posted when it is on the disk, with a signature that only its own secret verifies', async () => {
   let store = (): void => {};
-  const daemon = newDaemon().start(() => new Promise((resolve) => (store = resolve)));
+  const { start, attempts } = newDaemon();
+  const daemon = start(() => new Promise((resolve) => (store = resolve)));
   const { url, posts, got } = await newReceiver();
   const [shop, other] = [daemon.add('shop', url), daemon.add('other', url)];
   daemon.end(daemon.add('without'), 'none');
   for (const _ of [1, 2]) daemon.end(shop, 'one');
-  await sleep(100);
-  assert.deepEqual([posts.length, daemon.owed()], [0, 1]);
+  await settled();
+  assert.deepEqual([attempts(), daemon.owed()], [0, 1]);
   store();
   await got(1);
   const [first] = posts as [Post];
@@ -204,7 +208,7 @@ test('a receiver that is down is not asked without a rest', async () => {
 });
 
 test('nothing is posted for a removed client, also not to a later client of its name', async () => {
-  const { start, time, pauses } = newDaemon();
+  const { start, time, pauses, attempts } = newDaemon();
   const { url, posts, got } = await newReceiver((post) => posts.length === 1 && answers(500)(post));
   const first = start();
   const shop = first.add('shop', url);
@@ -217,9 +221,9 @@ test('nothing is posted for a removed client, also not to a later client of its 
   first.add('shop', url);
   await until(() => posts[1]!.response.destroyed, 'a closed connection');
   time.pass(3_600_000);
-  await sleep(100);
+  await settled();
   first.kill();
-  assert.deepEqual([start().owed(), posts.length], [0, 2]);
+  assert.deepEqual([start().owed(), attempts(), posts.length], [0, 2, 2]);
 });
 
 const postTo = (url: string, ca?: string) =>

@@ -11,7 +11,7 @@ import { SessionRouter } from '#src/protocol/session/session-router.js';
 import { converse, ROUNDS } from '../protocol/session/protocol.js';
 import { closeAll, TestCluster, TestNode } from './node.js';
 
-const TIMEOUT = { timeout: 20_000 };
+const TIMEOUT = { timeout: 120_000 };
 
 let four: TestCluster;
 

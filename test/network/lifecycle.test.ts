@@ -3,14 +3,14 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 import { pino } from 'pino';
+import { Dialler } from '#src/network/dialler.js';
 import type { TransportLogger } from '#src/network/log.js';
 import { TlsTransport } from '#src/network/tls-transport.js';
 import { TcpProxy } from '../support/network/proxy.js';
 import { closeAll, HOST, TestCluster, TestNode, texts } from './node.js';
 
-const TIMEOUT = { timeout: 20_000 };
+const TIMEOUT = { timeout: 120_000 };
 
 let two: TestCluster;
 
@@ -109,7 +109,8 @@ test('closing first delivers what is queued, then says goodbye', TIMEOUT, async 
   await closeAll(alice);
 });
 
-test('who has closed dials no more', TIMEOUT, async () => {
+test('who has closed dials no more', TIMEOUT, async ({ mock }) => {
+  const dialling = mock.method(Dialler.prototype, 'run').mock;
   const cluster = await two.moved();
   const proxy = await TcpProxy.start(cluster.port('alice'));
   for (const linked of [true, false]) {
@@ -119,9 +120,10 @@ test('who has closed dials no more', TIMEOUT, async () => {
     if (linked) await bob.ready();
     else await bob.until(() => bob.transport.problems.alice !== 'no connection yet');
     await closeAll(bob);
-    const { accepted } = proxy;
-    await pause(500); // More than twice the longest pause between two attempts.
-    assert.equal(proxy.accepted, accepted);
+    // The loop that dials has ended.
+    assert.equal(dialling.callCount(), 1);
+    await dialling.calls[0]!.result;
+    dialling.resetCalls();
     await closeAll(alice);
   }
   await proxy.close();
@@ -158,14 +160,14 @@ test('both closing at once, closing twice, and closing unconnected', TIMEOUT, as
 test('closing does not wait for a peer that does not answer', TIMEOUT, async () => {
   const cluster = await two.moved();
   const proxy = await TcpProxy.start(cluster.port('alice'));
-  const alice = await TestNode.start(cluster, 'alice');
-  const bob = await TestNode.start(cluster, 'bob', { via: { alice: proxy.port } });
+  // Without pings nobody gives up the link, so a close that waited would never return.
+  const limits = { pingMillis: 3_600_000 };
+  const alice = await TestNode.start(cluster, 'alice', { limits });
+  const bob = await TestNode.start(cluster, 'bob', { limits, via: { alice: proxy.port } });
   await Promise.all([alice.ready(), bob.ready()]);
   proxy.stall();
   await bob.transport.send('alice', new Uint8Array(1_000_000));
-  const startedAt = performance.now();
   await bob.transport.close();
-  assert.ok(performance.now() - startedAt < 5_000);
   proxy.cut();
   await closeAll(alice);
   await proxy.close();

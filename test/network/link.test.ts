@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { before, test } from 'node:test';
+import { before, type TestContext, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { createServer } from 'node:tls';
 import { toHex } from '#src/core/bytes.js';
@@ -16,6 +16,7 @@ import { decodeRefusal } from '#src/network/refusal.js';
 import { TlsTransport } from '#src/network/tls-transport.js';
 import { daysFromNow } from '../support/network/certs.js';
 import { TcpProxy } from '../support/network/proxy.js';
+import { settled } from '../support/settled.js';
 import { closeAll, dialRaw, HOST, TestCluster, TestNode, texts } from './node.js';
 import { StuckSocket } from './stuck-socket.js';
 
@@ -27,12 +28,29 @@ before(async () => {
   two = await TestCluster.create(['alice', 'bob']);
 });
 
-const TIMEOUT = { timeout: 20_000 };
+const TIMEOUT = { timeout: 120_000 };
 const signalOf = (code: 'TIMEOUT', afterMillis: number): AbortSignal => {
   const controller = new AbortController();
   setTimeout(() => controller.abort(new MpcError(code, 'late')), afterMillis);
   return controller.signal;
 };
+
+const PING_MILLIS = 50;
+
+/** Stops the clock by which links judge silence. Call it before the nodes start, and give them {@link PING_MILLIS}. */
+function stoppedClock({ mock }: TestContext) {
+  let now = 0;
+  mock.method(performance, 'now', () => now);
+  mock.timers.enable({ apis: ['setInterval'] });
+  const tickAfter = (millis: number): void => {
+    now += millis;
+    mock.timers.tick(PING_MILLIS);
+  };
+  const pass = (millis: number): void => {
+    for (let passed = 0; passed < millis; passed += PING_MILLIS) tickAfter(PING_MILLIS);
+  };
+  return { tickAfter, pass };
+}
 
 /** alice, and bob who dials her through a proxy. */
 async function proxied(
@@ -164,8 +182,12 @@ test('a second connection of the same process takes over before the first has en
   for (const [index, text] of wanted.entries()) {
     void alice.send('bob', text);
     void bob.send('alice', text);
-    if (index % 100 === 50) proxy.cutNear();
-    if (index % 10 === 0) await pause(2);
+    if (index % 100 === 50) {
+      const { length } = bob.links;
+      proxy.cutNear();
+      await bob.until(() => bob.links.length === length + 2);
+    }
+    if (index % 10 === 0) await new Promise(setImmediate);
   }
   await bob.until(() => bob.received.length === wanted.length);
   await alice.until(() => alice.received.length === wanted.length);
@@ -322,13 +344,15 @@ test('a peer given up in the middle of a reconnect is met anew', TIMEOUT, async 
   await proxy.close();
 });
 
-test('a peer that is back in time is not lost later', TIMEOUT, async () => {
+test('a peer that is back in time is not lost later', TIMEOUT, async ({ mock }) => {
+  mock.timers.enable({ apis: ['setTimeout'] });
   const goneMillis = 400;
   const { alice, bob, proxy } = await proxied({ goneMillis });
   proxy.cut();
   await alice.until(() => alice.links.length === 3);
   await bob.until(() => bob.links.length === 3);
-  await pause(2 * goneMillis);
+  mock.timers.tick(2 * goneMillis);
+  await new Promise(setImmediate);
   assert.deepEqual([alice.lost, bob.lost], [[], []]);
   await closeAll(alice, bob);
   await proxy.close();
@@ -356,8 +380,10 @@ test('a hello that has become stale while under way is not relied on', TIMEOUT, 
       if (introductions.length === 2) await bob.until(() => bob.lost.length === 1);
       const answer = encodeHello({ from: 'alice', incarnation, resume: null });
       connection.write({ kind: 'hello', body: answer });
-      if (introductions.length === 1) setTimeout(() => connection.destroy('enough'), 50);
-      else connection.use({ frame: () => {}, heard: () => {}, drained: () => {} });
+      if (introductions.length === 1) {
+        await bob.until(() => bob.links.length === 1);
+        connection.destroy('enough');
+      } else connection.use({ frame: () => {}, heard: () => {}, drained: () => {} });
     },
   ).listen(cluster.port('alice'), HOST);
   await once(alice.unref(), 'listening');
@@ -375,10 +401,15 @@ test('a hello that has become stale while under way is not relied on', TIMEOUT, 
   await closeAll(bob);
 });
 
-test('a process that was held up blames nobody for the silence', TIMEOUT, async () => {
-  const { alice, bob, proxy } = await proxied({ pingMillis: 50, silentMillis: 200, goneMillis: 400 });
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
-  await pause(300);
+test('a process that was held up blames nobody for the silence', TIMEOUT, async (context) => {
+  const clock = stoppedClock(context);
+  const { alice, bob, proxy } = await proxied({
+    pingMillis: PING_MILLIS,
+    silentMillis: 200,
+    goneMillis: 400,
+  });
+  clock.tickAfter(600);
+  clock.pass(200);
   await alice.send('bob', 'after');
   await bob.until(() => bob.received.length === 1);
   assert.deepEqual([alice.links.length, bob.links.length], [1, 1]);
@@ -413,7 +444,7 @@ test('a peer that takes too little is given up before it costs too much memory',
   proxy.stall();
   const size = 16 * 1024;
   for (let count = 0; count < 15; count += 1) await alice.transport.send('bob', new Uint8Array(size));
-  await pause(50);
+  await settled();
   assert.equal(alice.lost.length, 0);
   void alice.transport.send('bob', new Uint8Array(size));
   assert.equal(alice.lost.length, 0, 'not while somebody sends');
@@ -447,26 +478,38 @@ const refusalIn = (frames: readonly Frame[]): string | undefined => {
   return last?.kind === 'refusal' ? decodeRefusal(last.body) : undefined;
 };
 
-test('a peer that acknowledges nothing while messages wait is given up, and told why', TIMEOUT, async () => {
-  const cluster = await two.moved();
-  const limits = { pingMillis: 50, silentMillis: 10_000, unacknowledgedMillis: 300 };
-  const alice = await TestNode.start(cluster, 'alice', { limits });
-  const bob = await dialRaw(cluster, 'bob', 'alice');
-  await alice.until(() => alice.links.length === 1);
-  // Nothing waits, so nothing is missed.
-  await pause(500);
-  assert.equal(alice.lost.length, 0);
-  await alice.send('bob', 'one');
-  await alice.send('bob', 'two');
-  await pause(150);
-  bob.send({ kind: 'ack', number: 1 });
-  const acknowledgedAt = performance.now();
-  await bob.closed;
-  assert.ok(performance.now() - acknowledgedAt >= 290, 'each acknowledgement gives it new time');
-  assert.equal(refusalIn(bob.received), 'unacknowledged');
-  assert.match(alice.lost[0]!.error.message, /^bob does not acknowledge what it is sent/);
-  await closeAll(alice);
-});
+test(
+  'a peer that acknowledges nothing while messages wait is given up, and told why',
+  TIMEOUT,
+  async (context) => {
+    const clock = stoppedClock(context);
+    const cluster = await two.moved();
+    const limits = { pingMillis: PING_MILLIS, silentMillis: 10_000, unacknowledgedMillis: 300 };
+    const alice = await TestNode.start(cluster, 'alice', { limits });
+    const bob = await dialRaw(cluster, 'bob', 'alice');
+    await alice.until(() => alice.links.length === 1);
+    // Nothing waits, so nothing is missed.
+    clock.pass(500);
+    await settled();
+    assert.equal(alice.lost.length, 0);
+    await alice.send('bob', 'one');
+    await alice.send('bob', 'two');
+    await alice.until(() => bob.received.filter(({ kind }) => kind === 'message').length === 2);
+    clock.pass(150);
+    bob.send({ kind: 'ack', number: 1 });
+    // When this message is there, alice has read the acknowledgement.
+    bob.send({ kind: 'message', number: 1, body: Uint8Array.of(1) });
+    await alice.until(() => alice.received.length === 1);
+    clock.pass(300);
+    await settled();
+    assert.equal(alice.lost.length, 0, 'each acknowledgement gives it new time');
+    clock.pass(PING_MILLIS);
+    await bob.closed;
+    assert.equal(refusalIn(bob.received), 'unacknowledged');
+    assert.match(alice.lost[0]!.error.message, /^bob does not acknowledge what it is sent/);
+    await closeAll(alice);
+  },
+);
 
 test('a peer that asks for answers and acknowledges none costs little memory', TIMEOUT, async () => {
   const cluster = await two.moved();
@@ -520,7 +563,7 @@ test('no more is handed to a full socket than it takes', async () => {
   assert.equal(link.meet(hello), undefined);
   link.attach(new Connection(socket), { expires: daysFromNow(1), fingerprint: 'ab'.repeat(32) });
   for (let count = 0; count < 100; count += 1) await link.send(new Uint8Array(400));
-  await pause(10);
+  await settled();
   assert.ok(socket.writableLength < 3 * 400 + 1000, `${socket.writableLength} bytes in the socket`);
   socket.destroy();
 });

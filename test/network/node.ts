@@ -1,5 +1,7 @@
 /** Parties' transports for tests: real TLS on loopback, everything they hear recorded. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
+import type { Socket } from 'node:net';
 import { after } from 'node:test';
 import { connect } from 'node:tls';
 import { randomBytes } from '#src/core/bytes.js';
@@ -179,6 +181,20 @@ export async function dialRaw(
   await once(socket, 'secureConnect');
   send(hello);
   return { send, received, closed };
+}
+
+/** Resolves when a server of this process has accepted its next connection at `port`. */
+export async function acceptedAt(port: number): Promise<void> {
+  let isAccepted = false;
+  const listener = (message: unknown): void => {
+    isAccepted ||= (message as { socket: Socket }).socket.localPort === port;
+  };
+  subscribe('net.server.socket', listener);
+  try {
+    await until(() => isAccepted, `a connection at port ${port}`);
+  } finally {
+    unsubscribe('net.server.socket', listener);
+  }
 }
 
 /** `count` texts that differ. */

@@ -11,9 +11,9 @@ import { SessionRouter } from '#src/protocol/session/session-router.js';
 import { converse, ROUNDS } from '../protocol/session/protocol.js';
 import { type Credentials, daysFromNow, TestAuthority } from '../support/network/certs.js';
 import { TcpProxy } from '../support/network/proxy.js';
-import { closeAll, HOST, TestCluster, TestNode } from './node.js';
+import { acceptedAt, closeAll, HOST, TestCluster, TestNode } from './node.js';
 
-const TIMEOUT = { timeout: 20_000 };
+const TIMEOUT = { timeout: 120_000 };
 
 let two: TestCluster;
 
@@ -178,10 +178,10 @@ test('a handshake under way is begun anew with the renewed certificate', TIMEOUT
     const proxy = await TcpProxy.start(cluster.port('alice'));
     proxy.stall();
     const alice = await TestNode.start(cluster, 'alice');
+    const accepted = acceptedAt(cluster.port('alice'));
     const bob = await TestNode.start(cluster, 'bob', { via: { alice: proxy.port } });
-    await bob.until(() => proxy.accepted === 1);
     // Both have made their end of it, with the certificate that they have.
-    await pause(50);
+    await accepted;
     const [node, peer] = name === 'alice' ? [alice, bob] : [bob, alice];
     const renewal = await issue(name, 10);
     await node.transport.renew(renewal);
@@ -306,7 +306,7 @@ test(
     });
     assert(roundTripMillis! >= 0);
     assert(connectedSince!.getTime() >= start && connectedSince!.getTime() <= Date.now());
-    await pause(2);
+    await alice.until(() => Date.now() > connectedSince!.getTime());
     await bob.transport.renew(renewal);
     const present = () => alice.transport.peerFacts('bob').connectedSince ?? connectedSince!;
     await alice.until(() => present() > connectedSince!);

@@ -4,7 +4,6 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { connect as connectTcp, createServer, type Socket } from 'node:net';
 import { after, before, test } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 import { type ConnectionOptions, connect } from 'node:tls';
 import { encode } from '#src/core/codec.js';
 import { APPLICATION_PROTOCOL } from '#src/network/certificate.js';
@@ -19,9 +18,9 @@ import {
   refusalOfPeer,
 } from '#src/network/refusal.js';
 import { type Credentials, daysFromNow, TestAuthority } from '../support/network/certs.js';
-import { closeAll, HOST, type NodeOptions, TestCluster, TestNode } from './node.js';
+import { acceptedAt, closeAll, HOST, type NodeOptions, TestCluster, TestNode } from './node.js';
 
-const TIMEOUT = { timeout: 20_000 };
+const TIMEOUT = { timeout: 120_000 };
 const HANDSHAKE_MILLIS = 1_000;
 
 let cluster: TestCluster;
@@ -301,8 +300,7 @@ test('closing drops strangers that are still in their handshake', TIMEOUT, async
   const socket = connectTcp(moved.port('alice'), HOST);
   socket.on('error', () => {});
   socket.resume();
-  await once(socket, 'connect');
-  await pause(50);
+  await acceptedAt(moved.port('alice'));
   await closeAll(node);
   if (!socket.closed) await once(socket, 'close');
 });

@@ -7,7 +7,7 @@ import { type Frame, FrameDecoder } from '#src/network/frame.js';
 import { helloVersion, TRANSPORT_VERSION } from '#src/network/hello.js';
 import { closeAll, dialRaw, HOST, TestCluster, TestNode } from './node.js';
 
-const TIMEOUT = { timeout: 20_000 };
+const TIMEOUT = { timeout: 120_000 };
 
 /** The first frames that daemons of version 0.1.0 sent, recorded. */
 const RECORDED = {

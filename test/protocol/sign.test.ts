@@ -1,7 +1,7 @@
 // Signing sessions: many items at once, derived keys, and when the shares of the signatures leave.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as turn } from 'node:timers/promises';
 import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { bigintToBytes, randomBytes, Secret } from '#src/core/bytes.js';
@@ -170,19 +170,20 @@ test('the caller records all items before any share leaves; if it cannot, nobody
 });
 
 test('a session that fails while a party records its items leaves no doubt there: its share stays', async () => {
-  let isTold = false;
+  const told = new Set<PartyName>();
   const { outcomes, partials } = await signing(
     (party, items) =>
       signItemsAt(party, items, {
         receivers: ['alice'],
         beforeShares: async () => {
           if (party.self === 'alice') throw new MpcError('FILE', 'the disk is full');
-          await until(() => isTold, 'the abort of alice');
-          await sleep(10);
+          await until(() => told.has(party.self), 'the abort of alice');
+          // The network in memory delivers in the next turn.
+          await turn();
         },
       }),
     (from, to, bytes) => {
-      if (from === 'alice' && to === 'bob' && decodeFrame(bytes).kind === 'abort') isTold = true;
+      if (from === 'alice' && decodeFrame(bytes).kind === 'abort') told.add(to);
       return undefined;
     },
   );

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { z } from 'zod';
 import { randomBytes, toHex } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import { publicKeyPem } from '#src/crypto/curve/pem.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
@@ -23,6 +24,7 @@ import type { ServiceParts } from '#src/service/parts.js';
 import { COMMANDS, type CommandName, type DescribedSignature, type Status } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
+import { TestClock } from '../support/daemons/clock.js';
 import {
   type Daemons,
   DaemonsWithKey,
@@ -34,6 +36,7 @@ import {
 } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/orders.js';
 import { isSigned, recoveredKey } from '../support/protocol/signatures.js';
+import { settled } from '../support/settled.js';
 import { itemOf } from '../support/storage/stores.js';
 import { until } from '../support/until.js';
 
@@ -268,7 +271,15 @@ test('requests: what waits, with its content', async () => {
   daemons.kill('bob');
 });
 
-test('an operation is withdrawn when the time of its client is over, who learns for whom it waited', async () => {
+test('an operation is withdrawn when the time of its client is over, who learns for whom it waited', async ({
+  mock,
+}) => {
+  // The test decides when the client's 500 ms are over.
+  const clock = new TestClock();
+  const { after: real } = systemClock;
+  mock.method(systemClock, 'after', (millis: number, act: () => void) =>
+    millis === 500 ? clock.after(millis, act) : real(millis, act),
+  );
   const order = { items: [HELLO], quorum: ['alice', 'bob'] };
   await assert.rejects(carryOut('sign', { ...order, connectTimeout: 20, timeout: 60_000 }), {
     code: 'UNREACHABLE',
@@ -277,6 +288,8 @@ test('an operation is withdrawn when the time of its client is over, who learns 
   const bob = await daemons.start('bob', { approval: undecided });
   const asked = failure(carryOut('sign', { ...order, connectTimeout: 20, timeout: 500 }));
   await hasRequests(bob, 1);
+  await settled();
+  clock.pass(500);
   const { code, message, culprits } = await asked;
   assert.deepEqual(
     [code, message, culprits],

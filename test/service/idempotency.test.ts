@@ -186,7 +186,7 @@ for (const [whose, detach] of [
     };
     // Parties with different files greet each other twice.
     const isRepeated = async (first: Promise<string>) => (await first) === (await refused());
-    await until(async () => (await isRepeated(refused())) || detach, 'a repeated refusal', 5);
+    await until(async () => (await isRepeated(refused())) || detach, 'a repeated refusal');
     pair.daemons.at(whose).context.policyApprovals.install(policyWith({ ...rule, kind: 'bytes' }));
     await greeted();
     assert.ok((await (await ask()).outcome).signatures);

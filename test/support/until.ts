@@ -10,11 +10,12 @@ export async function until<T>(
   what: string,
   seconds = 60,
 ): Promise<NonNullable<T>> {
-  const deadline = performance.now() + seconds * 1_000;
+  // Not `performance.now`, which some tests replace.
+  const deadline = process.uptime() + seconds;
   for (;;) {
     const found = await look();
     if (found) return found;
-    assert.ok(performance.now() < deadline, `waited ${seconds} s in vain: ${what}`);
+    assert.ok(process.uptime() < deadline, `waited ${seconds} s in vain: ${what}`);
     await sleep(LOOK_AGAIN_MILLIS);
   }
 }

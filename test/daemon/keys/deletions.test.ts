@@ -44,7 +44,7 @@ test('one peer does not suffice; when the other is back and agrees, each party e
   assert.deepEqual(withShare(holders, HONEST), HONEST);
   assert.match(warnings.join(), /but too few of its parties can be asked.*ecdsa-mpc keys erase/);
   await holders.daemons.start('bob', settings);
-  await until(() => withShare(holders, HOLDERS).length === 0, 'all erase their shares', 10);
+  await until(() => withShare(holders, HOLDERS).length === 0, 'all erase their shares');
   assert.deepEqual(
     HOLDERS.map((self) => holders.erasures(self).map(({ why, by, parties }) => `${why} ${by} ${parties}`)),
     [['deleted parties bob,charlie'], ['deleted parties alice,charlie'], ['deleted parties alice,bob']],
@@ -60,7 +60,7 @@ test('a start with a clock that is 31 days ahead erases nothing, though one peer
   // Charlie has nothing but his clock to go by.
   holders.at('charlie').keystore.eraseKey(holders.sharing.keyId);
   for (const self of ['bob', 'alice']) await holders.daemons.restart(self, { ...settings, clock: ahead });
-  await until(() => warnings.length > 1, 'the warnings of both', 10);
+  await until(() => warnings.length > 1, 'the warnings of both');
   for (const warning of warnings) assert.match(warning, /but charlie says that the period is not over/);
   assert.deepEqual(withShare(holders, HOLDERS), ['alice', 'bob']);
 });

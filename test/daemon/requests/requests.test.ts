@@ -14,6 +14,7 @@ import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { ReadMessage } from '#src/party/operations/operation.js';
 import type { Request } from '#src/party/operations/table.js';
+import { TestClock } from '../../support/daemons/clock.js';
 import {
   always,
   ask,
@@ -197,9 +198,13 @@ describe('signatures', () => {
 
   test('fail when nobody approves them in time', async () => {
     const { daemons, sharing } = await shared.make();
-    await daemons.start('alice', { requestTimeoutMillis: 50 });
+    const clock = new TestClock();
+    await daemons.start('alice', { clock, requestTimeoutMillis: 10_000 });
     await daemons.start('bob', { approval: undecided });
-    const error = await failure(ask(daemons, 'alice', sharing));
+    const asked = failure(ask(daemons, 'alice', sharing));
+    await settled();
+    clock.pass(10_000);
+    const error = await asked;
     assert.equal(error.code, 'TIMEOUT');
     assert.match(error.message, /bob did not approve the request/);
     assert.deepEqual(error.culprits, ['bob']);
@@ -207,8 +212,12 @@ describe('signatures', () => {
 
   test('that time out blame no approver whose link is down', async () => {
     const { daemons, sharing } = await shared.make();
-    await daemons.start('alice', { requestTimeoutMillis: 50 });
-    const { code, message, hint } = await failure(ask(daemons, 'alice', sharing));
+    const clock = new TestClock();
+    await daemons.start('alice', { clock, requestTimeoutMillis: 10_000 });
+    const asked = failure(ask(daemons, 'alice', sharing));
+    await settled();
+    clock.pass(10_000);
+    const { code, message, hint } = await asked;
     assert.equal(code, 'TIMEOUT');
     assert.match(`${message}; ${hint}`, /too long: there is no connection to bob; .*ecdsa-mpc status/);
   });

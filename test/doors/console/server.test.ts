@@ -8,7 +8,6 @@ import { get } from 'node:https';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { freePort, HOST } from '../../network/node.js';
 import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
@@ -235,9 +234,11 @@ test('a page that is closed while it waits for news is no fault of the daemon', 
   const options = { host: HOST, port, path: `/state?seen=${change}`, agent: false };
   const waiting = request({ ...options, headers: { host: `localhost:${port}`, ...headers } }).end();
   waiting.on('error', () => {});
-  await sleep(500);
+  await once(waiting, 'finish');
+  // The answer to a later request shows that the daemon has seen what came before it.
+  await ask('/state?seen=0', { headers });
   waiting.destroy();
-  await sleep(1_500);
+  await ask('/state?seen=0', { headers });
   const { stderr } = await daemons.stop('alice');
   assert.doesNotMatch(stderr, /"msg":"console"/);
 });

@@ -16,6 +16,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { takeLock } from '#src/storage/keystore/lock.js';
+import { settled } from '../../support/settled.js';
 import { temporaryFolder } from '../../support/storage/stored-keys.js';
 import { until } from '../../support/until.js';
 import type { Order, Report } from './lock-taker.js';
@@ -103,9 +104,11 @@ test('a process that has ended holds nothing, though its parent has not asked fo
 }, async () => {
   const folder = freshFolder();
   // The shell becomes `sleep`, which never waits for the child that the shell had.
-  const parent = spawn('sh', ['-c', 'sleep 0.2 & echo $!; exec sleep 60']);
+  const parent = spawn('sh', ['-c', 'sleep 60 & echo $!; exec sleep 60']);
   children.add(parent);
   const pid = Number(String((await once(parent.stdout, 'data'))[0]));
+  await until(() => readFileSync(`/proc/${parent.pid}/comm`, 'utf8') === 'sleep\n', 'the end of the shell');
+  process.kill(pid, 'SIGKILL');
   await until(() => statOf(pid)[0] === 'Z', 'the end of the child');
   lockOf(folder, { pid, host: hostname(), boot, start: statOf(pid)[19] });
   (await takeLock(folder))[Symbol.dispose]();
@@ -169,8 +172,10 @@ test('a holder in another container that was killed loses its lock', async () =>
 test('one that releases its lock while others wait for a sign of life makes room', async () => {
   const folder = freshFolder();
   const path = lockElsewhere(folder, 0);
-  setTimeout(() => truncateSync(path), 100);
-  using _lock = await takeLock(folder, 60_000);
+  const taking = takeLock(folder, 60_000);
+  await settled();
+  truncateSync(path);
+  using _lock = await taking;
   assert.deepEqual(locks(folder), ['lock.2']);
 });
 
@@ -180,10 +185,7 @@ test('a lock is renewed as long as it is held', async () => {
   const path = join(folder, 'lock.1');
   const changedAt = (): number => statSync(path).mtimeMs;
   const before = changedAt();
-  const deadline = Date.now() + 10_000;
-  while (changedAt() === before && Date.now() < deadline)
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  assert.ok(changedAt() > before);
+  await until(() => changedAt() > before, 'the renewal');
 });
 
 test('a holder on another machine that does not renew its lock is left alone, and the way out is said', async () => {

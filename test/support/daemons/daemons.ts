@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as turn } from 'node:timers/promises';
 import type { BackupPlace } from '#src/config/settings.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
@@ -36,6 +36,7 @@ import { Journal } from '#src/storage/journal/journal.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
 import { type Intercept, MemoryCluster, testParty, valuesOf } from '../protocol/memory-network.js';
 import { assertSignature } from '../protocol/signatures.js';
+import { settled } from '../settled.js';
 import { Homes, itemOf } from '../storage/stores.js';
 import { until } from '../until.js';
 
@@ -358,7 +359,7 @@ export const assertSigned = (sharing: Sharing, { message, signatures }: Signed):
 
 /** Once all daemons are at rest, their audit logs are sound, and agree. */
 export async function assertAgreement({ homes }: Daemons): Promise<void> {
-  await sleep(50);
+  await settled();
   const logs = homes.parties.map((self) => join(homes.folderOf(self), AUDIT_FILE));
   const verdict = await verifyLogs(logs.filter(existsSync));
   assert.deepEqual(verdict.faults, []);
@@ -392,5 +393,4 @@ export const hasPresignatures = (
 ): Promise<boolean> =>
   until(() => context.pool.level(kind) === count, `${count} presignatures in the pool of ${self}`);
 
-/** Lets everything happen that control messages set off at once, but for operations. */
-export const settled = (): Promise<void> => sleep(100);
+export { settled };

@@ -1,5 +1,4 @@
 /** Daemons that hold a key of any two of alice, bob and charlie, for tests in which bob is dishonest. Dave has no share. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
@@ -11,6 +10,7 @@ import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import type { StoredKey } from '#src/storage/keystore/keystore.js';
 import { valuesOf } from '../protocol/memory-network.js';
+import { settled } from '../settled.js';
 import { Homes } from '../storage/stores.js';
 import { until } from '../until.js';
 import { ask, assertSigned, type DaemonSettings, Daemons, nobody, type TestDaemon } from './daemons.js';
@@ -71,7 +71,7 @@ export class Holders {
       () => running.every((name) => this.at(name).daemon.participant.list().length === 0),
       'the end of all requests',
     );
-    await sleep(20);
+    await settled();
   }
 
   async order<N extends OperationName>(self: PartyName, name: N, order: OrderOf<N>): Promise<Outcome> {
