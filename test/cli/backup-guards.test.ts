@@ -8,17 +8,25 @@ import { inFile, type OpenOptions, type RecoverOptions } from '#src/cli/actions/
 import { answer, openWithTrustees } from '#src/cli/actions/backup-open.js';
 import { recover } from '#src/cli/actions/backup-recover.js';
 import { openAllWithTrustees } from '#src/cli/actions/backup-trustees.js';
-import type { Answers } from '#src/cli/answers.js';
+import { Answers } from '#src/cli/answers.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
+import { decode, encode } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { BackupMaker } from '#src/party/backups/recovery.js';
 import { backUpStored, newTarget, storeRecovered } from '#src/party/backups/stored-backup.js';
 import { backupToText, encodeBackup, parseBackup } from '#src/protocol/backup/backup-file.js';
-import { answerRequest, requestFromText, type TrusteeBackup } from '#src/protocol/backup/opening.js';
+import {
+  answerRequest,
+  Opening,
+  requestFromText,
+  requestToText,
+  type TrusteeBackup,
+} from '#src/protocol/backup/opening.js';
 import { recipientFromText } from '#src/protocol/backup/trustees-file.js';
+import { quorumOf } from '#src/protocol/backup/whole-key.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { type KeyShare, makeKeyShare, makeSharing } from '#src/protocol/key-share.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
@@ -252,4 +260,53 @@ test('a folder: a wrong answer does not count, and "done" or the end of the inpu
       ['answers: ', 'answers: '],
     );
   }
+});
+
+test('a trustee whose part opens in no backup gets an error, and other errors end the command at once', async (t) => {
+  const { shown } = typing(t, []);
+  t.mock.method(Answers.prototype, 'ask', async () => 'yes');
+  const [secretFile, publicFile] = [join(cwd, 'ann.key.pem'), join(cwd, 'ann.pub.pem')];
+  writeFileSync(secretFile, ann.privatePem, { mode: 0o600 });
+  writeFileSync(publicFile, pemOf(ann));
+  const { salt } = parseBackup(newest).ciphertext;
+  const folder = folderOf(encodeBackup(shared.subject, guarded.recipient, { ...guarded.ciphertext, salt }));
+  const request = requestToText({ to: own.recipient, row: 0 });
+  const opening = (more: object) => answer(folder, { config, request, ...more } as OpenOptions, signal);
+  await assert.rejects(opening({ recoveryKey: secretFile }), /the part of ann in row 1 does not open/);
+  await assert.rejects(
+    opening({ recoveryKey: publicFile, decryptWith: join(cwd, 'missing') }),
+    /did not decrypt/,
+  );
+  assert.doesNotMatch(shown(), /did not decrypt/);
+});
+
+test('an answer in the name of somebody who is no trustee does not count, even if it decrypts', async () => {
+  using opening = await Opening.start(guarded);
+  const keys = new Map([
+    ['zoe', ann.recipient],
+    ['ben', ben.recipient],
+  ]);
+  const renamed = { ...guarded, recipient: { ...guarded.recipient, keys } };
+  const key = { ...ann.privateKey, decrypt: () => Secret.random(32) };
+  assert.equal(opening.take(answerRequest(renamed, opening.request, key, randomBytes)), undefined);
+});
+
+test('a party that has its TLS key gets no CSR', async (t) => {
+  const events = eventsOf(t);
+  await recovering(folderOf(newest));
+  assert.ok(!('request' in events.at(-1)!));
+});
+
+test('backups with equal public shares and different shids do not belong together', () => {
+  const backup = parseBackup(newest);
+  const other = { ...backup, subject: { ...backup.subject, party: 'bob', shid: randomBytes(32) } };
+  assert.throws(() => quorumOf([backup, other]), /do not belong together/);
+});
+
+test('a backup whose last row is beyond its instances is damaged', () => {
+  const fields = decode(guardedFile, guardedFile.length) as { closed: Uint8Array };
+  assert.throws(
+    () => parseBackup(encode({ ...fields, closed: fields.closed.with(-2, 0xff) })),
+    /not ascending/,
+  );
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
+import { concatBytes, fromHex, randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { decode, encode } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
@@ -10,7 +10,10 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { securityLevel } from '#src/crypto/math/params.js';
 import { proofContext } from '#src/crypto/zk/context.js';
 import { agreeOnSharing, agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
+import { derivePrivateKey } from '#src/protocol/backup/hpke.js';
+import { challenge } from '#src/protocol/backup/pve.js';
 import {
+  oaepEncode,
   privateKeyFromPem,
   recipientFromPoint,
   recoveryKeyOf,
@@ -28,13 +31,13 @@ import type { SessionOptions } from '#src/protocol/session/session.js';
 import { isShareOf } from '#src/protocol/share-check.js';
 import { schnorrRoundsAgain, signSchnorrAgain } from '#src/protocol/sign-schnorr.js';
 import { fromStoredShare, toStoredShare } from '#src/protocol/signature-share.js';
-import { isSameSharing } from '#src/protocol/stored-sharing.js';
+import { decodedField, isSameSharing } from '#src/protocol/stored-sharing.js';
 import { checkSuccession, type KnownSharing, nextEpoch } from '#src/protocol/succession.js';
 import { Recording } from '../support/cheats/recording.js';
 import { allShares } from '../support/protocol/backups.js';
 import { errorAt, type Intercept, runParties, valuesOf } from '../support/protocol/memory-network.js';
 import { testRingPedersen } from '../support/protocol/primes.js';
-import { quickSetups, testMultiplication } from '../support/protocol/protocols.js';
+import { presignAt, quickKey, quickSetups, testMultiplication } from '../support/protocol/protocols.js';
 import { schnorrItem, signSchnorrAt } from '../support/protocol/schnorr.js';
 
 const THREE = ['alice', 'bob', 'charlie'];
@@ -274,4 +277,92 @@ test('too many trustees are refused, in text and in a backup', () => {
     () => recipientFromBytes('trustees', encode([['and', ...names], ...keys])),
     /not one key for each/,
   );
+});
+
+test('a trustee needs a key of the right type, also one with the name of a built-in property', () => {
+  const text = JSON.stringify({ policy: { and: ['constructor', 'ann'] }, keys: {} });
+  assert.throws(() => recipientFromText(text), /no key of constructor/);
+  assert.throws(
+    () => recipientFromBytes('trustees', encode([['and', 'ann', 'ben'], null, null])),
+    /not a recovery key/,
+  );
+});
+
+test('HPKE derives a second candidate if the first is not below the order', () => {
+  // The first candidate begins with ffffffffc6.
+  using key = derivePrivateKey(fromHex('68706b652d656467652d703235362d72656a656374696f6e00000001c6be4ce7')!);
+  assert.equal(toHex(key.bytes), 'd9cbff7adaa1c604a2e4fcfb762c9e1c5ed7d2e33b15fcad4c6c3f23a9637325');
+});
+
+test('OAEP refuses a short seed and a long message', () => {
+  assert.throws(() => oaepEncode(new Uint8Array(64), new Uint8Array(31)), /seed/);
+  assert.throws(() => oaepEncode(new Uint8Array(319), new Uint8Array(32)), /too long/);
+});
+
+test('the challenge of a backup never has fewer rows than asked for', () => {
+  const bytes = new Uint8Array(32);
+  assert.throws(
+    () => challenge(bytes, { R: bytes, c: bytes }, { instances: 256, closed: 256 }),
+    /too few positions/,
+  );
+});
+
+test('a bug in the decoder of a field is not blamed on its sender', () => {
+  const bug = (): never => assert.fail(new MpcError('BUG', 'a bug'));
+  assert.throws(() => decodedField(bug, bug).safeParse(new Uint8Array()), /a bug/);
+});
+
+test('a quorum that lacks a holder does not confirm a sharing', async () => {
+  const stored = { ...sharing, confirmed: false, pending: false, setups: [], loadShare: () => assert.fail() };
+  const options = { rounds: agreeOnSharingRounds(curve), sharings: [sharing] };
+  const ended = await runParties(TWO, (party) =>
+    party.session(options, (run) => agreeOnSharing(run, curve, [stored])),
+  );
+  assert.deepEqual(
+    valuesOf(ended).map(({ confirmed }) => confirmed),
+    [false, false],
+  );
+});
+
+test('a resharing refuses public shares that do not belong to the key', async () => {
+  const wrong = { ...succession, old: { ...sharing, publicKey: sharing.curve.G } };
+  const steps = { note: () => assert.fail(), store: async () => {}, confirm: () => {} };
+  const ended = await runParties(THREE, ({ self, session }) =>
+    session({ rounds: reshareRounds(wrong) }, (run) => reshare(run, wrong, shareOf(self), [inForce], steps)),
+  );
+  assert.match(errorAt(ended, 'alice').message, /do not belong to the public key/);
+});
+
+test('an aborted job does not start, and the abort replaces the error of a job that has started', async () => {
+  const controller = new AbortController();
+  let starts = 0;
+  const run = (): never => {
+    starts++;
+    controller.abort(new MpcError('INTERRUPTED', 'interrupted'));
+    throw new Error('cut short');
+  };
+  for (let call = 0; call < 2; call++)
+    await assert.rejects(inlineCompute(randomBytes)({ name: '', module: '', run }, {}, controller), {
+      code: 'INTERRUPTED',
+    });
+  assert.equal(starts, 1);
+});
+
+test('the multiplication does not see a message whose commitment to R fails', async (t) => {
+  const states = await quickKey(curve, succession.policy, TWO, { multiplication: 'ot' });
+  const { mock } = t.mock.method(states.get('alice')!.setup.multiplication, 'finish');
+  const intercept: Intercept = (from, _to, bytes) => {
+    const frame = decodeFrame(bytes);
+    if (from !== 'bob' || frame.kind !== 'round' || frame.round !== 'open') return undefined;
+    const message = decode(frame.direct!, bytes.length) as object;
+    return [encodeFrame({ ...frame, direct: encode({ ...message, blind: randomBytes(32) }) })];
+  };
+  const multiplication = testMultiplication(curve, 0, 'ot');
+  const ended = await runParties(
+    TWO,
+    (party) => presignAt(party, TWO, states.get(party.self)!, multiplication),
+    { intercept },
+  );
+  assert.match(errorAt(ended, 'alice').message, /commitment to R/);
+  assert.equal(mock.callCount(), 0);
 });

@@ -160,3 +160,19 @@ test('the attributes count as lost only if a holder says so, and all others have
   assert.deepEqual(agreed({ bob: 'lost' }, ['bob'], ['alice', 'bob']), ['lost']);
   assert.equal(agreed({ bob: named }, ['charlie']), undefined);
 });
+
+test('a peer that has told its spend totals is greeted at once, and not asked again', () => {
+  const { store, recovery, posted } = recovered();
+  lossesOf(store).heard('dave', []);
+  const greet = mock.fn();
+  recovery.linkUp('dave', greet);
+  assert.deepEqual([greet.mock.callCount(), posted], [1, []]);
+});
+
+test('trust in a peer frees the limits only when that peer has told its spend totals', () => {
+  const { store } = recovered();
+  lossesOf(store).trust(['bob']);
+  assert.deepEqual(lostSumsOf(store, store.keys()).awaited, ['bob', 'charlie']);
+  lossesOf(store).heard('bob', []);
+  assert.deepEqual(lostSumsOf(store, store.keys()).awaited, []);
+});

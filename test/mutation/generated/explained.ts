@@ -28,6 +28,39 @@ const BY_REASON: Readonly<Record<string, readonly string[]>> = {
   'A peer is asked only if the folder was lost, and that record is never removed.': [
     'daemon/keys/recovery remembered: always false folder === null',
   ],
+  'storeRecovered refuses exactly the shares that are there, and no reason is reported for such a backup.': [
+    'cli/actions/backup-recover-all recoverAll: always false destination.has(backup)',
+  ],
+  'An earlier backup gets this far only if its key is recovered, which the other operand tests.': [
+    'cli/actions/backup-recover-all recoverAll: always false own === undefined',
+  ],
+  'Opening.take refuses the line "next", too, since it holds no ciphertext.': [
+    "cli/actions/backup-open openWithTrustees: always false line === 'next'",
+  ],
+  'The record holds the shid, so the other operand compares it, too.': [
+    'protocol/stored-sharing isSameSharing: always true equalBytes(a.shid, b.shid)',
+  ],
+  'The operand narrows a type: without bytes there is no key, which the next operand tests.': [
+    'protocol/backup/opening requestFromText: always true bytes !== undefined',
+  ],
+  'The operand narrows a type: the catch block gives the same result.': [
+    'protocol/backup/recipient recipientFromSpki: always true recipient !== undefined',
+  ],
+  'The operand narrows a type: a round exists exactly if its position does.': [
+    'protocol/session/round-messages put: always true round',
+    'protocol/session/round-messages put: always false position === undefined',
+    'protocol/session/round-messages put: always false position === undefined #2',
+  ],
+  'The assertion narrows a type: the compiler checks which parts a round has, and checkShape refuses a message without them.':
+    [
+      'protocol/session/session-run present: always true part',
+      'protocol/session/session-run encodePart: always true schema',
+      'protocol/session/session-run decodePart: always true schema',
+    ],
+  'The assertion narrows a type: the calling thread has just encoded this value.': [
+    'protocol/backup/pve statementOfPlain: always true Q !== undefined',
+    'protocol/backup/trustees recipientOfPlain: always true recipient !== undefined',
+  ],
 };
 
 /** The reason, by the name of the mutant. */

@@ -16,7 +16,7 @@ const { values, positionals: parts } = parseArgs({
   options: {
     seed: { type: 'string', default: '1' },
     size: { type: 'string', default: '200' },
-    files: { type: 'string', default: '4' },
+    files: { type: 'string', default: '8' },
     list: { type: 'boolean' },
   },
 });

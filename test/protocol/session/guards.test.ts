@@ -1,16 +1,19 @@
 // Checks of a session that only a certain order of frames reaches. Each test hands alice the frames one by one.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { encode } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { abortReceived, notHeardFrom } from '#src/protocol/session/blame.js';
 import {
   type AbortFrame,
+  decodeFrame,
   encodeFrame,
   type HelloFrame,
   PROTOCOL_VERSION,
   type SentFrame,
 } from '#src/protocol/session/frames.js';
 import type { NetworkHandler } from '#src/protocol/session/network.js';
+import { confirmRound } from '#src/protocol/session/run.js';
 import { SessionRouter } from '#src/protocol/session/session-router.js';
 
 const parties = ['alice', 'bob', 'charlie'];
@@ -34,20 +37,29 @@ const abort = (code: string, culprits: string[] = []): AbortFrame => ({
 function alice() {
   let handler: NetworkHandler;
   const notices: string[] = [];
+  const sent: string[] = [];
   const subscribe = (given: NetworkHandler) => {
     handler = given;
     return () => {};
   };
   const router = new SessionRouter(
-    { self: 'alice', parties, send: async () => {}, subscribe },
+    {
+      self: 'alice',
+      parties,
+      send: async (_to, bytes) => void sent.push(decodeFrame(bytes).kind),
+      subscribe,
+    },
     { notice: (_from, what) => notices.push(what) },
   );
   const channel = router.open({ parties, hello, rounds: [] });
   return {
+    router,
     channel,
+    sent,
     notices,
-    receive: (from: string, ...frames: SentFrame[]): void => {
-      for (const frame of frames) handler.message(from, encodeFrame(frame));
+    receive: (from: string, ...frames: (SentFrame | Uint8Array)[]): void => {
+      for (const frame of frames)
+        handler.message(from, frame instanceof Uint8Array ? frame : encodeFrame(frame));
     },
     failure: (): string =>
       channel.signal.aborted ? `${channel.signal.reason.code}: ${channel.signal.reason.message}` : 'none',
@@ -104,4 +116,42 @@ test('a time-out repeats only names of participants from the note of a peer', ()
     parties,
   );
   assert.match(`${message} ${hint}`, /waits for charlie \(here\)/);
+});
+
+test('a failed session keeps its first error, and neither sends nor enters a round', () => {
+  const { channel } = alice();
+  const first = channel.fail(new MpcError('TIMEOUT', 'first'));
+  assert.equal(channel.fail(new MpcError('BUG', 'second')), first);
+  assert.throws(() => channel.send(['bob'], hello), first);
+  assert.throws(() => channel.enter(confirmRound('test', 'confirm')), first);
+});
+
+test('after all hellos, a disagreement ends the session, and the loss of a peer that owes nothing does not', () => {
+  const { receive, failure, channel } = alice();
+  for (const peer of ['bob', 'charlie']) receive(peer, hello);
+  channel.lost('bob', new MpcError('PEER_LEFT', 'gone'));
+  assert.equal(failure(), 'none');
+  const other = alice();
+  other.receive('charlie', hello);
+  other.receive('bob', hello, abort('DISAGREEMENT'));
+  assert.match(other.failure(), /bob aborted/);
+});
+
+test('a session has at least two participants, and none twice', () => {
+  for (const parties of [['alice'], ['alice', 'bob', 'bob']])
+    assert.throws(
+      () => alice().router.open({ parties, hello: { ...hello, operation: 'other' }, rounds: [] }),
+      /participants/,
+    );
+});
+
+test('a late hello is answered, whatever its protocol version', () => {
+  for (const version of [PROTOCOL_VERSION, PROTOCOL_VERSION + 1]) {
+    const { router, channel, receive, sent } = alice();
+    router.end(channel);
+    const bytes = Buffer.from(encodeFrame(hello));
+    bytes.set(encode(version), bytes.indexOf('version') + 'version'.length);
+    receive('bob', new Uint8Array(bytes));
+    assert.deepEqual(sent, ['hello', 'abort']);
+  }
 });
