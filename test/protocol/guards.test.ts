@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { concatBytes, fromHex, randomBytes, Secret, toHex } from '#src/core/bytes.js';
-import { decode, encode } from '#src/core/codec.js';
+import { decode, encode, UndecodableError } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -31,7 +31,7 @@ import type { SessionOptions } from '#src/protocol/session/session.js';
 import { isShareOf } from '#src/protocol/share-check.js';
 import { schnorrRoundsAgain, signSchnorrAgain } from '#src/protocol/sign-schnorr.js';
 import { fromStoredShare, toStoredShare } from '#src/protocol/signature-share.js';
-import { decodedField, isSameSharing } from '#src/protocol/stored-sharing.js';
+import { decodedField, isSameSharing, recordOf, sharingOfRecord } from '#src/protocol/stored-sharing.js';
 import { checkSuccession, type KnownSharing, nextEpoch } from '#src/protocol/succession.js';
 import { Recording } from '../support/cheats/recording.js';
 import { allShares } from '../support/protocol/backups.js';
@@ -365,4 +365,25 @@ test('the multiplication does not see a message whose commitment to R fails', as
   );
   assert.match(errorAt(ended, 'alice').message, /commitment to R/);
   assert.equal(mock.callCount(), 0);
+});
+
+test('a record of a sharing with an invalid point is undecodable', () => {
+  const fields = decode(recordOf(sharing), 4096) as object;
+  assert.throws(
+    () => sharingOfRecord(encode({ ...fields, publicKey: new Uint8Array(33) })),
+    UndecodableError,
+  );
+});
+
+test('the limit of a resharing counts from the epoch that the holder has seen confirmed', async () => {
+  const late = sharesAt(1500);
+  const old = late[0]!.sharing;
+  const steps = { note: () => {}, store: async () => {}, confirm: () => {} };
+  const ended = await runParties(THREE, ({ self, session }) => {
+    const known = [{ sharing: old, confirmed: self !== 'alice' }, inForce];
+    return session({ rounds: reshareRounds(succession) }, (run) =>
+      reshare(run, { ...succession, old }, late[THREE.indexOf(self)], known, steps),
+    );
+  });
+  assert.match(errorAt(ended, 'alice').message, /alice has not seen epoch 1500 confirmed/);
 });

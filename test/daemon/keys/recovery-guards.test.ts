@@ -176,3 +176,10 @@ test('trust in a peer frees the limits only when that peer has told its spend to
   lossesOf(store).heard('bob', []);
   assert.deepEqual(lostSumsOf(store, store.keys()).awaited, []);
 });
+
+test('a peer that asks about an unknown key hears that there is no share', () => {
+  const { recovery, posted } = recovered();
+  const key = new Uint8Array(16);
+  recovery.asked('bob', { keys: [key], folder: false });
+  assert.deepEqual(posted, [{ keys: [{ key, held: 'none' }] }]);
+});
