@@ -131,10 +131,10 @@ export function withOtherContent(frame: RoundFrame): Uint8Array {
 /** Another object: the network tells messages apart by it. */
 const copyOf = (sent: Sent): Sent => (sent instanceof Uint8Array ? sent.slice() : { ...sent });
 
-function controlIn(bytes: Uint8Array): ControlMessage | undefined {
+export function controlIn(bytes: Uint8Array): ControlMessage | undefined {
   const frame = decodeFrame(bytes);
   return frame.kind === 'control' ? decodeControl(frame.subject, frame.body) : undefined;
 }
 
-const frameOf = ({ subject, body }: ControlMessage): Uint8Array =>
+export const frameOf = ({ subject, body }: ControlMessage): Uint8Array =>
   encodeFrame({ kind: 'control', subject, body: encodeControl(subject, body) });

@@ -4,27 +4,29 @@
  */
 
 import type { ClusterConfig } from '#src/config/cluster.js';
+import type { Settings } from '#src/config/settings.js';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import { type Clock, pause } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
+import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { assemble, cutOff } from '#src/daemon/assemble.js';
-import type { DaemonContext } from '#src/daemon/context.js';
-import type { Daemon } from '#src/daemon/daemon.js';
+import { type Assembled, assemble, cutOff, type DaemonParts } from '#src/daemon/assemble.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { SessionContext } from '#src/party/session.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import type { Multiplication } from '#src/protocol/multiplication/multiplication.js';
 import { noMultiplication } from '#src/protocol/multiplication/none.js';
+import type { Compute } from '#src/protocol/session/run.js';
 import { withSession } from '#src/protocol/session/session.js';
 import { SessionRouter } from '#src/protocol/session/session-router.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { RequestTracker } from '#src/storage/audit/request-tracker.js';
+import { fileError } from '#src/storage/files/files.js';
 import type { SecretFolder } from '#src/storage/files/folder.js';
 import { Journal } from '#src/storage/journal/journal.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
@@ -63,13 +65,33 @@ export interface Watcher {
   /** The daemon has taken a control message. */
   heard(machine: Machine, from: PartyName, subject: string, body: Uint8Array): void;
   /** The request `id` waits for people, until `over` is aborted. */
-  waits(machine: Machine, id: string, over: AbortSignal): void;
+  waits?(machine: Machine, id: string, over: AbortSignal): void;
   /** The audit log is an old one. */
-  restored(machine: Machine): void;
+  restored?(machine: Machine): void;
 }
 
 /** How long records may wait for a sync, and how long it may take. */
 const SYNC_MILLIS = 100;
+
+/** A daemon that is configured as operators do it. Without one, a machine has fixed settings and no backups. */
+export interface Deployment {
+  /** A real folder, for the files that a daemon writes by their paths. */
+  readonly stateFolder: string;
+  /** The origin of the console. */
+  readonly console: string;
+  readonly compute: Compute;
+  /** Read at each start. */
+  settings: DaemonParts['settings'] & Pick<Settings, 'approval'>;
+}
+
+/** After `successes` more reads or writes, each of them fails for `millis`. */
+export interface DiskFault {
+  readonly access: 'read' | 'write';
+  successes: number;
+  readonly millis: number;
+  readonly began: () => void;
+  until?: number;
+}
 
 export interface MachineOptions {
   readonly self: PartyName;
@@ -78,8 +100,9 @@ export interface MachineOptions {
   readonly wires: Wires;
   /** For keys of ECDSA. */
   readonly multiplication: Multiplication;
-  /** Decides on the requests of peers, unless the disk has an approval policy. */
-  readonly approval: (self: PartyName, clock: Clock) => Approval;
+  readonly deployment?: Deployment;
+  /** Without a deployment, decides on the requests of peers unless the disk has an approval policy. */
+  readonly approval?: (self: PartyName, clock: Clock) => Approval;
   readonly watcher?: Watcher;
   /** So long after its start a daemon reads no request of its own, as one that has many to resume. */
   readonly resumeMillis?: number;
@@ -96,9 +119,9 @@ export interface MachineOptions {
 export type WithSession = SessionContext['withSession'];
 
 /** A daemon, from its start to its end. */
-export interface Life {
-  readonly daemon: Daemon;
-  readonly context: DaemonContext;
+export interface Life extends Assembled {
+  /** The requests that wait for people. */
+  readonly waiting: ManualApprovals;
   readonly clock: Clock;
   readonly end: AbortController;
 }
@@ -111,6 +134,9 @@ export class Machine {
   clockOff = 0;
   /** The machine ends at one of its next writes: before it, or after it. */
   crash: { writes: number; readonly isAfter: boolean; readonly ended: () => void } | undefined;
+  diskFault: DiskFault | undefined;
+  /** No background sync returns before this time. */
+  stalledUntil = 0;
   /** A dishonest party changes its sessions here. */
   distort = (honest: WithSession): WithSession => honest;
   /** Told of each file that is about to be erased, with the records that a power cut would leave. */
@@ -157,23 +183,32 @@ export class Machine {
   #serve(end: AbortController): Life {
     const { self, cluster, world, wires, multiplication, presignatures, hasRealSessions, fatal, watcher } =
       this.#options;
+    const { deployment } = this.#options;
     const isAlive = () => !end.signal.aborted;
     const clock: Clock = {
-      now: () => new Date(1.8e12 + world.time + this.clockOff),
+      now: this.#now,
       millis: () => world.time,
       after: (millis, act) => world.after(millis, () => isAlive() && unlessEnded(end, act)),
     };
-    const store = Keystore.inMemory(self, this.#folder(isAlive), Secret.own(new Uint8Array(32)));
+    const store = this.openStore(isAlive);
     end.signal.addEventListener('abort', () => store[Symbol.dispose]());
     const later = (): Promise<void> =>
       new Promise((resolve, reject) => {
-        whenAborted(end.signal, reject);
-        clock.after(world.dice.below(this.#options.syncMillis ?? SYNC_MILLIS), resolve);
+        const stopListening = whenAborted(end.signal, reject);
+        const stall = Math.max(0, this.stalledUntil - world.time);
+        clock.after(stall + world.dice.below(this.#options.syncMillis ?? SYNC_MILLIS), () => {
+          stopListening();
+          resolve();
+        });
       });
     const requests = new RequestTracker();
     for (const event of this.disk.log) requests.take(event);
     const journal = Journal.open({
-      folder: this.#journalFolder.on({ write: (change) => this.#write(isAlive, change), later }),
+      folder: this.#journalFolder.on({
+        write: (change) => this.#write(isAlive, change),
+        read: () => this.#access('read'),
+        later,
+      }),
       deriveKey: (purpose) => store.deriveKey(purpose),
       clock,
       pause: later,
@@ -187,7 +222,7 @@ export class Machine {
         append: (event) => {
           const fault = requests.faultOf(event);
           if (fault !== undefined) fatal(self, new Error(`the record ${fault}`));
-          this.#write(isAlive, () => this.disk.log.push(event));
+          this.#unlessCrashing(isAlive, () => this.disk.log.push(event));
           world.tell(self, () => `records ${describe(event)}`);
           requests.take(event);
           watcher?.recorded(this, event);
@@ -227,7 +262,8 @@ export class Machine {
       wires.leave(self);
       router.close();
     });
-    const compute = inlineCompute(world.dice.bytes);
+    const compute = deployment?.compute ?? inlineCompute(world.dice.bytes);
+    const waiting = new ManualApprovals(({ id }, over) => watcher?.waits?.(this, id, over.signal));
     const audit = {
       head: { n: this.disk.log.length, hash: '' },
       newest: [],
@@ -239,19 +275,25 @@ export class Machine {
     const { daemon, context } = assemble({
       ...{ self, store, audit, journal, recorder, clock },
       folder: this.#folder(isAlive),
-      settings: {
+      console: deployment?.console,
+      settings: deployment?.settings ?? {
         presignatures,
         requestTimeoutMillis: REQUEST_MILLIS,
         keepResultsMillis: KEEP_MILLIS,
         backup: undefined,
       },
       operationMillis: OPERATION_MILLIS,
-      waiting: new ManualApprovals(({ id }, over) => watcher?.waits(this, id, over.signal)),
+      waiting,
       approval: (policyApprovals) => {
+        if (deployment !== undefined) {
+          const { approval, approveAlso } = deployment.settings;
+          policyApprovals.isInForce = approval.by === 'policy';
+          return approvalOf(approval, { manualApprovals: waiting, policyApprovals, also: approveAlso });
+        }
         policyApprovals.isInForce = policyApprovals.file.policy !== undefined;
         return policyApprovals.isInForce
           ? (...asked) => policyApprovals.wait(...asked)
-          : this.#options.approval(self, clock);
+          : this.#options.approval!(self, clock);
       },
       peers: {
         cluster,
@@ -292,7 +334,26 @@ export class Machine {
       if (world.time < readsAt) await pause(clock, readsAt - world.time, end.signal);
       return await read(content);
     };
-    return { daemon, context, clock, end };
+    return { daemon, context, waiting, clock, end };
+  }
+
+  readonly #now = (): Date => new Date(1.8e12 + this.#options.world.time + this.clockOff);
+
+  /** Opens the key store, for a daemon or for a command that runs without one. */
+  openStore(isAlive = (): boolean => true): Keystore {
+    const store = Keystore.inMemory(this.self, this.#folder(isAlive), Secret.own(new Uint8Array(32)));
+    store.clock = { now: this.#now };
+    return store;
+  }
+
+  /** Replaces the machine by one with an empty, working disk. */
+  replace(): void {
+    this.kill();
+    this.disk.files.clear();
+    this.disk.journal.clear();
+    this.#synced = this.#written = this.disk.log.length = this.#images.length = this.stalledUntil = 0;
+    this.crash = this.diskFault = undefined;
+    this.#takeImage();
   }
 
   /**
@@ -327,7 +388,7 @@ export class Machine {
     if (part === 'disk') refill(files, image.files);
     this.#synced = this.#written = log.length = image.log.length;
     this.#images.length = age;
-    this.#options.watcher?.restored(this);
+    this.#options.watcher?.restored?.(this);
   }
 
   #takeImage(): void {
@@ -366,7 +427,22 @@ export class Machine {
     });
   }
 
+  /** Throws `FILE` while the disk fails. */
+  #access(access: DiskFault['access']): void {
+    const { time } = this.#options.world;
+    const fault = this.diskFault;
+    if (fault?.access !== access || fault.successes-- > 0) return;
+    if (fault.until === undefined) fault.began();
+    fault.until ??= time + fault.millis;
+    if (time <= fault.until) throw fileError('disk', { code: 'EIO' }, 'FILE', 'check the disk');
+  }
+
   #write(isAlive: () => boolean, act: () => void): void {
+    if (isAlive()) this.#access('write');
+    this.#unlessCrashing(isAlive, act);
+  }
+
+  #unlessCrashing(isAlive: () => boolean, act: () => void): void {
     if (!isAlive()) throw new MpcError('FILE', 'this machine has ended');
     const { crash } = this;
     if (crash === undefined || crash.writes-- > 0) {
@@ -390,10 +466,13 @@ export class Machine {
       });
     };
     return {
-      path: 'disk',
+      path: this.#options.deployment?.stateFolder ?? 'disk',
       list: () => [...files.keys()],
       has: (name) => files.has(name),
-      read: (name) => files.get(name)?.slice(),
+      read: (name) => {
+        this.#access('read');
+        return files.get(name)?.slice();
+      },
       replace: (name, contents) => this.#write(isAlive, () => files.set(name, contents.slice())),
       erase,
       remove: erase,

@@ -18,6 +18,7 @@ import * as forgingChecks from './forging/checks.js';
 import * as forgingPlans from './forging/plan.js';
 import { briskPlanOf, type Plan, planOf } from './plan.js';
 import { disksOf, Run } from './scenario.js';
+import { shrink } from './shrink.js';
 import { CURVES, type SimulatedCurve } from './stand-ins.js';
 
 export interface Result {
@@ -98,11 +99,7 @@ export const reportOf = (seed: number, faults: readonly string[], { flags }: Any
 async function replay(kind: AnyKind, seed: number): Promise<boolean> {
   const plan = kind.planOf(seed);
   const fails = async (tried: typeof plan) => (await kind.simulate(tried)).faults.length > 0;
-  let least = plan;
-  for (const step of (await fails(plan)) ? plan.steps : []) {
-    const without = { ...least, steps: least.steps.filter((each) => each !== step) };
-    if (await fails(without)) least = without;
-  }
+  const least = (await fails(plan)) ? await shrink(plan, fails) : plan;
   const { history, faults } = await kind.simulate(least, { told: true });
   console.log([...history, '', ...(faults.length === 0 ? ['all is well'] : faults)].join('\n'));
   return faults.length === 0;

@@ -5,18 +5,38 @@
  */
 import { z } from 'zod';
 import { KINDS } from '#src/content/content.js';
-import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, Secret } from '#src/core/bytes.js';
+import {
+  bigintToBytes,
+  bytesToBigint,
+  concatBytes,
+  equalBytes,
+  type Random,
+  Secret,
+} from '#src/core/bytes.js';
 import { listField } from '#src/core/codec.js';
 import { type Curve, curveByName, Point } from '#src/crypto/curve/curve.js';
 import { scalarField } from '#src/crypto/curve/fields.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { NoblePoint } from '#src/crypto/curve/parameters.js';
 import { short, suiteOf } from '#src/crypto/schnorr/suites.js';
+import {
+  type Ciphertext,
+  cover,
+  cutOf,
+  encryptJob,
+  infoHash,
+  SALT_BYTES,
+  SEED_BYTES,
+  verifyJob,
+} from '#src/protocol/backup/pve.js';
+import { recipientOfPlain } from '#src/protocol/backup/trustees.js';
+import { inlineCompute } from '#src/protocol/compute/inline.js';
 import type {
   Multiplication,
   MultiplicationSetup,
   ScalarPair,
 } from '#src/protocol/multiplication/multiplication.js';
+import type { Compute } from '#src/protocol/session/run.js';
 
 /** The curves that the simulation replaces. */
 export const CURVES = ['P-256', 'Ed25519', 'BIP-340'] as const;
@@ -72,7 +92,8 @@ export function isSchnorrSignature(signature: Uint8Array, M: Uint8Array, K: Poin
   return s === curve.mod(bytesToBigint(r) + challenge(concatBytes(r, key, M)) * bytesToBigint(key));
 }
 
-function replaceGroup(curve: Curve): Curve {
+/** From now on, `curve` is such a group in this process. */
+export function replaceGroup(curve: Curve): Curve {
   const pointOf = (k: bigint) => new Point(curve, new Multiple(curve.mod(k), curve) as unknown as NoblePoint);
   const numberOf = (point: Point): bigint => (point.isIdentity ? 0n : point.y === 1n ? -point.x : point.x);
   const multiplyBaseAll = (scalars: readonly bigint[]) => scalars.map(pointOf);
@@ -137,3 +158,30 @@ export function openMultiplication(curve: Curve): Multiplication {
     restore: setup,
   };
 }
+
+/** Runs jobs in this thread. A backup has the real format and opens with its recovery key, but has no proof. */
+export function withoutBackupProofs(random: Random): Compute {
+  const compute = inlineCompute(random);
+  const cheaper = new Map<string, unknown>([
+    [encryptJob.name, encryptOneRow],
+    [verifyJob.name, () => true],
+  ]);
+  return (job, input, options) =>
+    compute({ ...job, run: (cheaper.get(job.name) ?? job.run) as typeof job.run }, input, options);
+}
+
+const encryptOneRow: typeof encryptJob.run = ({ statement, secret }, { random }): Ciphertext => {
+  const curve = curveByName(statement.curve);
+  const recipient = recipientOfPlain(statement.recipient);
+  const salt = random(SALT_BYTES);
+  const info = infoHash({ ...statement, curve, recipient, Q: curve.point(statement.Q)! }, salt);
+  const c = recipient.encryptor(info, curve)(new Uint8Array(32), random(recipient.coinsBytes));
+  const closed = Array.from({ length: cutOf(recipient.scheme).closed }, (_, j) => j);
+  const row = { c, z: bytesToBigint(secret) };
+  return {
+    salt,
+    closed,
+    seeds: new Uint8Array(SEED_BYTES * cover(closed).length),
+    rows: closed.map(() => row),
+  };
+};

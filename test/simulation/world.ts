@@ -58,8 +58,12 @@ export class World {
   /** What has happened, for people; kept only on demand. */
   readonly history: string[] | undefined;
 
-  constructor(seed: number, { told = false } = {}) {
+  readonly #waitsForYields: boolean;
+
+  /** With `waitsForYields`, no time passes while a daemon yields to the event loop. */
+  constructor(seed: number, { told = false, waitsForYields = false } = {}) {
     this.dice = new Dice(seed);
+    this.#waitsForYields = waitsForYields;
     if (told) this.history = [];
   }
 
@@ -88,11 +92,18 @@ export class World {
     return this.#events.length;
   }
 
-  /** Lets everything happen until `end`, or until nothing is left to happen. */
-  async run(end = Number.POSITIVE_INFINITY): Promise<void> {
+  /** Resolves after so many simulated milliseconds. */
+  sleep(millis: number): Promise<void> {
+    return new Promise((resolve) => this.after(millis, resolve));
+  }
+
+  /** Lets everything happen until `end`, until nothing is left to happen, or until `isOver`. */
+  async run(end = Number.POSITIVE_INFINITY, isOver?: () => boolean): Promise<void> {
     for (;;) {
       // All promises that can be settled are settled before this returns.
-      await new Promise(setImmediate);
+      do await new Promise(setImmediate);
+      while (this.#waitsForYields && process.getActiveResourcesInfo().includes('Immediate'));
+      if (isOver?.()) return;
       const next = this.#events.at(-1);
       if (next === undefined || next.at > end) break;
       this.#events.pop();
@@ -153,6 +164,8 @@ export class Wires {
   delay: number | undefined;
   /** What daemons measure as the shortest round trip. */
   roundTrip = 0;
+  /** Called before each message that a daemon sends. */
+  sending: (() => void) | undefined;
 
   constructor(world: World, parties: readonly PartyName[]) {
     this.#world = world;
@@ -227,6 +240,11 @@ export class Wires {
       side.gone?.[Symbol.dispose]();
     }
     this.#connections.set(pair, {});
+    // A machine may have crashed while it recorded the loss of its peer.
+    if (!this.#listeners.has(one) || !this.#listeners.has(other)) {
+      this.#disconnect(one, other);
+      return;
+    }
     this.#world.tell('network', `${one} and ${other} are connected`);
     for (const side of sides) {
       this.#listeners.get(side.self)?.link(side.peer, true);
@@ -269,6 +287,7 @@ export class Wires {
     if (this.#listeners.get(self) !== listener) return;
     const side = this.#side(self, to);
     if (side.lost !== undefined) throw side.lost;
+    this.sending?.();
     for (const each of this.liars.get(self)?.says(sent, to) ?? [sent]) this.sendUndistorted(self, to, each);
   }
 

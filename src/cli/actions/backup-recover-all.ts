@@ -96,11 +96,22 @@ export async function recoverFolder(
       hint: 'stop the daemon, recover, and start it again',
     });
   await withStore(options, { self: party, create: true, ...context }, async (store, cluster) => {
-    const outcome = await recoverAll(job, destinationOf(store, cluster));
-    if (options.trust !== undefined) lossesOf(store).trust(options.trust);
+    const outcome = await recoverInto(store, cluster, job, options.trust);
     const request = await requestCertificate(cluster, party);
     finish(party, outcome, found, options, { state: displayPath(store.folder), request });
   });
+}
+
+/** Stores the shares of a backup folder in an open key store. `trust` names the peers that the operator believes. */
+export async function recoverInto(
+  store: Keystore,
+  cluster: ClusterConfig,
+  job: Job,
+  trust?: readonly PartyName[],
+): Promise<Outcome> {
+  const outcome = await recoverAll(job, destinationOf(store, cluster));
+  if (trust !== undefined) lossesOf(store).trust(trust);
+  return outcome;
 }
 
 /** Throws `USAGE` unless `trust` names other parties of the cluster. */

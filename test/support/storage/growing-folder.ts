@@ -5,6 +5,8 @@ import type { GrowingFile, GrowingFolder } from '#src/storage/files/growing-fold
 export interface MachineOfFolder {
   /** Makes one change of the disk. Throws if the machine ends, before or after the change. */
   readonly write: (change: () => void) => void;
+  /** Called before each read. Throws if the disk fails. */
+  readonly read?: () => void;
   /** Resolves when the disk has had time for a sync. */
   readonly later: () => Promise<void>;
 }
@@ -34,7 +36,10 @@ export class FolderInMemory {
       path: 'disk',
       list: () => [...files.keys()],
       lengthOf: (name) => files.get(name)!.length,
-      read: (name, offset, length) => Uint8Array.from(files.get(name)!.subarray(offset, offset + length)),
+      read: (name, offset, length) => {
+        machine.read?.();
+        return Uint8Array.from(files.get(name)!.subarray(offset, offset + length));
+      },
       create,
       open: (name) => this.#open(name, machine),
       stage: async (name, contents) => {
