@@ -23,7 +23,7 @@ OPTIONS = --config="$$CONFIG" $${MESSAGE:+--message="$$MESSAGE"} $(ARGS)
 ALONE := node scripts/alone.js
 
 .DEFAULT_GOAL := help
-.PHONY: help demo trial test test-slow fuzz simulate forge mutate mutate-sample torture timing check bench bench-against reference package certs build clean
+.PHONY: help demo trial test test-slow fuzz simulate simulate-product forge mutate mutate-sample torture timing check bench bench-against reference package certs build clean
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
@@ -34,6 +34,7 @@ help:
 	@echo 'make test-slow     run all other tests; .ci/run installs the programs that they need'
 	@echo 'make fuzz          try 10,000 faulty inputs on everything that reads what others wrote'
 	@echo 'make simulate      try 100,000 histories of daemons with faults of every kind; SEEDS=1000 for fewer'
+	@echo 'make simulate-product  try 5,000 histories of all features together; SEEDS=200 for fewer, SEED=2 to shrink one'
 	@echo 'make forge         try 10,000 histories in which one party forges messages; SEEDS=1000 for fewer'
 	@echo 'make mutate        take out each security check in turn: a test must fail; ARGS=presign for some'
 	@echo 'make mutate-sample try 200 generated mutants of protocol and recovery; SEED=2 SIZE=50 for others'
@@ -81,6 +82,11 @@ fuzz: build
 simulate: build
 	@node_modules/.bin/tsc -b test
 	@exec node dist/test/simulation/simulate.js --seeds='$(SEEDS)' --from='$(FROM)'
+
+simulate-product: SEEDS := 5000
+simulate-product: build
+	@node_modules/.bin/tsc -b test
+	@exec node dist/test/simulation/product/main.js $(if $(SEED),--seed='$(SEED)',--seeds='$(SEEDS)' --from='$(FROM)') $(ARGS)
 
 forge: SEEDS := 10000
 forge: build

@@ -1,0 +1,315 @@
+/** Carries out the steps of a plan, and notes from when until when each was under way. */
+import { listRequests } from '#src/service/open-requests.js';
+import { Adversary } from './adversary.js';
+import { approve, approveByTwo, freeze, lift, reject, succeeds, suspend } from './approvers.js';
+import { ask, backUpAll, type Call, newMessage } from './callers.js';
+import type { Cluster } from './cluster.js';
+import { editPolicy, PAYEES } from './fixtures.js';
+import { holdersOf, quorumOf, sharingOf } from './model/state.js';
+import type { Fact } from './model/trace.js';
+import type { Span } from './overlaps.js';
+import { type Action, CLAIMS, DAY, MINUTE, SECOND, type Step } from './plan.js';
+import type { Site } from './site.js';
+
+/** The period of scheduled refreshes. */
+export const REFRESH_MILLIS = 10 * MINUTE;
+
+/** A step that waits for messages happens after this time at the latest. */
+const PATIENCE_MILLIS = 5 * SECOND;
+
+/** `false`: the step had nothing to act on. A text: the prohibition that lasts until it is lifted. `true`: the step lasts for good. */
+type Outcome = boolean | string | undefined;
+type Handlers = { readonly [A in Action]: (step: Step<A>, site: Site) => Outcome | Promise<unknown> };
+
+const chosen = <T>(all: readonly T[], { choice }: { readonly choice: number }): T | undefined =>
+  all.at(-1 - (choice % all.length));
+
+export class Actions {
+  readonly #cluster: Cluster;
+  readonly #adversaries: ReadonlyMap<string, Adversary>;
+  readonly #payments: Call[] = [];
+  readonly #begun = new Map<Step, { action: Action; from: number; until: number; outcome: unknown }>();
+  /** When the last fault so far ends. */
+  #faultsUntil = 0;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#adversaries = new Map(cluster.plan.dishonest.map((party) => [party, new Adversary(cluster)]));
+    for (const [party, adversary] of this.#adversaries) cluster.wires.liars.set(party, adversary);
+  }
+
+  /** Resolves when all steps have begun, and the faults with a duration are over. */
+  async play(): Promise<void> {
+    const { plan, world, wires } = this.#cluster;
+    const waiting = new Map<Step, number>();
+    const release = (step: Step): void => {
+      if (waiting.delete(step)) world.after(0, () => void this.#do(step));
+    };
+    wires.sending = () => {
+      for (const [step, left] of waiting)
+        if (left > 1) waiting.set(step, left - 1);
+        else release(step);
+    };
+    for (const step of plan.steps)
+      world.after(step.at, () => {
+        waiting.set(step, step.afterMessages);
+        world.after(step.afterMessages === 0 ? 0 : PATIENCE_MILLIS, () => release(step));
+      });
+    await world.sleep(Math.max(0, ...plan.steps.map(({ at }) => at)) + PATIENCE_MILLIS + 20 * SECOND);
+    while (world.time <= this.#faultsUntil) await world.sleep(this.#faultsUntil - world.time + 20 * SECOND);
+  }
+
+  /** The steps that the product has accepted, and the faults that have struck. */
+  spans(): Span[] {
+    const { trace } = this.#cluster;
+    return [...this.#begun.values()].flatMap(({ action, from, until, outcome }) => {
+      const lifted =
+        typeof outcome === 'string' ? trace.all('lifted', { name: outcome, isLocal: false })[0] : undefined;
+      return outcome === false
+        ? []
+        : [
+            {
+              action,
+              from,
+              until: outcome === true || typeof outcome === 'string' ? (lifted?.time ?? Infinity) : until,
+            },
+          ];
+    });
+  }
+
+  async #do(step: Step): Promise<void> {
+    const cluster = this.#cluster;
+    const { action, party } = step;
+    if (cluster.at(party).isLost) return;
+    cluster.note({ type: 'step', party, action });
+    const begun = { action, from: cluster.world.time, until: Infinity, outcome: undefined as unknown };
+    this.#begun.set(step, begun);
+    const handler = this.#handlers[action] as (step: Step, site: Site) => unknown;
+    const outcome = Promise.resolve(handler(step, cluster.at(party)));
+    begun.outcome = (await succeeds(cluster, party, outcome)) && (await outcome);
+    begun.until = cluster.world.time;
+  }
+
+  readonly #handlers: Handlers = {
+    pay: async (step) => {
+      const { party, amount, cosigner, count, hasIdempotencyKey, byClient } = step;
+      const { policy } = sharingOf(this.#cluster.trace, 'treasury')!;
+      const quorum =
+        cosigner === undefined ? undefined : quorumOf(policy, [party, cosigner], holdersOf(policy));
+      const outcomes = Array.from({ length: count }, () => {
+        const message = newMessage(this.#cluster, { kind: 'ethereum', amount, payee: PAYEES[step.payee]! });
+        const fields = {
+          quorum,
+          idempotencyKey: hasIdempotencyKey ? `invoice-${message.number}` : undefined,
+        };
+        const call: Call = { party, operation: 'sign', key: 'treasury', message, fields, byClient };
+        if (hasIdempotencyKey || byClient) this.#payments.push(call);
+        return this.#ask(step, call);
+      });
+      return (await Promise.all(outcomes))[0];
+    },
+    repeat: (step) => {
+      const call = chosen(this.#payments, step);
+      return call !== undefined && this.#ask({ ...step, party: call.party, approveAfter: SECOND }, call);
+    },
+    'sign-text': (step) =>
+      this.#ask(step, {
+        operation: 'sign',
+        key: step.key,
+        message: newMessage(this.#cluster, { kind: 'text', amount: 0 }),
+      }),
+    approve: async (step) => {
+      const open = this.#openRequest(step);
+      return open !== undefined && (await approve(this.#cluster, open.site, step.approver, open.id));
+    },
+    reject: async (step) => {
+      const open = this.#openRequest(step);
+      return open !== undefined && void (await reject(this.#cluster, open.site, step.approver, open.id));
+    },
+    cancel: (step) => {
+      const cluster = this.#cluster;
+      const open = chosen(
+        cluster.trace.all('accepted').filter(({ call }) => !cluster.trace.last('answered', { call })),
+        step,
+      );
+      if (open === undefined) return false;
+      cluster.note({ type: 'cancelled', party: open.party, id: open.id });
+      return cluster.at(open.party).command('cancel', { id: open.id });
+    },
+    suspend: ({ approver, by }, site) => suspend(this.#cluster, site, approver, by),
+    reinstate: (step) => {
+      const standing = chosen(this.#standing('suspension'), step);
+      return standing !== undefined && lift(this.#cluster, this.#cluster.at(standing.party), standing);
+    },
+    freeze: ({ key, by }, site) => freeze(this.#cluster, site, key, by),
+    unfreeze: (step) => {
+      const standing = chosen(this.#standing('freeze'), step);
+      if (standing === undefined) return false;
+      if (standing.by === undefined) return lift(this.#cluster, this.#cluster.at(standing.party), standing);
+      return this.#ask(step, { operation: 'unfreeze', key: standing.subject, fields: { id: standing.name } });
+    },
+    'change-policy': async (step, site) => {
+      const { text, hash } = await site.command('approval-policy');
+      return await this.#ask(step, {
+        operation: 'approvals',
+        fields: { text: editPolicy(text!, hash!, step.edit) },
+      });
+    },
+    'change-attributes': (step) =>
+      this.#ask(step, { operation: 'terms', key: step.key, fields: { ...step.change } }),
+    delete: (step) => this.#ask(step, { operation: 'delete', key: step.key, fields: { days: 7 } }),
+    keygen: (step) => this.#ask(step, { operation: 'keygen', fields: { curve: step.curve } }),
+    refresh: (step) => this.#ask(step, { operation: 'refresh', key: step.key }),
+    'refresh-all': (step) => this.#ask({ ...step, isDurable: false }, { operation: 'refresh-all' }),
+    schedule: (_, site) => {
+      site.refreshEvery(REFRESH_MILLIS);
+      return true;
+    },
+    reshare: (step) => this.#ask(step, { operation: 'reshare', key: step.key, fields: step.change }),
+    'reshare-all': (step) =>
+      this.#ask({ ...step, isDurable: false }, { operation: 'reshare-all', fields: step.change }),
+    'back-up': (_, site) => backUpAll(this.#cluster, site),
+
+    'lose-and-restore': (step, site) => this.#lose(step, site, true),
+    'lose-and-reshare': async (step, site) => {
+      await this.#lose(step, site, false);
+      const peer = this.#cluster.sites.find((each) => each !== site && each.running);
+      if (peer)
+        await this.#ask(
+          { party: peer.name, approveAfter: SECOND },
+          { operation: 'reshare-all', fields: { lost: [site.name] } },
+        );
+    },
+    'lose-all': (step) => {
+      const { sites, trace } = this.#cluster;
+      const { policy } = sharingOf(trace, 'treasury')!;
+      const saved = step.onlyQuorum ? quorumOf(policy, [step.party], holdersOf(policy)) : undefined;
+      if (sites.some(({ isLost }) => isLost)) return false;
+      const trustedBy = ({ name }: Site): string[] | undefined =>
+        saved?.filter((each) => each !== name && trace.isHonest(each));
+      return Promise.all(
+        sites.map((site) => this.#lose(step, site, saved?.includes(site.name) ?? true, trustedBy(site))),
+      );
+    },
+
+    kill: (step, site) => {
+      site.machine.kill();
+      return this.#during(step).then(() => site.start());
+    },
+    crash: async (step, site) => {
+      const crashed = new Promise<void>((ended) => {
+        site.machine.crash = { ...step, ended };
+      });
+      await this.#whenStruck(step, crashed);
+      await this.#during(step).then(() => site.start());
+    },
+    restart: (step, site) => Promise.all([site.machine.stop(), this.#during(step)]).then(() => site.start()),
+    delay: async (step) => {
+      const { wires, plan } = this.#cluster;
+      wires.delay = step.latency;
+      await this.#during(step);
+      wires.delay = plan.latency;
+    },
+    partition: (step) => {
+      const { wires, plan } = this.#cluster;
+      const peers = plan.parties.filter((peer) => peer !== step.party && (step.from ?? peer) === peer);
+      for (const peer of peers) wires.cut(step.party, peer, step.millis);
+      return peers.length > 0 && this.#during(step);
+    },
+    'unmount-backups': (step, site) => {
+      site.mountBackups(false);
+      return this.#during(step).then(() => site.mountBackups(true));
+    },
+    'fail-disk': async (step, { machine }) => {
+      const failed = new Promise<void>((began) => {
+        machine.diskFault = { ...step, began };
+      });
+      await this.#whenStruck(step, failed);
+      await this.#during(step);
+    },
+    'stall-disk': (step, { machine }) => {
+      machine.stalledUntil = this.#cluster.world.time + step.millis;
+      return this.#during(step);
+    },
+    'jump-clock': async (step, { machine }) => {
+      machine.clockOff += step.days * DAY;
+      await this.#during(step);
+      machine.clockOff -= step.days * DAY;
+    },
+
+    lie: ({ claims }) => {
+      for (const adversary of this.#adversaries.values())
+        for (const claim of claims)
+          for (const [name, value] of Object.entries(CLAIMS[claim])) adversary.lies.set(name, value);
+      return true;
+    },
+    withhold: async (step) => {
+      await this.#whenStruck(step, this.#adversaries.get(step.party)!.fallSilent(step));
+      await this.#during(step);
+    },
+    garble: (step) => {
+      this.#adversaries.get(step.party)!.garblesUntil = this.#cluster.world.time + step.millis;
+      return this.#during(step);
+    },
+  };
+
+  async #ask(
+    {
+      party,
+      approver,
+      approveAfter,
+      isDurable = false,
+    }: Pick<Step<'refresh'>, 'party' | 'approveAfter'> & { approver?: string; isDurable?: boolean },
+    call: Omit<Call, 'party'>,
+  ): Promise<Outcome> {
+    const cluster = this.#cluster;
+    const accepted = (id: string): void => {
+      if (approveAfter !== undefined)
+        cluster.world.after(approveAfter, () => approveByTwo(cluster, id, approver));
+    };
+    const { id } = await ask(cluster, { ...call, party, isDurable, accepted });
+    return id === undefined ? false : undefined;
+  }
+
+  /** An open request at the party of the step, or else at another. */
+  #openRequest(step: Step<'approve' | 'reject'>): { site: Site; id: string } | undefined {
+    return [this.#cluster.at(step.party), ...this.#cluster.sites].flatMap((site) => {
+      const open = site.running && chosen(listRequests(site.running.daemon, site.name), step);
+      return open ? [{ site, id: open.request.id }] : [];
+    })[0];
+  }
+
+  #standing(what: Fact<'prohibited'>['what']): Fact<'prohibited'>[] {
+    const { trace } = this.#cluster;
+    return trace
+      .all('prohibited', { what })
+      .filter(({ name }) => trace.last('heard', { name }) && !trace.last('lifted', { name, isLocal: false }));
+  }
+
+  /** A fault that waits for its moment counts only from then on. */
+  async #whenStruck(step: Step, struck: Promise<void>): Promise<void> {
+    const begun = this.#begun.get(step)!;
+    begun.outcome = false;
+    await struck;
+    begun.from = this.#cluster.world.time;
+  }
+
+  #during({ millis }: { readonly millis: number }): Promise<void> {
+    const { world } = this.#cluster;
+    this.#faultsUntil = Math.max(this.#faultsUntil, world.time + millis);
+    return world.sleep(millis);
+  }
+
+  /** The new machine gets the newest approval policy of the honest parties, and some seconds to hear from its peers. */
+  async #lose(
+    step: { readonly millis: number },
+    site: Site,
+    hasBackups: boolean,
+    trust?: readonly string[],
+  ): Promise<void> {
+    site.lose(hasBackups);
+    await this.#during(step);
+    await site.recover(this.#cluster.newestPolicy(), trust);
+    await this.#during({ millis: 3 * SECOND });
+  }
+}

@@ -1,0 +1,252 @@
+/**
+ * The end of every history. All faults stop, and the dishonest parties turn honest. Approvers work off what their consoles show, and
+ * operators repair the keys by the manual. Then each key must sign.
+ */
+import { Awaited } from '#src/doors/console/awaited.js';
+import { listRequests } from '#src/service/open-requests.js';
+import type { RequestDescription } from '#src/service/schemas.js';
+import { REFRESH_MILLIS } from './actions.js';
+import { approve, approveByTwo, lift, succeeds } from './approvers.js';
+import { ask, type Call, newMessage } from './callers.js';
+import type { Cluster } from './cluster.js';
+import { FIRST_KEYS } from './fixtures.js';
+import { deletionOf, holdersOf, intactHolders, quorumOf, satisfies, sharingOf } from './model/state.js';
+import { DAY, KEYS, MINUTE, SECOND } from './plan.js';
+import type { Site } from './site.js';
+
+/** Peers let an initiator wait for less than this when its reservations have kept them from a key. */
+const BACK_OFF_MILLIS = 45 * MINUTE;
+
+export async function aftermath(cluster: Cluster): Promise<void> {
+  const { sites, world, trace } = cluster;
+  await stopFaults(cluster);
+  // The trace has the reason.
+  if (sites.some(({ running }) => running === undefined)) return;
+  await noteStatus(cluster);
+  await alignPolicies(cluster);
+  await approveShown(cluster, 0);
+  await world.sleep(MINUTE);
+  await liftSuspensions(cluster);
+  await finishRequests(cluster);
+  await alignPolicies(cluster);
+  await endSchedules(cluster);
+  // Daily limits begin anew, and deleted keys are erased.
+  await world.sleep(trace.actions().includes('delete') ? 8 * DAY : 1.1 * DAY);
+  for (const key of KEYS) await probe(cluster, key);
+}
+
+async function stopFaults(cluster: Cluster): Promise<void> {
+  const { sites, wires, world, trace, plan } = cluster;
+  wires.liars.clear();
+  for (const site of sites) {
+    site.machine.crash = site.machine.diskFault = undefined;
+    if (trace.isHonest(site.name)) continue;
+    site.machine.kill();
+    site.approveBy(plan.approval);
+    site.installPolicy(cluster.newestPolicy());
+  }
+  await world.sleep(31 * SECOND);
+  cluster.isRepaired = true;
+  for (const site of sites) site.start();
+  await world.sleep(3 * MINUTE);
+}
+
+async function noteStatus(cluster: Cluster): Promise<void> {
+  for (const site of cluster.sites) {
+    const { keys, approvalPolicy, staleShares = [] } = await site.command('status');
+    const { people } = await site.command('approval-policy');
+    const flagged = [
+      ...staleShares.map(({ key }) => key),
+      ...keys.flatMap(({ keyId, awaitsTerms }) => (awaitsTerms ? [keyId] : [])),
+    ];
+    cluster.note({
+      type: 'status',
+      party: site.name,
+      unrestricted: [
+        ...people.filter(({ suspended }) => !suspended).map(({ name }) => name),
+        ...keys
+          .filter(
+            ({ share, awaitsTerms, frozen }) =>
+              share !== 'pending' && !awaitsTerms && !frozen?.at.includes(site.name),
+          )
+          .map(({ keyId }) => cluster.nameOf(keyId))
+          .filter((key) => holdersOf(sharingOf(cluster.trace, key)?.policy ?? '').includes(site.name)),
+      ],
+      differs: [...approvalPolicy.otherAt, ...flagged.map((keyId) => cluster.nameOf(keyId))],
+    });
+  }
+}
+
+/** Where `status` names a difference, the operator installs the newest approval policy by hand. */
+async function alignPolicies(cluster: Cluster): Promise<void> {
+  const text = cluster.newestPolicy();
+  for (const site of cluster.sites) {
+    const { otherAt } = (await site.command('status')).approvalPolicy;
+    if (otherAt.length > 0 && (await site.command('approval-policy')).text !== text)
+      await site.command('install-approvals', { text });
+  }
+}
+
+/** Lifts each suspension where it was given, and then at each party what is left. */
+async function liftSuspensions(cluster: Cluster): Promise<void> {
+  for (const suspension of cluster.trace.all('prohibited', { what: 'suspension' }))
+    await succeeds(cluster, suspension.party, lift(cluster, cluster.at(suspension.party), suspension));
+  await cluster.world.sleep(10 * SECOND);
+  for (const site of cluster.sites)
+    for (const { name, suspended } of (await site.command('approval-policy')).people)
+      if (suspended) await lift(cluster, site, { what: 'suspension', subject: name });
+}
+
+/** Approvers come back until the requests have ended, since a policy change voids their approvals. The rest is cancelled. */
+async function finishRequests(cluster: Cluster): Promise<void> {
+  const { sites, world, trace } = cluster;
+  // A schedule keeps making requests.
+  const earlier = new Set(trace.all('requested').map(({ id }) => id));
+  const openAt = async (site: Site): Promise<RequestDescription[]> =>
+    (await site.command('requests', { from: site.name })).requests.filter(({ id }) => earlier.has(id));
+  const end = world.time + BACK_OFF_MILLIS;
+  for (
+    let round = 0;
+    world.time < end && (await Promise.all(sites.map(openAt))).flat().length > 0;
+    round += 1
+  ) {
+    await approveShown(cluster, round);
+    await world.sleep(3 * MINUTE);
+  }
+  for (const site of sites)
+    for (const { id, waitingFor } of await openAt(site)) {
+      cluster.note({ type: 'open', party: site.name, id, waitsFor: waitingFor });
+      cluster.note({ type: 'cancelled', party: site.name, id });
+      await succeeds(cluster, site.name, site.command('cancel', { id }));
+    }
+}
+
+/** At each console, one approver approves each request under "Waiting for me". */
+async function approveShown(cluster: Cluster, round: number): Promise<void> {
+  const approvals: (() => Promise<unknown>)[] = [];
+  for (const [i, site] of cluster.sites.entries()) {
+    const awaited = await site.call(({ context, daemon }) =>
+      new Awaited(context).of(listRequests(daemon, site.name)),
+    );
+    for (const [id, approvers] of awaited) {
+      if (approvers.size === 0) continue;
+      cluster.note({ type: 'shown', party: site.name, id });
+      approvals.push(() =>
+        succeeds(
+          cluster,
+          site.name,
+          approve(cluster, site, [...approvers][(i + round) % approvers.size]!, id),
+        ),
+      );
+    }
+  }
+  for (const give of approvals) await give();
+}
+
+/** Waits until each schedule has refreshed all keys, and switches it off. */
+async function endSchedules(cluster: Cluster): Promise<void> {
+  const { sites, world } = cluster;
+  const end = world.time + BACK_OFF_MILLIS;
+  for (const site of sites)
+    while (site.running?.schedule.status() !== undefined) {
+      const { keys, refresh } = await site.command('status');
+      const limit = site.running.clock.now().getTime() - 2 * REFRESH_MILLIS;
+      const overdue = keys.filter(
+        ({ sharesSince, share, state }) =>
+          share === 'complete' && state === 'enabled' && Date.parse(sharesSince!) < limit,
+      );
+      if (overdue.length > 0 && world.time < end) {
+        await world.sleep(REFRESH_MILLIS);
+        continue;
+      }
+      for (const { keyId } of overdue)
+        cluster.note({
+          type: 'overdue',
+          party: site.name,
+          key: cluster.nameOf(keyId),
+          reason: refresh!.problems.join('; '),
+        });
+      site.refreshEvery(undefined);
+    }
+}
+
+/** Brings the key back into service, unless it was deleted, or too many shares were lost without backups. */
+async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void> {
+  const { trace, world } = cluster;
+  const { policy } = sharingOf(trace, key)!;
+  const intact = intactHolders(trace, key);
+  const isDeleted =
+    deletionOf(trace, key) &&
+    holdersOf(policy).some((party) => {
+      const own = trace.all('key', { party, key });
+      return own.at(-1)?.isToBeDeleted || own.findLast(({ id }) => id)?.isToBeDeleted;
+    });
+  if (isDeleted || !satisfies(intact, policy)) return;
+  const failures = new Set<string>();
+  /** Asks at one of `parties` after the other, until the operation is done. */
+  const tryAt = async (parties: readonly string[], call: Omit<Call, 'party'>): Promise<boolean> => {
+    for (const party of parties) {
+      const accepted = (id: string): void =>
+        void world.after(10 * SECOND, () => call.operation !== 'sign' && approveByTwo(cluster, id));
+      const { end, reason } = await ask(cluster, {
+        ...call,
+        party,
+        key,
+        fields: { ...call.fields, timeout: 3 * MINUTE },
+        accepted,
+      });
+      await world.sleep(10 * SECOND);
+      if (end === 'done') return true;
+      failures.add(`${call.operation}: ${reason}`);
+    }
+    return false;
+  };
+  const note = (party: string, purpose: 'sign' | 'remove', isDone: boolean): void =>
+    cluster.note({
+      type: 'probed',
+      party,
+      key,
+      purpose,
+      failure: isDone ? undefined : [...failures].join(' | '),
+    });
+
+  for (const party of intact) {
+    const site = cluster.at(party);
+    const frozen = (await site.command('keys')).keys.find(({ keyId }) => keyId === cluster.idOf(key))?.frozen;
+    if (frozen?.operators.includes(party)) await lift(cluster, site, { what: 'freeze', subject: key });
+    for (const { id } of frozen?.people ?? [])
+      await tryAt([party], { operation: 'unfreeze', fields: { id } });
+  }
+  const wanted = { name: key, kinds: FIRST_KEYS[key].kinds, state: 'enabled' };
+  const restoreAttributes = async (): Promise<unknown> =>
+    intact.some(
+      (party) => JSON.stringify(trace.last('key', { party, key })?.attributes) !== JSON.stringify(wanted),
+    ) && (await tryAt(intact, { operation: 'terms', fields: wanted }));
+  await restoreAttributes();
+  const lost = holdersOf(policy).filter((party) => !intact.includes(party));
+  if (lost.length > 0 && (await tryAt(intact, { operation: 'reshare', fields: { lost } })))
+    await restoreAttributes();
+
+  // Every holder signs once. The amount fits into the smallest daily limit that often.
+  const unproven = new Set(holdersOf(policy));
+  for (const party of unproven) {
+    const quorum = quorumOf(policy, [party], [...new Set([...unproven, ...holdersOf(policy)])]);
+    const payee = trace.last('policy', { party })!.file.lists.payees[0]!;
+    const message = newMessage(
+      cluster,
+      key === 'treasury' ? { kind: 'ethereum', amount: 1, payee } : { kind: 'text', amount: 0 },
+    );
+    const isDone = await tryAt([party], { operation: 'sign', message, fields: { quorum } });
+    note(party, 'sign', isDone);
+    if (!isDone) return;
+    for (const each of quorum) unproven.delete(each);
+  }
+
+  const remove = holdersOf(policy).filter((party) => !trace.isHonest(party));
+  const honest = holdersOf(policy).filter((party) => trace.isHonest(party));
+  if (key !== 'treasury' || remove.length === 0 || !satisfies(honest, policy)) return;
+  for (const party of remove) cluster.at(party).machine.kill();
+  note(honest[0]!, 'remove', await tryAt(honest, { operation: 'reshare', fields: { remove, lost: remove } }));
+  for (const party of remove) cluster.at(party).start();
+  await world.sleep(10 * SECOND);
+}

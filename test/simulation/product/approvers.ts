@@ -1,0 +1,130 @@
+/** What approvers do at consoles, and operators beside them: approve, reject, suspend, freeze and lift. */
+import { asMpcError } from '#src/core/errors.js';
+import { challengeFor, freezeChallengeFor } from '#src/doors/console/challenge.js';
+import { suspend as suspendByPasskey, suspensionChallenge } from '#src/doors/console/sections/suspending.js';
+import type { Authenticator } from '../../support/approvals/approvals.js';
+import type { Cluster } from './cluster.js';
+import { originOf, PASSKEYS } from './fixtures.js';
+import type { Fact, Observation } from './model/trace.js';
+import type { Site } from './site.js';
+
+const signedBy = (
+  person: string,
+  { name }: Site,
+  challenge: string,
+): ReturnType<Authenticator['sign']> & { person: string } => ({
+  person,
+  ...PASSKEYS.get(person)!.sign(challenge, { origin: originOf(name) }),
+});
+
+/** Whether the daemon has accepted a command. A bug is a finding. */
+export async function succeeds(cluster: Cluster, party: string, command: Promise<unknown>): Promise<boolean> {
+  try {
+    await command;
+    return true;
+  } catch (cause) {
+    const { code, message } = asMpcError(cause);
+    cluster.world.tell(party, `answers ${code}: ${message}`);
+    if (code === 'BUG') cluster.note({ type: 'broke', party, reason: `reports a bug: ${message}` });
+    return false;
+  }
+}
+
+function decide(
+  cluster: Cluster,
+  site: Site,
+  approver: string,
+  id: string,
+  decision: string,
+): Promise<unknown> {
+  return site.call(({ context }) => {
+    const { challenge, until, policy } = challengeFor(context, { id, decision });
+    if (decision === 'approved') cluster.note({ type: 'approved', party: site.name, id, approver, policy });
+    return site.command('give-approval', {
+      id,
+      approval: { decision, until, policy, ...signedBy(approver, site, challenge) },
+    });
+  });
+}
+
+export const approve = (cluster: Cluster, site: Site, approver: string, id: string): Promise<unknown> =>
+  decide(cluster, site, approver, id, 'approved');
+
+/** Two approvers, from `first` on, approve at two consoles where the request waits. */
+export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
+  const consoles = cluster.sites.filter(({ running }) => running?.waiting.isWaiting(id));
+  const approvers = Object.keys(cluster.trace.honest('policy').at(-1)!.file.people);
+  const start = Math.max(0, approvers.indexOf(first));
+  for (const i of [start, start + 1].slice(0, consoles.length)) {
+    const site = consoles[i % consoles.length]!;
+    void succeeds(cluster, site.name, approve(cluster, site, approvers[i % approvers.length]!, id));
+  }
+}
+
+/** Returns the name of the prohibition. Throws if the daemon does not accept it. */
+async function prohibit(
+  cluster: Cluster,
+  prohibition: Omit<Observation<'prohibited'>, 'type'>,
+  act: () => Promise<unknown>,
+): Promise<string> {
+  const { party, name } = prohibition;
+  cluster.note({ type: 'prohibited', ...prohibition });
+  try {
+    await act();
+  } catch (cause) {
+    const { code, message } = asMpcError(cause);
+    cluster.note({ type: 'refused', party, name, code, reason: message });
+    throw cause;
+  }
+  cluster.note({ type: 'heard', party, name });
+  return name;
+}
+
+export const reject = (cluster: Cluster, site: Site, by: string, id: string): Promise<string> =>
+  prohibit(cluster, { party: site.name, name: `${id} ${by}`, what: 'rejection', subject: id, by }, () =>
+    decide(cluster, site, by, id, 'rejected'),
+  );
+
+const newName = ({ trace }: Cluster): string => `#${trace.facts.length}`;
+
+export const suspend = (cluster: Cluster, site: Site, person: string, by?: string): Promise<string> =>
+  site.call(({ service, end }) =>
+    prohibit(
+      cluster,
+      { party: site.name, name: newName(cluster), what: 'suspension', subject: person, by },
+      () => {
+        if (by === undefined) return site.command('suspend', { person, on: true });
+        const user = { emit: () => {}, signal: end.signal };
+        const asked = { service, params: { name: person }, order: {}, person: by, user, check: () => {} };
+        const { challenge, nonce } = suspensionChallenge(asked);
+        return site.call(() =>
+          suspendByPasskey({ ...asked, order: { nonce, ...signedBy(by, site, challenge) } }),
+        );
+      },
+    ),
+  );
+
+export const freeze = (cluster: Cluster, site: Site, subject: string, by?: string): Promise<string> =>
+  site.call(({ context }) => {
+    const { challenge, key, policy, id } = freezeChallengeFor(context, { key: cluster.idOf(subject) });
+    return prohibit(cluster, { party: site.name, name: id, what: 'freeze', subject, by }, () =>
+      by === undefined
+        ? site.command('freeze', { key })
+        : site.command('give-freeze', { freeze: { key, policy, id, ...signedBy(by, site, challenge) } }),
+    );
+  });
+
+/** The operator lifts the suspensions of an approver, or their own freeze of a key. Suspensions from other parties end only here. */
+export const lift = (
+  cluster: Cluster,
+  site: Site,
+  { what, subject }: Pick<Fact<'prohibited'>, 'what' | 'subject'>,
+): Promise<unknown> =>
+  site.call<unknown>(() => {
+    for (const { name, party, by } of cluster.trace.all('prohibited', { what, subject }))
+      if (what === 'suspension' || by === undefined)
+        cluster.note({ type: 'lifted', party: site.name, name, isLocal: party !== site.name });
+    return what === 'suspension'
+      ? site.command('suspend', { person: subject, on: false })
+      : site.command('freeze', { key: cluster.idOf(subject), on: false });
+  });

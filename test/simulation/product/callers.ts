@@ -1,0 +1,124 @@
+/** Operators and applications that ask the service for operations, and wait for their ends. */
+import { join } from 'node:path';
+import { asMpcError, type MpcError } from '#src/core/errors.js';
+import type { OperationName } from '#src/party/operations/table.js';
+import type { Cluster } from './cluster.js';
+import { bytesOf, RECOVERY_KEY, sha256 } from './fixtures.js';
+import type { Message, Observation } from './model/trace.js';
+import { DAY } from './plan.js';
+import { Disconnected, type Site } from './site.js';
+
+export interface Call {
+  readonly party: string;
+  readonly operation: OperationName;
+  /** As the trace names it. */
+  readonly key?: string;
+  readonly message?: Message;
+  readonly fields?: Pick<Observation<'called'>, 'add' | 'remove' | 'quorum'> &
+    Readonly<Record<string, unknown>>;
+  readonly isDurable?: boolean;
+  readonly byClient?: boolean;
+  /** Told the id of the request. */
+  readonly accepted?: ((id: string) => void) | undefined;
+}
+
+export type Answer = Pick<Observation<'answered'>, 'id' | 'end' | 'reason'>;
+
+export function newMessage(cluster: Cluster, fields: Omit<Message, 'number'>): Message {
+  const message = { number: cluster.messages.size, ...fields };
+  cluster.messages.set(sha256(bytesOf(message)).toString('hex'), message);
+  return message;
+}
+
+/** Makes the call, and returns its end. The caller of a durable request comes back after each restart. */
+export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
+  const { party, operation, key, message, fields = {} } = asked;
+  const { trace } = cluster;
+  const site = cluster.at(party);
+  if (site.running === undefined) return failureOf(new Disconnected());
+  const client = asked.byClient ? site.running.client() : undefined;
+  const isDurable = asked.isDurable || fields.idempotencyKey !== undefined;
+  const call = trace.facts.length;
+  const held = site.running.context.store.list().filter(({ terms }) => terms.deletedAt === null);
+  cluster.note({
+    type: 'called',
+    party,
+    call,
+    operation,
+    isDurable,
+    message,
+    retry: fields.idempotencyKey ? 'idempotency key' : client && 'same client',
+    keys:
+      key === undefined ? held.map(({ keyId }) => cluster.nameOf(Buffer.from(keyId).toString('hex'))) : [key],
+    quorum: fields.quorum,
+    add: fields.add,
+    remove: fields.remove,
+    previous: typeof fields.text === 'string' ? JSON.parse(fields.text).previous : undefined,
+  });
+  const items = message && [{ kind: message.kind, message: bytesOf(message).toString('base64') }];
+  // As it would come over a socket, without undefined fields.
+  const order = JSON.parse(
+    JSON.stringify({ ...fields, key: key && cluster.idOf(key), items, detach: asked.isDurable || undefined }),
+  );
+  let id: string | undefined;
+  let answer: Answer;
+  try {
+    const request = await site.call<{ readonly id: string; readonly outcome: Promise<unknown> }>(
+      ({ service, end }) =>
+        client?.ask(operation, order) ??
+        service.ask(operation, order, { emit: () => {}, signal: end.signal, authorise: (whole) => whole }),
+    );
+    id = request.id;
+    cluster.note({ type: 'accepted', party, call, id });
+    asked.accepted?.(id);
+    answer = site.running?.daemon.lasting.entry(id)
+      ? await storedEnd(cluster, site, id)
+      : await site.call(() => request.outcome).then(() => DONE);
+  } catch (cause) {
+    const error = asMpcError(cause);
+    if (error.code === 'BUG')
+      cluster.note({ type: 'broke', party, reason: `reports a bug: ${error.message}` });
+    answer = failureOf(error);
+  }
+  // A signature may reach its caller without the observer having seen it on the disk.
+  if (message && id && answer.end === 'done' && !trace.last('effect', { id }))
+    cluster.note({ type: 'effect', party, id });
+  cluster.note({ type: 'answered', party, call, ...answer, id });
+  return { ...answer, id };
+}
+
+const DONE: Answer = { end: 'done', reason: '' };
+
+const failureOf = (error: MpcError): Answer => ({
+  end: error.code === 'UNDECIDED' || error instanceof Disconnected ? 'unknown' : 'failed',
+  reason: `${error.code}: ${error.message}`,
+});
+
+async function storedEnd({ world }: Cluster, site: Site, id: string): Promise<Answer> {
+  for (;;) {
+    await site.whenRunning();
+    try {
+      const { state, ended, error } = await site.command('request-state', { id, wait: DAY });
+      if (state === 'done') return DONE;
+      if (ended !== undefined)
+        return {
+          end: state === 'undecided' ? 'unknown' : 'failed',
+          reason: `${error!.code}: ${error!.message}`,
+        };
+    } catch (cause) {
+      const error = asMpcError(cause);
+      // The daemon does not know the request any more.
+      if (error.code === 'USAGE') return { ...failureOf(error), end: 'unknown' };
+      await world.sleep(10_000);
+    }
+  }
+}
+
+/** `backup create --all`. */
+export async function backUpAll({ world }: Cluster, site: Site): Promise<void> {
+  for (const { keyId, share } of (await site.command('keys')).keys) {
+    const file = join(site.backupFolder, `${keyId}-${world.time}.backup`);
+    if (share === 'complete')
+      await site.command('backup', { key: keyId, backup: { to: RECOVERY_KEY.publicPem, file } });
+  }
+}

@@ -1,0 +1,131 @@
+/** Runs one plan against the product, and has the model judge what was observed. The same plan gives the same result. */
+import { setMaxListeners } from 'node:events';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { join } from 'node:path';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { addressesOf } from '#src/content/addresses.js';
+import { readContent } from '#src/content/content.js';
+import { signingKeyOf } from '#src/content/signing-key.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { displayPath } from '#src/storage/files/files.js';
+import { replaceGroup } from '../stand-ins.js';
+import { Actions, REFRESH_MILLIS } from './actions.js';
+import { aftermath } from './aftermath.js';
+import { ask, backUpAll } from './callers.js';
+import { Cluster, type Snapshot } from './cluster.js';
+import { bytesOf, FIRST_KEYS, firstPolicy, PAYEES } from './fixtures.js';
+import { type Violation, violationsOf } from './model/guarantees.js';
+import type { Trace } from './model/trace.js';
+import { overlapsOf } from './overlaps.js';
+import { KEYS, PARTIES, type Plan, SECOND, SHAPES } from './plan.js';
+import { Disconnected } from './site.js';
+
+// Decoders load their libraries on first use, which takes real time. That must not happen within a history.
+const { G } = replaceGroup(curveByName('secp256k1'));
+await addressesOf(G);
+await readContent('ethereum', bytesOf({ number: 0, kind: 'ethereum', amount: 1, payee: PAYEES[0] }), {
+  tokens: [],
+  key: signingKeyOf(G, undefined),
+  path: [],
+});
+// No real power fails here.
+Object.assign(fs, { fsyncSync: () => {} });
+syncBuiltinESMExports();
+setMaxListeners(0);
+
+export interface History {
+  readonly plan: Plan;
+  readonly trace: Trace;
+  readonly violations: readonly Violation[];
+  readonly overlaps: readonly string[];
+  /** All records, messages and observations, if they were asked for. */
+  readonly log: readonly string[];
+}
+
+export async function simulate(plan: Plan, { told = false } = {}): Promise<History> {
+  using cluster = new Cluster(plan, await snapshotOf(plan), told);
+  const { world, sites, trace, folder } = cluster;
+  const actions = new Actions(cluster);
+  // The shares are due as soon as a party has a schedule.
+  world.time = 2 * REFRESH_MILLIS;
+  for (const site of sites) {
+    site.installPolicy(firstPolicy(plan));
+    site.start();
+  }
+  await cluster.run(world.sleep(5 * SECOND));
+  await cluster.run(actions.play());
+  await cluster.run(aftermath(cluster)).catch((error: unknown) => {
+    if (!(error instanceof Disconnected && trace.last('broke'))) throw error;
+  });
+  const plain = (text: string): string =>
+    text
+      .replaceAll(`${folder}/`, '')
+      .replaceAll(`${displayPath(folder)}/`, '')
+      .replace(/\b([0-9a-f]{8})[0-9a-f]{24,}/g, '$1');
+  return {
+    plan,
+    trace,
+    violations: violationsOf(trace).map((each) => ({ ...each, text: plain(each.text) })),
+    overlaps: overlapsOf(actions.spans()),
+    log: world.history?.map(plain) ?? [],
+  };
+}
+
+const snapshots = new Map<Plan['shape'], Snapshot>();
+
+async function snapshotOf(plan: Plan): Promise<Snapshot> {
+  const { shape } = plan;
+  const parties = PARTIES.slice(0, SHAPES[shape].holders);
+  for (let seed = -1; !snapshots.has(shape); seed -= 1) {
+    using cluster = new Cluster({
+      ...plan,
+      seed,
+      parties,
+      dishonest: [],
+      approval: 'auto',
+      presignatures: 0,
+      hasRealSessions: false,
+      latency: 5,
+    });
+    const snapshot = await cluster.run(createKeys(cluster));
+    if (snapshot !== undefined) snapshots.set(shape, snapshot);
+  }
+  return snapshots.get(shape)!;
+}
+
+/** Undefined if the treasury's public key is no point of the real curve, too: Ethereum's library would give it no address. */
+async function createKeys(cluster: Cluster): Promise<Snapshot | undefined> {
+  const { sites, world } = cluster;
+  for (const site of sites) site.start();
+  for (const name of KEYS) {
+    const { end, reason } = await ask(cluster, {
+      party: 'alice',
+      operation: 'keygen',
+      fields: { name, ...FIRST_KEYS[name] },
+    });
+    if (end !== 'done') throw new Error(reason);
+    await world.sleep(SECOND);
+  }
+  const keys = sites[0]!.running!.context.store.keys();
+  const { publicKey } = keys.find(({ terms }) => terms.name === 'treasury')!.sharings[0]!.sharing;
+  if (!secp256k1.utils.isValidPublicKey(publicKey.toBytes())) return undefined;
+  for (const site of sites) {
+    await backUpAll(cluster, site);
+    await site.command('add-client', { name: 'shop', keys: ['treasury'], may: ['sign'] });
+  }
+  return {
+    keyIds: new Map(keys.map(({ keyId, terms }) => [terms.name!, Buffer.from(keyId).toString('hex')])),
+    sites: new Map(
+      sites.map(({ name, machine, backupFolder }) => [
+        name,
+        {
+          disk: { files: machine.disk.files, log: [], journal: new Map() },
+          backups: new Map(
+            fs.readdirSync(backupFolder).map((file) => [file, fs.readFileSync(join(backupFolder, file))]),
+          ),
+        },
+      ]),
+    ),
+  };
+}

@@ -1,0 +1,294 @@
+/**
+ * The bugs that the simulation finds in this version. Any other violation fails the tests. To fix a bug, delete its entry: its seed
+ * then shows the violation, and `make simulate-product` finds its other forms.
+ */
+import type { Violation } from './model/guarantees.js';
+import type { Fact, Trace } from './model/trace.js';
+import { type Action, FAULTS, type Plan } from './plan.js';
+
+export type Cause = Action | 'loss with backups' | 'loss without backups';
+
+export interface KnownViolation {
+  /** The checks that the bug trips, with a pattern for the sentence of each. */
+  readonly symptoms: Partial<Record<Violation['check'], RegExp>>;
+  /** One cause of each group comes before the violation. */
+  readonly after: readonly (readonly Cause[])[];
+  /** A further condition on the plan, or on the fact that violates the guarantee. */
+  readonly where?: (plan: Plan, fact: Fact, trace: Trace) => unknown;
+  /** A seed that shows the bug, if one is known. */
+  readonly seed: number | undefined;
+}
+
+const RESTORE: readonly Cause[] = ['loss with backups'];
+const REPLACE: readonly Cause[] = ['loss without backups'];
+const RESHARE: readonly Cause[] = ['reshare', 'reshare-all'];
+const NEW_SHARES: readonly Cause[] = [...RESHARE, 'refresh', 'refresh-all', 'schedule', 'lose-and-reshare'];
+const DISTURBANCE: readonly Cause[] = [...FAULTS, ...RESTORE, ...REPLACE];
+
+const suspendsFalsely = ({ steps }: Plan): boolean =>
+  steps.some((step) => step.action === 'lie' && step.claims.includes('everybody is suspended'));
+
+/** The first entry that fits a violation names it. */
+export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
+  // Backups and recovery
+
+  /** Recovery takes only the two newest epochs of a folder, and both may be of failed attempts. */
+  'recover-after-failed-refreshes': {
+    symptoms: { 'G2 recovery': /no sharing is held by every party|reports epoch/ },
+    after: [NEW_SHARES, RESTORE],
+    seed: 17,
+  },
+  /** A recovered party takes the holders of a resharing that has failed. */
+  'recovered-failed-resharing': {
+    symptoms: {
+      'G2 recovery':
+        /the request is not for|takes no part in it|disagree: policy|are no quorum|--quorum names/,
+    },
+    after: [RESHARE, RESTORE],
+    seed: 196,
+  },
+  /** Recovered parties wait for attributes from a holder without a share, which cannot get one before. */
+  'quorum-of-backups-is-stuck': {
+    symptoms: { 'G2 recovery': /has no key.*waits until its other holders agree/ },
+    after: [RESTORE, REPLACE],
+    seed: 156,
+  },
+  /** Backups hold no attributes. When all holders have recovered, the key is enabled and signs any bytes. */
+  'recovery-forgets-attributes': {
+    symptoms: { 'G1 attributes': /to \(unnamed, bytes, / },
+    after: [RESTORE],
+    seed: 5,
+  },
+  /** A recovered party believes "all other holders", even if they do not satisfy the signing policy. */
+  'recovered-terms-below-policy': {
+    symptoms: {
+      'G1 attributes': /without a request/,
+      'G1 erasure': /erase/,
+      'G2 recovery': /is to be deleted|no key/,
+    },
+    after: [RESTORE, ['lie']],
+    where: ({ shape }) => shape === '3 of 3',
+    seed: 1437,
+  },
+  /** A recovered party takes new machines without shares for holders that have deleted the key. */
+  'empty-peers-delete-the-key': {
+    symptoms: { 'G1 erasure': /plans to erase/, 'G2 recovery': /is to be deleted/ },
+    after: [RESTORE, REPLACE],
+    seed: 85,
+  },
+  /** A recovered party records a peer's date of any length, and cannot read its audit log again. */
+  'recovered-date-spoils-log': {
+    symptoms: { 'G8 service': /record terms that is too long/ },
+    after: [RESTORE, ['lie']],
+    seed: 8030,
+  },
+  /** A peer makes up the suspension of the approver who has frozen the key, and the recovered party drops the freeze. */
+  'recovered-freeze-hidden': {
+    symptoms: { 'G5 permanence': /the freeze/ },
+    after: [['freeze'], RESTORE, ['lie']],
+    where: suspendsFalsely,
+    seed: 214,
+  },
+  /** A batch skips a key whose unconfirmed sharing has the party that is to be removed. */
+  'lot-skips-cut-off-holder': {
+    symptoms: { 'G1 removal': /has reported the removal as done/ },
+    after: [['reshare-all']],
+    seed: undefined,
+  },
+  /** A daemon does not start without its backup folder. */
+  'backup-folder-away': {
+    symptoms: { 'G8 service': /does not start: FILE: backups-\w+ does not exist/ },
+    after: [['unmount-backups']],
+    seed: 361,
+  },
+  /** A key that no rule lets be refreshed fails the whole scheduled batch. */
+  'one-key-stops-scheduled-refresh': {
+    symptoms: { 'G8 schedule': /is not treasury/ },
+    after: [['schedule']],
+    seed: 167,
+  },
+
+  // Requests and approvals
+
+  /** Approvals from before or during a suspension count after its lifting. */
+  'approval-while-suspended': {
+    symptoms: { 'G3 voided approval': /before the lifting/ },
+    after: [['suspend']],
+    seed: 375,
+  },
+  /** "auto" approves a change of the approval policy, and so of the rule for lifting freezes. */
+  'auto-lifts-freeze': {
+    symptoms: { 'G3 rules': /takes part in approvals/ },
+    after: [['change-policy']],
+    where: ({ approval }) => approval === 'auto',
+    seed: 39,
+  },
+  /** A policy change or a lifting that was rejected or cancelled while it ran is in force. */
+  'rejected-change-comes-into-force': {
+    symptoms: { 'G4 failure': /^(approvals|unfreeze) .*(has rejected|was cancelled)/ },
+    after: [['reject', 'cancel']],
+    seed: 1036,
+  },
+  /** The same after a failure: peers complete the change, and the initiator reports an error. */
+  'failed-change-comes-into-force': {
+    symptoms: { 'G4 failure': /^(approvals|unfreeze) (?!.*(has rejected|was cancelled))/ },
+    after: [[...DISTURBANCE, 'suspend', 'reject', 'unfreeze']],
+    seed: 357,
+  },
+  /** An operation on a key that is cut off in its last round ends `failed`, though it may have taken effect. */
+  'failed-key-operation-takes-effect': {
+    symptoms: { 'G4 failure': /^(keygen|refresh|reshare|terms|delete) (?!.*(has rejected|was cancelled))/ },
+    after: [[...DISTURBANCE, ...RESHARE]],
+    seed: 17,
+  },
+  /** The same when it is rejected or cancelled while it runs. */
+  'stopped-key-operation-takes-effect': {
+    symptoms: { 'G4 failure': /^(keygen|refresh|reshare|terms|delete) .*(has rejected|was cancelled)/ },
+    after: [['reject', 'cancel']],
+    seed: 338,
+  },
+  /** Such an operation can leave holders with different attributes, which `status` does not mention. */
+  'different-attributes-go-unreported': {
+    symptoms: { 'G8 agreement': /different attributes/ },
+    after: [['change-attributes', 'delete']],
+    seed: 2208,
+  },
+  /** A suspension voids its approver's earlier rejection of a policy change. */
+  'later-suspension-voids-rejection': {
+    symptoms: { 'G5 prohibition': /approvals \w+ after a rejection/ },
+    after: [['reject'], ['suspend']],
+    seed: 678752,
+  },
+  /** A new state folder without backups lifts the party's suspensions everywhere. */
+  'new-machine-lifts-suspension': {
+    symptoms: { 'G5 permanence': /the suspension/, 'G3 rules': /no rule is met/, 'G3 record': /"large"/ },
+    after: [['suspend'], REPLACE],
+    where: (_, { n }, trace) =>
+      trace.all('prohibited', { what: 'suspension' }, n).some((each) => !trace.survives(each, n)),
+    seed: 15,
+  },
+  /** Such a party also begins its spend totals at zero. */
+  'new-machine-forgets-spend': {
+    symptoms: { 'G7 daily limit': /in a day/ },
+    after: [REPLACE],
+    where: (_, { party, n }, trace) => trace.last('lost', { party, hasBackups: false }, n),
+    seed: 48418,
+  },
+  /** Suspended approvers cannot freeze, so one passkey can take the emergency stop from the others. */
+  'one-passkey-suspends-all': {
+    symptoms: { 'G5 emergency stop': /is suspended/ },
+    after: [['suspend', 'lie']],
+    seed: 6,
+  },
+  /** A party that hears of a freeze after the suspension of its approver does not take it. */
+  'suspension-hides-freeze': {
+    symptoms: { 'G5 permanence': /the freeze/ },
+    after: [['freeze'], ['suspend', 'lie']],
+    where: (plan, _, trace) =>
+      suspendsFalsely(plan) ||
+      trace
+        .all('prohibited', { what: 'freeze' })
+        .some(({ by = '' }) => trace.last('prohibited', { subject: by })),
+    seed: 14081,
+  },
+  /** A change of the token list ends the payments that wait. */
+  'new-token-rejects-waiting': {
+    symptoms: { 'G8 early end': /the list of tokens/ },
+    after: [['change-policy']],
+    seed: 608,
+  },
+  /** A party that has missed a policy change refuses a payment before it has caught up. */
+  'returning-party-judges-by-old-file': {
+    symptoms: { 'G8 early end': /does not take part.*is not @payees/ },
+    after: [['change-policy']],
+    seed: 228955,
+  },
+  /** A payment ends because too many approvers are suspended at the moment. */
+  'suspension-ends-waiting-request': {
+    symptoms: { 'G8 early end': /and only \d can be given/ },
+    after: [['suspend']],
+    seed: 65,
+  },
+  /** A payment that was allowed, and needs approvers by the time it runs, fails. */
+  'burst-fails-instead-of-waiting': {
+    symptoms: { 'G8 early end': /does not allow the request any more: large: waits/ },
+    after: [],
+    seed: 2,
+  },
+  /** Two signers each count another payment. Neither is signed, and the limit is used up. */
+  'two-payments-burn-the-limit': {
+    symptoms: { 'G8 early end': /(part|any more): small: the amount/ },
+    after: [],
+    where: ({ hasLargePayments }) => !hasLargePayments,
+    seed: 694718,
+  },
+  /** Only a peer needs approvers for a payment, so only its console asks for them. */
+  'peer-at-its-limit-stalls': {
+    symptoms: { 'G8 progress': /^sign .* too few consoles/ },
+    after: [['pay']],
+    where: (_, fact, trace) =>
+      fact.type === 'open' &&
+      fact.waitsFor.some((party) => trace.last('signing', { party }) ?? trace.last('lost', { party })),
+    seed: 20,
+  },
+  /** A party drops approvals while its approval policy or its clock differs, and never gets them again. */
+  'dropped-approvals-stay-away': {
+    symptoms: { 'G8 progress': /has two approvals/ },
+    after: [['change-policy', 'jump-clock']],
+    seed: 907,
+  },
+  /** Approvals become void when some parties have decided, and only the others ask for new ones. */
+  'approved-request-is-not-shown-again': {
+    symptoms: { 'G8 progress': /too few consoles/ },
+    after: [['change-policy', 'jump-clock']],
+    seed: 487,
+  },
+  /** Another rule allows the payment by the time of the signing, and the log still names the first. */
+  'record-names-outdated-rule': {
+    symptoms: { 'G3 record': /do not allow/ },
+    after: [['change-policy', 'suspend']],
+    seed: 2788,
+  },
+  /** A proposal stays open when the policy that it would replace is gone. */
+  'stale-proposal-stays': {
+    symptoms: { 'G8 progress': /no longer in force/ },
+    after: [['change-policy']],
+    seed: 114,
+  },
+  /** A client's call that is repeated with `detach` is a new request. */
+  'repeat-with-detach-signs-twice': {
+    symptoms: { 'G6 once': /same client/ },
+    after: [['repeat']],
+    seed: 202,
+  },
+
+  // Disks and clocks
+
+  /** A clock that is ahead for a moment forgets idempotency keys and spend totals, or blocks the daily limit for weeks. */
+  'clock-ahead': {
+    symptoms: {
+      'G6 once': /idempotency key/,
+      'G7 daily limit': /in a day/,
+      'G8 service': /end: sign: .*(did not approve|in 24 hours)/,
+      'G2 recovery': /recovery: sign: .*(did not approve|in 24 hours)/,
+    },
+    after: [['jump-clock']],
+    where: ({ steps }, { type, party }) =>
+      steps.some((step) => step.action === 'jump-clock' && (type === 'probed' || step.party === party)),
+    seed: 109,
+  },
+  /** A caller gets a disk error, and the request is signed all the same. */
+  'failed-order-lives-on': { symptoms: { 'G6 definite failure': /EIO/ }, after: [['fail-disk']], seed: 138 },
+  /** After a passing read error, a request is stored as damaged, and its idempotency key fits no call. */
+  'no-descriptors-spoil-the-result': {
+    symptoms: { 'G6 definite failure': /has other content/ },
+    after: [['fail-disk']],
+    seed: 1637,
+  },
+  /** The initiator keeps waiting for a peer whose disk hangs. */
+  'stalled-disk-stops-signing': {
+    symptoms: { 'G8 failover': /could sign/ },
+    after: [['stall-disk']],
+    seed: 4599,
+  },
+};

@@ -1,0 +1,122 @@
+/** Simulates the whole product: docs/testing.md. Exits with 1 if there is a violation that is not known. */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { availableParallelism } from 'node:os';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { describeFinding, explain, type Finding, findingsOf } from './findings.js';
+import { simulate } from './history.js';
+import { KNOWN_VIOLATIONS } from './known-violations.js';
+import { overlapReport } from './overlaps.js';
+import { describePlan, planOf } from './plan.js';
+
+interface Outcome {
+  readonly findings: readonly Finding[];
+  readonly overlaps: readonly string[];
+}
+
+const USAGE = `make simulate-product [SEEDS=5000] [FROM=1] [ARGS=--processes=2]   tries seeds, and reports overlaps and violations
+make simulate-product SEED=17 [ARGS="--only=TEXT --log"]           shrinks the violations of one seed, or those with TEXT`;
+
+function refuse(problem: string): never {
+  console.error(`${problem}\n${USAGE}`);
+  return process.exit(2);
+}
+
+type Numeric = 'seed' | 'seeds' | 'from' | 'processes';
+
+function readOptions(): Partial<Record<Numeric | 'only', string>> & { log?: boolean } {
+  const text = { type: 'string' } as const;
+  try {
+    return parseArgs({
+      options: { seed: text, seeds: text, from: text, processes: text, only: text, log: { type: 'boolean' } },
+    }).values;
+  } catch (error) {
+    return refuse((error as Error).message);
+  }
+}
+
+const values = readOptions();
+if (values.seed === undefined && (values.log || values.only !== undefined))
+  refuse('--log and --only need SEED');
+
+function numberOf(option: Numeric, otherwise: number): number {
+  const value = values[option] ?? String(otherwise);
+  return /^[1-9]\d{0,8}$/.test(value)
+    ? Number(value)
+    : refuse(`${option} must be a whole number from 1 to 999999999, not "${value}"`);
+}
+
+async function replay(seed: number): Promise<boolean> {
+  const plan = planOf(seed);
+  const history = await simulate(plan, { told: values.log });
+  const findings = findingsOf(history);
+  const wanted = findings.filter((each) => describeFinding(each).includes(values.only ?? ''));
+  if (findings.length === 0) console.log([...history.log, ...describePlan(plan), 'no violation'].join('\n'));
+  else if (wanted.length === 0)
+    refuse([`none of these has "${values.only}":`, ...findings.map(describeFinding)].join('\n  '));
+  for (const finding of wanted) {
+    const { least, report } = await explain(plan, finding);
+    if (values.log) console.log((await simulate(least, { told: true })).log.join('\n'));
+    console.log(`${report}\n`);
+  }
+  return findings.every(({ known }) => known);
+}
+
+/** Hands the seeds to worker processes, one at a time. */
+async function search(from: number, count: number, processes: number): Promise<boolean> {
+  const overlaps = new Map<string, number>();
+  const seedsOf = new Map([...Object.keys(KNOWN_VIOLATIONS), 'NEW'].map((name) => [name, new Set<number>()]));
+  let next = from;
+  const work = async (): Promise<void> => {
+    const worker = fork(fileURLToPath(import.meta.url));
+    let current = next;
+    worker.on('message', (outcome: Outcome | 'ready') => {
+      if (outcome !== 'ready') {
+        for (const pair of outcome.overlaps) overlaps.set(pair, (overlaps.get(pair) ?? 0) + 1);
+        for (const finding of outcome.findings) {
+          seedsOf.get(finding.known ?? 'NEW')!.add(current);
+          if (finding.known === undefined) console.log(`seed ${current}: ${describeFinding(finding)}`);
+        }
+      }
+      current = next++;
+      if (current < from + count) worker.send(current);
+      else worker.disconnect();
+    });
+    const [status] = await once(worker, 'exit');
+    if (status !== 0) throw new Error(`the simulation of seed ${current} has crashed`);
+  };
+  await Promise.all(Array.from({ length: Math.min(processes, count) }, work));
+  console.log(
+    [...overlapReport(overlaps), '', `Histories with violations, of ${count}, and their first seeds:`].join(
+      '\n',
+    ),
+  );
+  for (const [name, seeds] of seedsOf)
+    if (seeds.size > 0)
+      console.log(
+        `${String(seeds.size).padStart(6)}  ${name.padEnd(40)} ${[...seeds]
+          .sort((a, b) => a - b)
+          .slice(0, 5)
+          .join(' ')}`,
+      );
+  const { size } = seedsOf.get('NEW')!;
+  console.log(`${size} with a new violation. To shrink a history: make simulate-product SEED=N`);
+  return size === 0;
+}
+
+// An exit removes the temporary folder of the running history, and a fatal signal does not.
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130));
+
+if (process.send !== undefined) {
+  process.on('message', async (seed: number) => {
+    const history = await simulate(planOf(seed));
+    process.send!({ findings: findingsOf(history), overlaps: history.overlaps } satisfies Outcome);
+  });
+  process.send('ready');
+} else {
+  const isWell = await (values.seed === undefined
+    ? search(numberOf('from', 1), numberOf('seeds', 5_000), numberOf('processes', availableParallelism()))
+    : replay(numberOf('seed', 1)));
+  process.exitCode = isWell ? 0 : 1;
+}

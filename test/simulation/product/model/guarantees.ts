@@ -1,0 +1,467 @@
+/** The guarantees G1 to G8 of docs/testing.md, as checks of a trace. Each check yields the facts that contradict it, with a sentence. */
+import {
+  allowingAt,
+  approvalsAt,
+  DAY,
+  deletionOf,
+  holdersOf,
+  isApprover,
+  isMet,
+  isRemembered,
+  knows,
+  liftingOf,
+  type Moment,
+  prohibitionsAt,
+  rulesAt,
+  rulesFor,
+  satisfies,
+  sharingOf,
+  tenths,
+} from './state.js';
+import type { Attributes, Fact, Rule, Trace } from './trace.js';
+
+type Check = (trace: Trace) => Iterable<readonly [Fact, string]>;
+
+const textOf = (attributes: Attributes | undefined): string =>
+  attributes ? `${attributes.name ?? 'unnamed'}, ${attributes.kinds}, ${attributes.state}` : 'none';
+const titleOf = ({ operation, id }: Fact<'requested'>): string => `${operation} ${id.slice(0, 8)}`;
+const requestOf = (trace: Trace, { id }: { id: string }): Fact<'requested'> =>
+  trace.last('requested', { id })!;
+const isByMajority = ({ operation }: Fact<'requested'>): boolean =>
+  operation === 'approvals' || operation === 'unfreeze';
+
+/**
+ * Each time that an honest party has acted on a request, with the moments at which it may have committed itself. For a signing that
+ * is exact. Otherwise the commit point lies between the start of the session and its effect.
+ */
+function* commitments(
+  trace: Trace,
+): Iterable<readonly [Fact, Fact<'requested'>, readonly [Moment, ...Moment[]]]> {
+  for (const signing of trace.honest('signing')) yield [signing, requestOf(trace, signing), [signing]];
+  for (const effect of trace.honest('effect')) {
+    const began = trace.last('began', { party: effect.party, id: effect.id }, effect.n);
+    if (began) yield [effect, requestOf(trace, effect), [began, effect]];
+  }
+}
+
+/** The signatures of the message with this number, one for each request. */
+const signaturesOf = (trace: Trace, number: number): Fact<'effect'>[] =>
+  trace
+    .all('requested')
+    .flatMap(({ id, message }) =>
+      message?.number === number ? trace.all('effect', { id }).slice(0, 1) : [],
+    );
+
+/** Actions that give no cause to end a payment, or to let it wait for long. */
+const CALM = ['pay', 'repeat', 'sign-text', 'approve', 'keygen', 'back-up', 'unmount-backups', 'stall-disk'];
+/** Actions that may delay a durable payment or use up a limit, and still give no cause to end it. */
+const HARMLESS = [
+  ...CALM,
+  'reject',
+  'cancel',
+  'suspend',
+  'reinstate',
+  'change-policy',
+  'kill',
+  'crash',
+  'restart',
+  'delay',
+  'partition',
+];
+
+/** Payments among honest parties that nobody has stopped, and that have not expired. */
+function* unopposedPayments(
+  trace: Trace,
+): Iterable<readonly [Fact<'called'>, Fact<'requested'>, Fact<'answered'>]> {
+  if (trace.cast.dishonest.length > 0 || trace.cast.approval !== 'policy') return;
+  for (const request of trace.all('requested', { operation: 'sign', key: 'treasury' })) {
+    const { id } = request;
+    const [answer] = trace.all('answered', { id });
+    const isStopped = trace.last('cancelled', { id }) ?? trace.last('prohibited', { subject: id });
+    if (answer && !isStopped && answer.time - request.time < DAY / 2)
+      yield [trace.last('called', { call: answer.call })!, request, answer];
+  }
+}
+
+const totalOf = (requests: readonly Fact<'requested'>[]): number =>
+  requests.reduce((sum, { message }) => sum + message!.amount, 0);
+
+export const CHECKS = {
+  *'G1 quorum'(trace) {
+    for (const signing of trace.honest('signing')) {
+      const { party, quorum, n } = signing;
+      const { key = '', message } = requestOf(trace, signing);
+      const { attributes } = trace.last('key', { party, key }, n) ?? {};
+      const own = trace.last('key', { party, key, share: 'complete' }, n)?.epoch ?? 0;
+      if (
+        !trace
+          .all('key', { key, share: 'complete' }, n)
+          .some(({ epoch, policy }) => epoch >= own && satisfies(quorum, policy))
+      )
+        yield [signing, `${party} signs with ${quorum}, who are no quorum of ${key}`];
+      if (attributes?.state !== 'enabled' || !attributes.kinds.includes(message!.kind))
+        yield [
+          signing,
+          `${party} signs ${message!.kind} with ${key}, whose attributes are ${textOf(attributes)}`,
+        ];
+    }
+  },
+
+  /** Without a request, a party takes only attributes that an honest party has, or had when its machine was lost. */
+  *'G1 attributes'(trace) {
+    for (const fact of trace.honest('key', { id: undefined })) {
+      const { party, key, attributes, n } = fact;
+      const earlier = trace.honest('key', { key }, n).filter((each) => each.attributes);
+      const current = new Map(earlier.map((each) => [each.party, textOf(each.attributes)]));
+      const isHolder = holdersOf(sharingOf(trace, key, n)?.policy ?? '').includes(party);
+      if (attributes && isHolder && current.has(party) && ![...current.values()].includes(textOf(attributes)))
+        yield [
+          fact,
+          `${party} changes ${key} from (${current.get(party)}) to (${textOf(attributes)}) without a request`,
+        ];
+    }
+  },
+
+  *'G1 erasure'(trace) {
+    for (const fact of trace.honest('key', { isToBeDeleted: true }))
+      if (
+        !deletionOf(trace, fact.key, fact.n + 1) &&
+        holdersOf(sharingOf(trace, fact.key, fact.n)?.policy ?? '').includes(fact.party)
+      )
+        yield [fact, `${fact.party} plans to erase ${fact.key}, which nobody has deleted`];
+    for (const erased of trace.honest('erased')) {
+      const { party, key, why, n, time } = erased;
+      const deletion = deletionOf(trace, key, n);
+      // One wrong clock erases nothing.
+      const hasWrongClocks =
+        new Set(trace.all('step', { action: 'jump-clock' }, n).map((each) => each.party)).size +
+          trace.cast.dishonest.length >
+        1;
+      const own = trace.all('key', { party, key }, n);
+      const isRemoved = trace
+        .all('key', { key })
+        .some(({ epoch, policy }) => epoch > (own.at(-1)?.epoch ?? -1) && !holdersOf(policy).includes(party));
+      const isDue =
+        own.at(-1)?.isToBeDeleted && deletion && (time - deletion.time >= 6.9 * DAY || hasWrongClocks);
+      if (!isDue && !isRemoved && own.at(-1)?.share !== 'pending')
+        yield [erased, `${party} erases its share of ${key} as ${why}`];
+    }
+  },
+
+  *'G1 removal'(trace) {
+    for (const { call, party, keys, remove: [removed] = [], n } of trace.honest('called')) {
+      const done = trace.last('answered', { call, end: 'done' });
+      const isAddedAgain = trace
+        .all('called')
+        .some((each) => each.add?.includes(removed!) && !trace.last('answered', { call: each.call }, n));
+      if (!removed || !done || isAddedAgain) continue;
+      for (const fact of trace.all('key', { party, share: 'complete' }))
+        if (fact.n > done.n && keys.includes(fact.key) && holdersOf(fact.policy).includes(removed))
+          yield [fact, `${removed} holds ${fact.key} at ${party}, which has reported the removal as done`];
+    }
+    for (const probe of trace.all('probed', { purpose: 'remove' }))
+      if (probe.failure)
+        yield [probe, `the dishonest holders of ${probe.key} cannot be removed: ${probe.failure}`];
+  },
+
+  *'G2 recovery'(trace) {
+    for (const probe of trace.all('probed', { purpose: 'sign' }))
+      if (probe.failure && trace.last('lost'))
+        yield [probe, `${probe.party} cannot sign with ${probe.key} after the recovery: ${probe.failure}`];
+  },
+
+  *'G3 rules'(trace) {
+    for (const [fact, request, moments] of commitments(trace)) {
+      if (trace.cast.approval === 'auto' && !isByMajority(request)) continue;
+      if (moments.every((at) => allowingAt(trace, at, request).length === 0))
+        yield [fact, `${fact.party} takes part in ${titleOf(request)} although no rule is met`];
+    }
+    // A party that catches up on a policy change or a lifting has no session.
+    for (const effect of trace.honest('effect')) {
+      const { party, id, n } = effect;
+      const request = trace.last('requested', { id });
+      if (
+        request &&
+        isByMajority(request) &&
+        !trace.last('began', { party, id }) &&
+        !isMet({ approvals: 2 }, trace.all('approved', { id }, n))
+      )
+        yield [effect, `${party} catches up on ${titleOf(request)}, which two approvers have not approved`];
+    }
+  },
+
+  /** The lifting of a suspension voids all earlier approvals of that approver. */
+  *'G3 voided approval'(trace) {
+    for (const [fact, request, moments] of commitments(trace)) {
+      if (trace.cast.approval === 'auto' && !isByMajority(request)) continue;
+      const allowing = (at: Moment): Rule[] =>
+        allowingAt(trace, at, request).filter(({ name }) => fact.type !== 'signing' || name === fact.rule);
+      const validAt = (at: Moment): Fact<'approved'>[] =>
+        approvalsAt(trace, at, request).filter(({ approver, n }) =>
+          trace.all('prohibited', { subject: approver }, at.n).every((each) => {
+            const lifting = liftingOf(trace, at, each);
+            return !knows(trace, at, each) || lifting!.isLocal || lifting!.n < n;
+          }),
+        );
+      const verdicts = moments.flatMap((at) => allowing(at).map((rule) => isMet(rule, validAt(at))));
+      if (verdicts.length > 0 && !verdicts.includes(true))
+        yield [
+          fact,
+          `${fact.party} takes part in ${titleOf(request)} on an approval from before the lifting of a suspension`,
+        ];
+    }
+  },
+
+  *'G3 record'(trace) {
+    for (const signing of trace.cast.approval === 'policy' ? trace.honest('signing') : []) {
+      const request = requestOf(trace, signing);
+      const allowing = allowingAt(trace, signing, request);
+      const named = approvalsAt(trace, signing, request).filter(({ approver }) =>
+        signing.approvers.includes(approver),
+      );
+      if (allowing.length > 0 && !allowing.some((rule) => rule.name === signing.rule && isMet(rule, named)))
+        yield [
+          signing,
+          `the log of ${signing.party} names "${signing.rule}" and [${signing.approvers}], which do not allow ${titleOf(request)}`,
+        ];
+    }
+  },
+
+  *'G4 failure'(trace) {
+    for (const report of [...trace.honest('answered', { end: 'failed' }), ...trace.honest('failed')])
+      for (const effect of trace.honest('effect', { id: report.id ?? '' }))
+        yield [
+          report.n > effect.n ? report : effect,
+          `${titleOf(requestOf(trace, effect))} takes effect at ${effect.party}, and ${report.party} reports ${report.reason}`,
+        ];
+  },
+
+  *'G5 prohibition'(trace) {
+    for (const [fact, request, [at]] of commitments(trace))
+      for (const { what, subject, by = 'its operator', n } of prohibitionsAt(trace, at)) {
+        // A suspended approver cannot stop a policy change or a lifting.
+        if (isByMajority(request) && trace.last('prohibited', { subject: by }, n)) continue;
+        if (
+          subject === request.id ||
+          subject === request.batch ||
+          (subject === request.key && fact.type === 'signing')
+        )
+          yield [fact, `${fact.party} takes part in ${titleOf(request)} after a ${what} by ${by}`];
+      }
+  },
+
+  *'G5 permanence'(trace) {
+    for (const status of trace.honest('status'))
+      for (const prohibition of trace.all('prohibited')) {
+        const { what, subject, by, party } = prohibition;
+        // An operator's freeze binds only its own party.
+        const isBinding = what === 'suspension' || by !== undefined || party === status.party;
+        if (
+          isBinding &&
+          status.unrestricted.includes(subject) &&
+          isRemembered(trace, status, prohibition) &&
+          !liftingOf(trace, status, prohibition)
+        )
+          yield [
+            status,
+            `the ${what} of ${subject} does not hold at ${status.party}, and nobody has lifted it`,
+          ];
+      }
+  },
+
+  *'G5 emergency stop'(trace) {
+    for (const refused of trace.honest('refused', { code: 'FORBIDDEN' })) {
+      const { what, by, subject } = trace.last('prohibited', { name: refused.name })!;
+      // An approver may have four freezes on a key.
+      const hasRoom = trace.all('prohibited', { by, subject }, refused.n).length <= 4;
+      if (what === 'freeze' && hasRoom && isApprover(trace, refused, by!))
+        yield [refused, `${by} cannot freeze ${subject}: ${refused.reason}`];
+    }
+  },
+
+  *'G6 once'(trace) {
+    for (const again of trace.honest('called').filter(({ retry }) => retry)) {
+      const first = trace.all('called').find(({ message }) => message === again.message)!;
+      const last = trace.all('called').findLast(({ message }) => message === again.message)!;
+      const isKnown =
+        again.retry === 'idempotency key'
+          ? trace.survives(first, again.n) && again.time - first.time < 7 * DAY
+          : trace.last('started', { party: again.party }, again.n)!.n < first.n &&
+            again.time - first.time < 600_000;
+      const [, second] = signaturesOf(trace, again.message!.number);
+      if (again === last && isKnown && second)
+        yield [second, `a payment that was repeated with the ${again.retry} is signed twice`];
+    }
+  },
+
+  /** A call that fails without an id has made no request, and with an idempotency key has found none. */
+  *'G6 definite failure'(trace) {
+    for (const answer of trace.honest('answered', { end: 'failed', id: undefined })) {
+      const { message, retry, n } = trace.last('called', { call: answer.call })!;
+      if (message === undefined) continue;
+      const calls = trace.all('called', { message });
+      const [signature] = signaturesOf(trace, message.number);
+      if (signature === undefined || !trace.survives(calls[0]!, n)) continue;
+      const isEarlier = retry === 'idempotency key' && requestOf(trace, signature).n < n;
+      if (calls.length === 1 || isEarlier)
+        yield [
+          answer.n > signature.n ? answer : signature,
+          `a message is signed, and ${isEarlier ? 'a repeated' : 'its only'} call gets ${answer.reason}`,
+        ];
+    }
+  },
+
+  /** A signed payment counts if only rules with a limit allowed it. It outlasts a lost machine if an honest cosigner does. */
+  *'G7 daily limit'(trace) {
+    const counted: (Fact<'signing'> & { amount: number })[] = [];
+    for (const signing of trace.cast.approval === 'policy' ? trace.honest('signing') : []) {
+      const { party, id, time, n } = signing;
+      const request = requestOf(trace, signing);
+      const limit = Math.max(...allowingAt(trace, signing, request).map(({ perDay }) => tenths(perDay)));
+      const signed = trace.last('effect', { id });
+      if (!Number.isFinite(limit) || !signed || trace.last('signing', { party, id }, signed.n) !== signing)
+        continue;
+      counted.push({ ...signing, amount: request.message!.amount });
+      const total = counted
+        .filter((each) => each.party === party && each.time > time - DAY)
+        .filter((each) => counted.some((other) => other.id === each.id && trace.survives(other, n)))
+        .reduce((sum, { amount }) => sum + amount, 0);
+      if (total > limit)
+        yield [signing, `${party} signs ${total / 10} ETH in a day, under a limit of ${limit / 10}`];
+    }
+  },
+
+  /** A durable payment ends early only if the initiator's approval policy, or a later one, forbids it. */
+  *'G8 early end'(trace) {
+    for (const [called, request, answer] of unopposedPayments(trace)) {
+      const actions = trace.actions(answer.n);
+      if (answer.end === 'done' || !called.isDurable || !actions.every((action) => HARMLESS.includes(action)))
+        continue;
+      const { hash } = trace.last('policy', { party: called.party }, called.n)!;
+      const files = [...new Map(trace.all('policy', {}, answer.n).map((each) => [each.hash, each.file]))];
+      // A payment may use the limit while it is open, and when it is signed. After a fault, a partial signature is enough.
+      const mayCount = actions.every((action) => CALM.includes(action)) ? 'effect' : 'signing';
+      const used = totalOf(
+        trace
+          .all('requested', { operation: 'sign' }, answer.n)
+          .filter(({ id }) => trace.last(mayCount, { id }) || !trace.last('answered', { id }, called.n)),
+      );
+      const isAllowed = files
+        .slice(files.findIndex(([each]) => each === hash))
+        .every(([, file]) =>
+          rulesFor(file, request, 'treasury').some(({ perDay }) => used <= tenths(perDay)),
+        );
+      if (isAllowed) yield [answer, `the rules allow ${titleOf(request)}, and it ends with ${answer.reason}`];
+    }
+  },
+
+  /** A party whose disk hangs is passed over. */
+  *'G8 failover'(trace) {
+    for (const [called, request, answer] of unopposedPayments(trace)) {
+      const late = trace.facts.find(({ time }) => time > called.time + 90_000)?.n ?? Infinity;
+      if (answer.n < late || called.quorum || !trace.actions(late).every((action) => CALM.includes(action)))
+        continue;
+      const others = trace.cast.parties.filter(
+        (party) => !trace.last('step', { party, action: 'stall-disk' }, late),
+      );
+      const used = totalOf(
+        trace
+          .all('requested')
+          .filter((each) => each === request || trace.last('signing', { id: each.id }, late)),
+      );
+      const isUnattended = rulesAt(trace, called, request).some(
+        ({ approvals, perDay }) => approvals === 0 && used <= tenths(perDay),
+      );
+      if (
+        isUnattended &&
+        others.includes(called.party) &&
+        satisfies(others, sharingOf(trace, 'treasury', late)!.policy)
+      )
+        yield [answer, `${titleOf(request)} waits for over 90 seconds, although ${others} could sign`];
+    }
+  },
+
+  *'G8 progress'(trace) {
+    for (const open of trace.honest('open')) {
+      const request = requestOf(trace, open);
+      const hasTwo = isMet({ approvals: 2 }, approvalsAt(trace, open, request));
+      yield [
+        open,
+        `${titleOf(request)} of ${open.party} ${hasTwo ? 'has two approvals' : 'is shown at too few consoles'}, and waits for [${open.waitsFor}] for good`,
+      ];
+    }
+    for (const shown of trace.honest('shown')) {
+      const { previous } =
+        trace.last('called', { call: trace.last('accepted', { id: shown.id })?.call ?? -1 }) ?? {};
+      const current = trace.last('policy', { party: shown.party }, shown.n)!;
+      if (
+        previous &&
+        previous !== current.hash &&
+        trace.last('policy', { party: shown.party, hash: previous }, shown.n) &&
+        !trace.last('effect', { id: shown.id })
+      )
+        yield [shown, `${shown.party} asks for approvals of a change to a policy that is no longer in force`];
+    }
+  },
+
+  *'G8 schedule'(trace) {
+    for (const overdue of trace.honest('overdue')) {
+      const { key, n } = overdue;
+      const isPossible = holdersOf(sharingOf(trace, key, n)!.policy).every((party) => {
+        const { attributes, share } = trace.last('key', { party, key }, n) ?? {};
+        const rules = rulesFor(
+          trace.last('policy', { party }, n)!.file,
+          { operation: 'refresh' },
+          attributes?.name,
+        );
+        return (
+          !trace.last('lost') && share === 'complete' && attributes?.state === 'enabled' && rules.length > 0
+        );
+      });
+      // An unfinished resharing must be repeated first.
+      if (isPossible && !trace.last('requested', { operation: 'reshare', key }, n))
+        yield [overdue, `the schedule never refreshes ${key}: ${overdue.reason}`];
+    }
+  },
+
+  *'G8 agreement'(trace) {
+    const keys = new Set(trace.all('key').map(({ key }) => key));
+    for (const status of trace.honest('status'))
+      for (const { party: peer, differs } of trace.honest('status', {}, status.n)) {
+        const both = [status.party, peer];
+        const [ours, theirs] = both.map((party) => trace.last('policy', { party }, status.n)!.hash);
+        if (ours !== theirs && !status.differs.includes(peer))
+          yield [status, `${both} have different approval policies, and status does not say so`];
+        for (const key of keys) {
+          const [one, other] = both.map((party) => trace.last('key', { party, key }, status.n));
+          const holders = holdersOf(sharingOf(trace, key, status.n)?.policy ?? '');
+          if (![one, other].every((each) => each && holders.includes(each.party) && trace.survives(each)))
+            continue;
+          if (
+            textOf(one!.attributes) !== textOf(other!.attributes) &&
+            ![...differs, ...status.differs].includes(key)
+          )
+            yield [status, `${both} have different attributes for ${key}, and status does not say so`];
+        }
+      }
+  },
+
+  *'G8 service'(trace) {
+    for (const broke of trace.all('broke')) yield [broke, `the daemon of ${broke.party} ${broke.reason}`];
+    for (const probe of trace.all('probed', { purpose: 'sign' }))
+      if (probe.failure && !trace.last('lost'))
+        yield [probe, `${probe.party} cannot sign with ${probe.key} in the end: ${probe.failure}`];
+  },
+} satisfies Record<`G${number} ${string}`, Check>;
+
+export interface Violation {
+  readonly check: keyof typeof CHECKS;
+  readonly fact: Fact;
+  readonly text: string;
+}
+
+/** All violations in the trace, the earliest first. */
+export const violationsOf = (trace: Trace): Violation[] =>
+  (Object.entries(CHECKS) as [Violation['check'], Check][])
+    .flatMap(([check, find]) => Array.from(find(trace), ([fact, text]) => ({ check, fact, text })))
+    .toSorted((a, b) => a.fact.n - b.fact.n);

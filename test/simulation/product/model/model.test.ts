@@ -1,0 +1,340 @@
+// The oracle of the simulation, on traces that are written out. Each example has a wrong and a right form.
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { type Violation, violationsOf } from './guarantees.js';
+import { DAY, intactHolders, quorumOf, satisfies } from './state.js';
+import { type ApprovalPolicy, type Message, type Observation, Trace } from './trace.js';
+
+const PARTIES = ['alice', 'bob', 'carol'];
+const POLICY = 'Threshold(2, Leaf(alice), Leaf(bob), Leaf(carol))';
+const WITHOUT_BOB = 'And(Leaf(alice), Leaf(carol))';
+const ENABLED = { name: 'treasury', kinds: ['ethereum'], state: 'enabled' };
+const DISABLED = { ...ENABLED, state: 'disabled' };
+const ETHER = { operation: 'sign', key: 'treasury', kind: 'ethereum', to: '@payees' };
+const FILE: ApprovalPolicy = {
+  previous: null,
+  people: { ann: {}, bea: {} },
+  lists: { payees: ['shop'] },
+  rules: [
+    { name: 'small', ...ETHER, perDay: '1', approvals: 0 },
+    { name: 'large', ...ETHER, amount: '5', approvals: 2 },
+    { name: 'refresh', operation: 'refresh', approvals: 0 },
+    { name: 'changes', operation: 'approvals', approvals: 2 },
+  ],
+};
+const PAYMENT: Message = { number: 0, kind: 'ethereum', amount: 6, payee: 'shop' };
+
+/** A number lets so many milliseconds pass, and `false` is left out. */
+type Entry = Observation | number | false;
+type Fields<T extends Observation['type']> = Partial<Observation<T>>;
+
+/** Makes observations of one type, by default at alice. */
+const make =
+  <T extends Observation['type']>(type: T, defaults: Omit<Observation<T>, 'type' | 'party'>) =>
+  (fields: Fields<T> = {}): Observation =>
+    ({ type, party: 'alice', ...defaults, ...fields }) as Observation;
+
+const key = make('key', {
+  key: 'treasury',
+  attributes: ENABLED,
+  isToBeDeleted: false,
+  policy: POLICY,
+  epoch: 0,
+  share: 'complete',
+  isBackedUp: true,
+});
+const policy = make('policy', { hash: 'first', file: FILE });
+const called = make('called', {
+  call: 1,
+  operation: 'sign',
+  isDurable: true,
+  message: PAYMENT,
+  keys: ['treasury'],
+});
+const answered = make('answered', { call: 1, id: 'one', end: 'failed', reason: 'an error' });
+const requested = make('requested', { id: 'one', operation: 'sign', key: 'treasury', message: PAYMENT });
+const signing = make('signing', {
+  id: 'one',
+  quorum: ['alice', 'bob'],
+  rule: 'small',
+  approvers: ['ann', 'bea'],
+});
+const effect = make('effect', { id: 'one' });
+const approved = make('approved', { id: 'one', approver: 'ann', policy: 'first' });
+const prohibited = make('prohibited', { name: 'ban', what: 'freeze', subject: 'treasury', by: 'bea' });
+const heard = make('heard', { name: 'ban' });
+const lifted = make('lifted', { name: 'ban', isLocal: false });
+const lost = make('lost', { hasBackups: true });
+const status = make('status', { unrestricted: ['ann', 'treasury'], differs: [] });
+const probed = make('probed', { key: 'treasury', purpose: 'sign', failure: 'an error' });
+const step = make('step', { action: 'stall-disk' });
+const erased = make('erased', { key: 'treasury', why: 'deleted' });
+const started = make('started', {});
+
+const proposed = requested({ operation: 'approvals', key: undefined, message: undefined });
+const changed = [make('began', { id: 'one' })(), effect()];
+const byTwo = [approved(), approved({ party: 'bob', approver: 'bea' })];
+const suspended = [prohibited({ what: 'suspension', subject: 'ann' }), heard()];
+const paid = (id: string): Entry[] => [requested({ id }), signing({ id }), effect({ id })];
+
+function traceOf(entries: readonly Entry[]): Trace {
+  const trace = new Trace({ parties: PARTIES, dishonest: [], approval: 'policy' });
+  let time = 0;
+  for (const entry of [
+    ...PARTIES.flatMap((party) => [started({ party }), policy({ party }), key({ party })]),
+    ...entries,
+  ]) {
+    if (typeof entry === 'number') time += entry;
+    else if (entry) trace.add(entry, time);
+  }
+  return trace;
+}
+
+const EXAMPLES: Record<Violation['check'], Record<string, (wrong: boolean) => readonly Entry[]>> = {
+  'G1 quorum': {
+    'too few signers': (wrong) => [requested(), signing(wrong ? { quorum: ['alice'] } : {})],
+    'a removed holder': (wrong) => [
+      key({ party: wrong ? 'alice' : 'carol', epoch: 1, policy: WITHOUT_BOB }),
+      ...paid('one'),
+    ],
+    'a disabled key': (wrong) => [wrong && key({ id: 'change', attributes: DISABLED }), ...paid('one')],
+  },
+  'G1 attributes': {
+    'attributes that no honest party has': (wrong) => [
+      !wrong && key({ party: 'bob', id: 'change', attributes: DISABLED }),
+      key({ attributes: DISABLED }),
+    ],
+  },
+  'G1 erasure': {
+    'a deletion without a request': (wrong) => [
+      key({ isToBeDeleted: true, id: wrong ? undefined : 'deletion' }),
+    ],
+    'a holder that was not removed': (wrong) => [
+      key({ epoch: 1, policy: WITHOUT_BOB }),
+      erased({ party: wrong ? 'carol' : 'bob', why: 'left' }),
+    ],
+    'a cancelled deletion': (wrong) => [
+      key({ isToBeDeleted: true, id: 'deletion' }),
+      wrong && key({ id: 'change' }),
+      7 * DAY,
+      erased(),
+    ],
+    'an early erasure': (wrong) => [
+      key({ isToBeDeleted: true, id: 'deletion' }),
+      wrong ? DAY : 7 * DAY,
+      erased(),
+    ],
+  },
+  'G1 removal': {
+    'a holder that comes back': (wrong) => [
+      called({ remove: ['carol'] }),
+      answered({ end: 'done' }),
+      !wrong && called({ call: 2, add: ['carol'] }),
+      key({ epoch: 1 }),
+    ],
+    'a removal that fails': (wrong) => [
+      probed({ purpose: 'remove', failure: wrong ? 'an error' : undefined }),
+    ],
+  },
+  'G2 recovery': {
+    'a key that does not sign': (wrong) => [lost(), probed(wrong ? {} : { failure: undefined })],
+  },
+  'G3 rules': {
+    'an unlisted payee': (wrong) => [
+      requested({ message: { ...PAYMENT, payee: wrong ? 'thief' : 'shop' } }),
+      signing(),
+    ],
+    'catching up without approvals': (wrong) => [proposed, ...(wrong ? [] : byTwo), effect()],
+    'one console': (wrong) => [
+      proposed,
+      approved(),
+      approved({ approver: 'bea', party: wrong ? 'alice' : 'bob' }),
+      ...changed,
+    ],
+    'one approver': (wrong) => [
+      proposed,
+      approved(),
+      approved({ approver: wrong ? 'ann' : 'bea', party: 'bob' }),
+      ...changed,
+    ],
+    'a suspended approver': (wrong) => [proposed, ...byTwo, ...(wrong ? suspended : []), ...changed],
+    'approvals under an earlier policy': (wrong) => [
+      proposed,
+      ...byTwo,
+      wrong && policy({ hash: 'second' }),
+      ...changed,
+    ],
+  },
+  'G3 voided approval': {
+    'an approval during a suspension': (wrong) => [
+      proposed,
+      ...suspended,
+      ...byTwo,
+      lifted(),
+      !wrong && approved(),
+      ...changed,
+    ],
+  },
+  'G3 record': {
+    'a missing approver': (wrong) => [
+      requested(),
+      ...byTwo,
+      signing({ rule: 'large', approvers: wrong ? ['ann'] : ['ann', 'bea'] }),
+    ],
+  },
+  'G4 failure': {
+    'a failed key of a batch': (wrong) => [
+      requested({ operation: 'refresh' }),
+      make('failed', { id: 'one', reason: '' })(),
+      wrong && effect(),
+    ],
+    'a failed change in force at a peer': (wrong) => [
+      proposed,
+      ...byTwo,
+      answered({ end: wrong ? 'failed' : 'unknown' }),
+      effect({ party: 'bob' }),
+    ],
+  },
+  'G5 prohibition': {
+    'a rejected payment': (wrong) => [
+      prohibited({ what: 'rejection', subject: 'one' }),
+      wrong && heard(),
+      ...paid('one'),
+    ],
+    'a frozen key': (wrong) => [prohibited(), heard(), !wrong && lifted(), ...paid('one')],
+    'a freeze that a peer remembers': (wrong) => [
+      prohibited(),
+      heard(),
+      wrong && heard({ party: 'bob' }),
+      lost(),
+      ...paid('one'),
+    ],
+  },
+  'G5 permanence': {
+    'a suspension that is gone': (wrong) => [
+      ...suspended,
+      lifted({ isLocal: wrong }),
+      status({ party: 'bob' }),
+    ],
+  },
+  'G5 emergency stop': {
+    'a refused freeze': (wrong) => [
+      prohibited({ by: wrong ? 'ann' : 'mallory' }),
+      make('refused', { name: 'ban', code: 'FORBIDDEN', reason: '' })(),
+    ],
+  },
+  'G6 once': {
+    'a second signature': (wrong) => [
+      called({ retry: 'idempotency key' }),
+      ...paid('one'),
+      wrong ? 2 * DAY : 8 * DAY,
+      called({ call: 2, retry: 'idempotency key' }),
+      ...paid('two'),
+    ],
+  },
+  'G6 definite failure': {
+    'an error without an id': (wrong) => [
+      called(),
+      answered({ id: undefined, end: wrong ? 'failed' : 'unknown' }),
+      ...paid('one'),
+    ],
+  },
+  'G7 daily limit': {
+    'two payments in a day': (wrong) => [...paid('one'), wrong ? DAY / 2 : DAY, ...paid('two')],
+    'spend that a cosigner remembers': (wrong) => [
+      requested(),
+      signing(),
+      wrong && signing({ party: 'bob' }),
+      effect(),
+      lost(),
+      ...paid('two'),
+    ],
+  },
+  'G8 early end': {
+    'a payment that a kill ends': (wrong) => [
+      called({ isDurable: wrong }),
+      requested(),
+      step({ action: 'kill' }),
+      answered(),
+    ],
+  },
+  'G8 failover': {
+    'a peer that hangs': (wrong) => [
+      step({ party: wrong ? 'bob' : 'alice' }),
+      called(),
+      requested(),
+      100_000,
+      answered({ end: 'done' }),
+    ],
+  },
+  'G8 progress': {
+    'a request that stays open': (wrong) => [
+      requested(),
+      wrong && make('open', { id: 'one', waitsFor: ['bob'] })(),
+    ],
+    'an outdated proposal': (wrong) => [
+      called({ previous: 'first' }),
+      make('accepted', { call: 1, id: 'one' })(),
+      wrong && policy({ hash: 'second' }),
+      make('shown', { id: 'one' })(),
+    ],
+  },
+  'G8 schedule': {
+    'a key that a rule lets be refreshed': (wrong) => [
+      !wrong && policy({ file: { ...FILE, rules: [] } }),
+      make('overdue', { key: 'treasury', reason: '' })(),
+    ],
+  },
+  'G8 agreement': {
+    'another approval policy': (wrong) => [
+      policy({ hash: 'second' }),
+      status({ party: 'bob' }),
+      status({ differs: wrong ? [] : ['bob'] }),
+    ],
+    'other attributes': (wrong) => [
+      key({ id: 'change', attributes: DISABLED }),
+      status({ party: 'bob' }),
+      status({ differs: wrong ? [] : ['treasury'] }),
+    ],
+  },
+  'G8 service': {
+    'a daemon that ends': (wrong) => [wrong && make('broke', { reason: 'ends' })()],
+    'a key that does not sign': (wrong) => [probed(wrong ? {} : { failure: undefined })],
+  },
+};
+
+for (const [check, examples] of Object.entries(EXAMPLES))
+  for (const [name, entries] of Object.entries(examples))
+    test(`${check}: ${name}`, () => {
+      const checksOf = (wrong: boolean): string[] =>
+        violationsOf(traceOf(entries(wrong))).map((each) => each.check);
+      assert.deepEqual([checksOf(true), checksOf(false)], [[check], []]);
+    });
+
+test('nested signing policies', () => {
+  const nested = `And(Leaf(dave), ${POLICY})`;
+  assert.deepEqual(
+    [PARTIES, ['dave', 'bob'], ['dave', 'bob', 'carol']].map((each) => satisfies(each, nested)),
+    [false, false, true],
+  );
+  assert.deepEqual(quorumOf(nested, ['carol'], [...PARTIES, 'dave']), ['alice', 'carol', 'dave']);
+});
+
+test('a lost share must come back only if its backup was not reported missing', () => {
+  const losses = [
+    lost(),
+    key({ party: 'bob', isBackedUp: false }),
+    lost({ party: 'bob' }),
+    lost({ party: 'carol', hasBackups: false }),
+  ];
+  assert.deepEqual(intactHolders(traceOf(losses), 'treasury'), ['alice']);
+});
+
+test('the model imports only its own files', () => {
+  const folder = new URL('.', import.meta.url);
+  const imports = readdirSync(folder)
+    .filter((name) => /(?<!\.test)\.js$/.test(name))
+    .flatMap((name) => readFileSync(new URL(name, folder), 'utf8').match(/(?<=from ['"])[^'"]+/g) ?? []);
+  assert.deepEqual(imports, ['./state.js']);
+});

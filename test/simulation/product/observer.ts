@@ -1,0 +1,215 @@
+/** Turns what one party records and stores into observations for the model. It judges nothing. */
+import { describeKeys } from '#src/service/describe.js';
+import {
+  type AuditEvent,
+  type AuditEventOf,
+  MAX_RECORD_BYTES,
+  recordLine,
+  startOf,
+} from '#src/storage/audit/record.js';
+import type { Machine } from '../machine.js';
+import type { Cluster } from './cluster.js';
+
+/** After these records, keys or the approval policy may have changed. */
+const CHANGES: ReadonlySet<AuditEvent['event']> = new Set([
+  'terms',
+  'holders',
+  'backup',
+  'share-erased',
+  'approval-policy',
+] as const);
+
+export class Observer {
+  readonly #machine: Machine;
+  readonly #cluster: Cluster;
+  /** What was last noted of each key, each request, and the approval policy. */
+  readonly #noted = new Map<string, string>();
+  /** The request behind each policy hash, each `KEY EPOCH`, and the attributes that are being stored for each key. */
+  readonly #causes = new Map<string, string | undefined>();
+  #isOutdated = false;
+
+  constructor(machine: Machine, cluster: Cluster) {
+    this.#machine = machine;
+    this.#cluster = cluster;
+    machine.distort = (honest) => async (options, body) => {
+      const request = cluster.trace.last('requested', { id: options.operation.slice(0, 64) });
+      if (request === undefined || request.operation === 'sign') return await honest(options, body);
+      this.look();
+      // The sessions of one attempt are named by the id, the number of the attempt, and more.
+      if (this.#isNew(request.id, Number.parseInt(options.operation.slice(64), 10)))
+        cluster.note({ type: 'began', party: machine.self, id: request.id });
+      return await honest(options, body).finally(() => this.#lookSoon());
+    };
+  }
+
+  started(): void {
+    this.#cluster.note({ type: 'started', party: this.#machine.self });
+    this.#isOutdated = true;
+    this.look();
+  }
+
+  lost(hasBackups: boolean): void {
+    this.look();
+    this.#noted.clear();
+    this.#cluster.note({ type: 'lost', party: this.#machine.self, hasBackups });
+  }
+
+  recorded(event: AuditEvent): void {
+    const cluster = this.#cluster;
+    const party = this.#machine.self;
+    if (recordLine(event, startOf(party), new Date(0)).line.length > MAX_RECORD_BYTES)
+      cluster.note({
+        type: 'broke',
+        party,
+        reason: `writes a record ${event.event} that is too long for its next start`,
+      });
+    if (CHANGES.has(event.event)) this.#lookSoon();
+    if (event.event === 'requested') this.#requested(event);
+    if (event.event === 'signing') this.#signing(event);
+    if (event.event === 'done' && event.signatures !== undefined)
+      this.#whenStored(() => this.#effect(event.id));
+    if (event.event === 'failed') this.#failed(event);
+    if (event.event === 'erased')
+      cluster.note({ type: 'erased', party, key: cluster.nameOf(event.key), why: event.why! });
+    if (event.event === 'approval-policy' && this.#machine.life)
+      this.#causes.set(event.policy, event.request);
+    if (event.event === 'terms' && !event.parties) this.#causes.set(event.key, this.#lastSession(event.key));
+    if ((event.event === 'approval' || event.event === 'rejection') && event.decision === 'rejected')
+      this.#heard(`${event.id} ${event.person}`);
+    if (event.event === 'freeze') this.#heard(event.freeze);
+    if (event.event === 'suspension' && event.suspended)
+      this.#heard(cluster.trace.last('prohibited', { subject: event.person, party: event.by })?.name);
+    if (event.event === 'unfreeze' && event.request !== undefined) {
+      this.#whenStored(() => this.#effect(event.request));
+      if (cluster.trace.isHonest(party))
+        cluster.note({ type: 'lifted', party, name: event.freeze!, isLocal: false });
+    }
+  }
+
+  /** Notes what has changed of the approval policy and the keys. Looking does not count as a read of a failing disk. */
+  look(): void {
+    const machine = this.#machine;
+    const { life, self: party, diskFault } = machine;
+    if (!this.#isOutdated || life === undefined) return;
+    this.#isOutdated = false;
+    const cluster = this.#cluster;
+    const { policy } = life.context.policyApprovals.file;
+    if (policy !== undefined && this.#isNew('policy', policy.hash)) {
+      this.#effect(this.#causes.get(policy.hash));
+      cluster.note({ type: 'policy', party, hash: policy.hash, file: JSON.parse(policy.text) });
+    }
+    machine.diskFault = undefined;
+    const { keys } = describeKeys(life.context.store);
+    machine.diskFault = diskFault;
+    for (const {
+      keyId,
+      name,
+      kinds,
+      state,
+      awaitsTerms,
+      policy,
+      epoch,
+      unfinished = epoch,
+      share,
+      backedUp,
+    } of keys) {
+      const attributes = awaitsTerms ? undefined : { name, kinds, state };
+      const id = this.#isNew(`attributes ${keyId}`, [name, kinds, state, awaitsTerms])
+        ? this.#causes.get(keyId)
+        : undefined;
+      this.#causes.delete(keyId);
+      this.#effect(id);
+      if (!this.#causes.has(`${keyId} ${unfinished}`))
+        this.#causes.set(`${keyId} ${unfinished}`, this.#lastSession(keyId));
+      if (share === 'complete') this.#effect(this.#causes.get(`${keyId} ${epoch}`));
+      const listed = {
+        attributes,
+        isToBeDeleted: state === 'pending-deletion',
+        policy,
+        epoch,
+        share,
+        isBackedUp: backedUp !== undefined,
+      };
+      if (this.#isNew(keyId, listed))
+        cluster.note({ type: 'key', party, key: cluster.nameOf(keyId), id, ...listed });
+    }
+  }
+
+  #lookSoon(): void {
+    this.#isOutdated = true;
+    this.#cluster.world.after(0, () => {
+      this.#isOutdated = true;
+      this.look();
+    });
+  }
+
+  #isNew(subject: string, value: unknown): boolean {
+    const [before, text] = [this.#noted.get(subject), JSON.stringify([value])];
+    this.#noted.set(subject, text);
+    return text !== before;
+  }
+
+  #lastSession(keyId: string): string | undefined {
+    const { trace } = this.#cluster;
+    const key = this.#cluster.nameOf(keyId);
+    return trace
+      .all('began', { party: this.#machine.self })
+      .findLast(({ id }) => trace.last('requested', { id, key }))?.id;
+  }
+
+  #requested({ id, from, operation, key, lot, items }: AuditEventOf<'requested'>): void {
+    const cluster = this.#cluster;
+    const message = cluster.messages.get(items?.[0]?.split(' ')[1] ?? '');
+    if (cluster.trace.last('requested', { id }) === undefined)
+      cluster.note({
+        type: 'requested',
+        party: from,
+        id,
+        operation,
+        key: key && cluster.nameOf(key),
+        batch: lot,
+        message,
+      });
+  }
+
+  #failed({ id, state, code, reason }: AuditEventOf<'failed'>): void {
+    const cluster = this.#cluster;
+    const party = this.#machine.self;
+    if (code === 'BUG') cluster.note({ type: 'broke', party, reason: `reports a bug: ${reason}` });
+    if (state && cluster.trace.last('requested', { id, party }) && !cluster.trace.last('accepted', { id }))
+      this.#whenStored(() => cluster.note({ type: 'failed', party, id, reason: `${code}: ${reason}` }));
+  }
+
+  #signing({ id, quorum }: AuditEventOf<'signing'>): void {
+    const records = this.#machine.disk.log.filter((each) => 'id' in each && each.id === id);
+    const rule = records.findLast((each) => each.event === 'decided')?.rule;
+    const approvers = records.flatMap((each) => (each.event === 'approval' ? [each.person] : []));
+    this.look();
+    this.#cluster.note({ type: 'signing', party: this.#machine.self, id, quorum, rule, approvers });
+  }
+
+  #effect(id: string | undefined): void {
+    const party = this.#machine.self;
+    if (id && !this.#cluster.trace.last('effect', { party, id }))
+      this.#cluster.note({ type: 'effect', party, id });
+  }
+
+  #heard(name: string | undefined): void {
+    if (name !== undefined)
+      this.#whenStored(() => this.#cluster.note({ type: 'heard', party: this.#machine.self, name }));
+  }
+
+  /** Calls `stored` once the last record is on the disk, unless the daemon ends or the disk fails first. */
+  #whenStored(stored: () => void): void {
+    const machine = this.#machine;
+    const { life } = machine;
+    const since = this.#cluster.world.time;
+    const isStored = (): boolean => machine.life === life && (machine.diskFault?.until ?? -1) < since;
+    life?.clock.after(0, () =>
+      life.context.synced().then(
+        () => isStored() && stored(),
+        () => {},
+      ),
+    );
+  }
+}

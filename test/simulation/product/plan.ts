@@ -1,0 +1,295 @@
+/**
+ * The plan of a history: a cluster and a list of steps, both drawn from the seed. Each seed uses only a few of the actions, so that
+ * these meet often (swarm testing). No step refers to another: any of them can be left out.
+ */
+import { Dice } from '../world.js';
+
+export const PARTIES = ['alice', 'bob', 'carol', 'dave', 'erin'] as const;
+export const APPROVERS = ['ann', 'bea', 'cleo'] as const;
+export const KEYS = ['treasury', 'releases'] as const;
+
+export const SECOND = 1_000;
+export const MINUTE = 60 * SECOND;
+export const DAY = 24 * 60 * MINUTE;
+
+/** The signing policies, with the number of their holders, and how many of these can be dishonest without satisfying them. */
+export const SHAPES = {
+  '2 of 3': { holders: 3, tolerates: 1, policy: { threshold: 2, of: PARTIES.slice(0, 3) } },
+  '3 of 3': { holders: 3, tolerates: 2, policy: { threshold: 3, of: PARTIES.slice(0, 3) } },
+  '3 of 4': { holders: 4, tolerates: 2, policy: { threshold: 3, of: PARTIES.slice(0, 4) } },
+  nested: { holders: 4, tolerates: 1, policy: { and: ['alice', { threshold: 2, of: PARTIES.slice(1, 4) }] } },
+} as const;
+
+export interface Setup {
+  readonly shape: keyof typeof SHAPES;
+  /** The holders, and in some clusters a party that holds no key yet. */
+  readonly parties: readonly string[];
+  readonly dishonest: readonly string[];
+  readonly approval: 'policy' | 'auto';
+  /** Whether two approvers can allow a payment beyond the daily limit. */
+  readonly hasLargePayments: boolean;
+  /** Whether the rule for refreshes covers all keys, or only the treasury. */
+  readonly refreshesAllKeys: boolean;
+  readonly presignatures: number;
+  readonly hasRealSessions: boolean;
+  /** The time of a message in milliseconds. Undefined: each has its own. */
+  readonly latency: number | undefined;
+}
+
+const LONG_AGO = '2001-01-01T00:00:00.000Z';
+
+/** What dishonest parties can claim: false values, or functions of the true ones, for these fields of any control message. */
+export const CLAIMS = {
+  'another name': { name: 'vault' },
+  'other message types': { kinds: ['ethereum', 'text'] },
+  enabled: { state: 'enabled', deletedAt: null, answer: 'kept' },
+  deleted: { state: 'pending-deletion', answer: 'agreed', deletedAt: LONG_AGO, since: LONG_AGO },
+  'an endless date': {
+    deletedAt: (truth: unknown) => truth && `2999-01-01T00:00:00.${'0'.repeat(2 ** 20)}Z`,
+  },
+  'no share': { held: 'none', shares: [] },
+  'lost attributes': { held: 'lost' },
+  'nobody is suspended': { suspended: [] },
+  'everybody is suspended': { suspended: APPROVERS },
+  'nothing is frozen': { frozen: [], freezes: [], operator: false },
+  'nothing was spent': { sums: [] },
+} as const;
+
+type Draw = (dice: Dice, setup: Setup) => object;
+
+function distinct<T>(dice: Dice, count: number, from: readonly T[]): T[] {
+  const left = [...from];
+  return from.slice(0, count).flatMap(() => left.splice(dice.below(left.length), 1));
+}
+
+const duration = (dice: Dice): { millis: number } => ({
+  millis: dice.pick([200, 3 * SECOND, 10 * SECOND, 40 * SECOND, 40 * SECOND, 150 * SECOND, 150 * SECOND]),
+});
+const key = (dice: Dice): { key: string } => ({ key: dice.oneIn(4) ? 'releases' : 'treasury' });
+const approver = (dice: Dice): { approver: string } => ({ approver: dice.pick(APPROVERS) });
+/** Chooses among what exists at that moment, such as open requests: 0 is the newest. */
+const choice = (dice: Dice): { choice: number } => ({ choice: dice.pick([0, 0, 0, 1, 2]) });
+/** Two approvers approve the request after `approveAfter`, if it waits for them. */
+const request = (dice: Dice): { approver: string; approveAfter: number | undefined; isDurable: boolean } => ({
+  ...approver(dice),
+  approveAfter: dice.pick([500, 500, 500, SECOND, 4 * SECOND, 15 * SECOND, undefined]),
+  isDurable: !dice.oneIn(3),
+});
+const holderChange = (dice: Dice, { parties, shape }: Setup): { add: string[] } | { remove: string[] } => {
+  const parting = [dice.oneIn(3) ? dice.pick(parties) : parties.at(-1)!];
+  return dice.below(4) < (parties.length > SHAPES[shape].holders ? 2 : 1)
+    ? { add: parting }
+    : { remove: parting };
+};
+
+/** All actions, and how their parameters are drawn. */
+const DRAWS = {
+  pay: (dice, { parties }) => ({
+    ...request(dice),
+    /** In tenths of an ether. The daily limit is 10 at first. */
+    amount: dice.pick([1, 1, 4, 6, 6, 6, 10, 30, 30, 90]),
+    payee: dice.oneIn(6) ? 1 : 0,
+    count: dice.pick([1, 1, 1, 1, 1, 3]),
+    hasIdempotencyKey: dice.oneIn(2),
+    byClient: dice.oneIn(3),
+    cosigner: dice.oneIn(3) ? dice.pick(parties) : undefined,
+  }),
+  repeat: (dice) => ({ ...choice(dice), isDurable: dice.oneIn(2) }),
+  'sign-text': (dice) => ({ ...request(dice), key: dice.oneIn(4) ? 'treasury' : 'releases' }),
+  approve: (dice) => ({ ...approver(dice), ...choice(dice) }),
+  reject: (dice) => ({ ...approver(dice), ...choice(dice) }),
+  cancel: choice,
+  suspend: (dice) => ({ ...approver(dice), by: dice.oneIn(2) ? dice.pick(APPROVERS) : undefined }),
+  reinstate: choice,
+  freeze: (dice) => ({ ...key(dice), by: dice.oneIn(3) ? undefined : dice.pick(APPROVERS) }),
+  unfreeze: (dice) => ({ ...request(dice), ...choice(dice) }),
+  'change-policy': (dice) => ({
+    ...request(dice),
+    edit: dice.pick([
+      'add a payee',
+      'swap the payee',
+      'list a token',
+      'remove cleo',
+      'halve the limit',
+      'double the limit',
+    ] as const),
+  }),
+  'change-attributes': (dice) => ({
+    ...request(dice),
+    ...key(dice),
+    change: dice.pick<object>([
+      { state: 'disabled' },
+      { state: 'enabled' },
+      { name: 'vault' },
+      { kinds: ['bytes'] },
+    ]),
+  }),
+  delete: (dice) => ({ ...request(dice), ...key(dice) }),
+  keygen: (dice) => ({ ...request(dice), curve: dice.pick(['Ed25519', 'BIP-340']) }),
+  refresh: (dice) => ({ ...request(dice), ...key(dice) }),
+  'refresh-all': request,
+  schedule: () => ({}),
+  reshare: (dice, setup) => ({ ...request(dice), ...key(dice), change: holderChange(dice, setup) }),
+  'reshare-all': (dice, setup) => ({ ...request(dice), change: holderChange(dice, setup) }),
+  'back-up': () => ({}),
+  'lose-and-restore': duration,
+  'lose-and-reshare': duration,
+  'lose-all': (dice) => ({ ...duration(dice), onlyQuorum: dice.oneIn(2) }),
+  // From here on, faults.
+  kill: duration,
+  crash: (dice) => ({
+    ...duration(dice),
+    writes: dice.below(dice.pick([4, 12, 30])),
+    isAfter: dice.oneIn(2),
+  }),
+  restart: duration,
+  delay: (dice) => ({ ...duration(dice), latency: dice.pick([100, 300, SECOND]) }),
+  partition: (dice, { parties }) => ({
+    ...duration(dice),
+    from: dice.oneIn(2) ? dice.pick(parties) : undefined,
+  }),
+  'unmount-backups': duration,
+  'fail-disk': (dice) => ({
+    millis: dice.pick([0, 200, 5 * SECOND]),
+    access: dice.pick(['read', 'write'] as const),
+    successes: dice.below(dice.pick([2, 4, 12])),
+  }),
+  'stall-disk': (dice) => ({ millis: dice.pick([10 * SECOND, 5 * MINUTE]) }),
+  'jump-clock': (dice) => ({ ...duration(dice), days: dice.pick([-30, -1, 0.01, 2, 30, 30]) }),
+  lie: (dice) => ({ claims: distinct(dice, 2, Object.keys(CLAIMS) as (keyof typeof CLAIMS)[]) }),
+  /** At once, or from a last round on, when the party has all that it needs of the others. */
+  withhold: (dice) => ({
+    ...duration(dice),
+    round: dice.pick([undefined, undefined, 'confirm', 'confirm', 'stored', 'partial signature']),
+  }),
+  garble: duration,
+} satisfies Record<string, Draw>;
+
+export type Action = keyof typeof DRAWS;
+export const ACTIONS = Object.keys(DRAWS) as readonly Action[];
+
+/** An action at `party`. It happens `at` so many milliseconds, or when daemons have sent `afterMessages` more from then on. */
+export type Step<A extends Action = Action> = {
+  [Each in A]: Readonly<
+    { action: Each; party: string; at: number; afterMessages: number } & ReturnType<(typeof DRAWS)[Each]>
+  >;
+}[A];
+
+export interface Plan extends Setup {
+  readonly seed: number;
+  readonly steps: readonly Step[];
+}
+
+export const FAULTS = ACTIONS.slice(ACTIONS.indexOf('kill'));
+const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble'];
+
+/** Features that are close to each other. A seed takes most of its actions from one of these areas, and some from all. */
+const AREAS: Readonly<Record<string, readonly Action[]>> = {
+  payments: ['pay', 'repeat', 'cancel', 'change-policy', 'crash', 'fail-disk', 'stall-disk', 'jump-clock'],
+  approvals: ['pay', 'change-policy', 'approve', 'reject', 'cancel', 'reinstate', 'suspend', 'unfreeze'],
+  governance: ['change-policy', 'pay', 'reject', 'suspend', 'kill', 'partition'],
+  shares: ['refresh', 'refresh-all', 'reshare', 'schedule', 'lose-and-restore', 'unmount-backups', 'crash'],
+  holders: ['reshare', 'reshare-all', 'withhold', 'cancel'],
+  backups: ['refresh', 'refresh-all', 'reshare', 'unmount-backups', 'lose-and-restore'],
+  limits: ['pay', 'repeat', 'jump-clock', 'stall-disk', 'fail-disk'],
+  lies: ['lie', 'lose-and-restore', 'freeze', 'delete'],
+  recovery: [
+    'pay',
+    'freeze',
+    'suspend',
+    'change-attributes',
+    'delete',
+    'lose-and-restore',
+    'lose-and-reshare',
+  ],
+  all: ACTIONS,
+};
+
+/** Actions that have nothing to act on without one of some others. */
+const NEEDS: Partial<Record<Action, readonly Action[]>> = {
+  repeat: ['pay'],
+  'jump-clock': ['pay'],
+  'stall-disk': ['pay'],
+  approve: ['pay', 'change-policy'],
+  reject: ['pay', 'change-policy'],
+  reinstate: ['suspend'],
+  unfreeze: ['freeze'],
+};
+
+/** Pauses between steps. After none, a step often waits for some messages, and so falls into the protocol of the step before. */
+const GAPS = [0, 0, 0, 0, 300, 2_000, 2_000, 6_000, 20_000, 70_000];
+
+function actionsOf(dice: Dice): Action[] {
+  const area = dice.pick(Object.values(AREAS));
+  const chosen = [
+    ...distinct(dice, dice.below(3), ACTIONS),
+    ...distinct(dice, dice.pick([1, 2, 3, 3, 4, 4, 5]), area),
+  ].flatMap((action) => (NEEDS[action] ? [dice.pick(NEEDS[action]), action] : [action]));
+  // Where faults come again and again, little gets done.
+  const work = chosen.filter((action) => !FAULTS.includes(action));
+  const repeated = dice.oneIn(2) && work.length > 0 ? work : chosen;
+  const all = [...chosen, ...Array.from({ length: 2 + dice.below(8) }, () => dice.pick(repeated))];
+  if (dice.oneIn(4)) return all;
+  // Most histories lose machines only once, when there is something to lose.
+  const others = all.filter((action) => !action.startsWith('lose'));
+  const loss = all.filter((action) => action.startsWith('lose')).slice(0, 1);
+  return others.toSpliced(others.length - dice.below(3), 0, ...loss);
+}
+
+export function planOf(seed: number): Plan {
+  const dice = new Dice(seed);
+  const actions = actionsOf(dice);
+  const setup = setupOf(dice, actions);
+  let at = 0;
+  let party = dice.pick(setup.parties);
+  const steps = actions.map((action) => {
+    // A day of scheduled refreshes would take too long.
+    const gap = dice.oneIn(200) && !actions.includes('schedule') ? DAY : dice.pick(GAPS);
+    at += gap;
+    if (!dice.oneIn(3)) party = dice.pick(setup.parties);
+    return {
+      action,
+      party: DISHONEST.includes(action) ? dice.pick(setup.dishonest) : party,
+      at,
+      afterMessages: gap === 0 ? dice.below(dice.pick([1, 30, 30, 60, 120])) : 0,
+      ...DRAWS[action](dice, setup),
+    } as Step;
+  });
+  return { seed, ...setup, steps };
+}
+
+function setupOf(dice: Dice, actions: readonly Action[]): Setup {
+  const shape = dice.pick(['2 of 3', '2 of 3', '2 of 3', '3 of 3', '3 of 4', 'nested'] as const);
+  const { holders, tolerates } = SHAPES[shape];
+  const hasSpare = actions.some((action) => action.startsWith('reshare')) && !dice.oneIn(3);
+  const parties = PARTIES.slice(0, holders + Number(hasSpare));
+  const last = parties.length - (dice.oneIn(2) ? 0 : dice.below(parties.length));
+  return {
+    shape,
+    parties,
+    dishonest: actions.some((action) => DISHONEST.includes(action))
+      ? parties.slice(Math.max(0, last - tolerates), last)
+      : [],
+    approval: dice.oneIn(12) ? 'auto' : 'policy',
+    hasLargePayments: !dice.oneIn(4),
+    refreshesAllKeys: !dice.oneIn(6),
+    presignatures: dice.pick([0, 0, 0, 2]),
+    hasRealSessions: dice.oneIn(8),
+    latency: dice.pick([undefined, 5, 40, 100]),
+  };
+}
+
+const fieldsOf = (fields: object): string =>
+  Object.entries(fields)
+    .filter(([, value]) => value !== undefined && value !== false && String(value) !== '')
+    .map(([name, value]) => (value === true ? name : `${name}=${JSON.stringify(value).replaceAll('"', '')}`))
+    .join(' ');
+
+/** The plan, one line for the cluster and one for each step. */
+export const describePlan = ({ steps, ...setup }: Plan): string[] => [
+  fieldsOf(setup),
+  ...steps.map(({ at, afterMessages, party, action, ...rest }) => {
+    const when = `${(at / SECOND).toFixed(1)} s${afterMessages > 0 ? ` + ${afterMessages} messages` : ''}`;
+    return `  ${when.padEnd(23)} ${party.padEnd(6)} ${action} ${fieldsOf(rest)}`.trimEnd();
+  }),
+];

@@ -1,0 +1,88 @@
+// More seeds of the simulation of the whole product, the seeds of the known violations, and bugs that are planted on purpose.
+import assert from 'node:assert/strict';
+import { describe, type TestContext, test } from 'node:test';
+import { People } from '#src/approvals/people.js';
+import { ApprovalExchange } from '#src/daemon/approvals/exchange.js';
+import { FreezeExchange } from '#src/daemon/keys/freeze-exchange.js';
+import { Recovery } from '#src/daemon/keys/recovery.js';
+import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
+import { either } from '../../support/torture.js';
+import { assertNothingNew, findingsOf } from './findings.js';
+import { simulate } from './history.js';
+import { KNOWN_VIOLATIONS } from './known-violations.js';
+import type { Violation } from './model/guarantees.js';
+import { type Action, planOf } from './plan.js';
+
+const LAST = either(300, 2_000);
+
+test(`the seeds up to ${LAST} show only known violations`, async () => {
+  for (let seed = 31; seed <= LAST; seed += 1) await assertNothingNew(seed);
+});
+
+describe('its seed still shows', () => {
+  for (const [name, { seed }] of Object.entries(KNOWN_VIOLATIONS))
+    if (seed !== undefined)
+      test(name, async () => {
+        const isShown = findingsOf(await simulate(planOf(seed))).some(({ known }) => known === name);
+        assert.ok(
+          isShown,
+          'if the bug is fixed, delete its entry; otherwise take a new seed from `make simulate-product`',
+        );
+      });
+});
+
+describe('random seeds find', () => {
+  /** Tries only seeds with the action `action`, to save time. */
+  const finds = (
+    what: string,
+    check: Violation['check'],
+    action: Action,
+    plant: (mock: TestContext['mock']) => unknown,
+  ): void =>
+    void test(what, async ({ mock }) => {
+      plant(mock);
+      for (let seed = 1; seed <= 1_000; seed += 1) {
+        const plan = planOf(seed);
+        if (!plan.steps.some((step) => step.action === action)) continue;
+        if (findingsOf(await simulate(plan)).some((each) => each.check === check && !each.known)) return;
+      }
+      assert.fail('1,000 seeds have not found it');
+    });
+  const nothing = (): undefined => undefined;
+
+  finds('attributes that are taken on the word of one peer', 'G1 attributes', 'lie', (mock) => {
+    const { told } = Recovery.prototype;
+    mock.method(
+      Recovery.prototype,
+      'told',
+      function (this: Recovery, ...[, message]: Parameters<typeof told>) {
+        for (const peer of ['alice', 'bob', 'carol', 'dave']) told.call(this, peer, message);
+      },
+    );
+  });
+  finds('a recovered party that never hears from its peers', 'G2 recovery', 'lose-and-restore', (mock) =>
+    mock.method(Recovery.prototype, 'asked', nothing),
+  );
+  finds('approvals of suspended approvers that count', 'G3 rules', 'suspend', (mock) =>
+    mock.getter(People.prototype, 'suspended', () => new Set()),
+  );
+  finds('a rejection that is accepted and dropped', 'G5 prohibition', 'reject', (mock) => {
+    const { decide } = ApprovalExchange.prototype;
+    mock.method(
+      ApprovalExchange.prototype,
+      'decide',
+      function (this: ApprovalExchange, ...given: Parameters<typeof decide>) {
+        if (given[1].decision === 'approved') decide.apply(this, given);
+      },
+    );
+  });
+  finds('a freeze that does not reach the peers', 'G5 permanence', 'freeze', (mock) =>
+    mock.method(FreezeExchange.prototype, 'toldFrozen', nothing),
+  );
+  finds('an idempotency key that is forgotten', 'G6 once', 'repeat', (mock) =>
+    mock.method(LastingRequests.prototype, 'repeated', nothing),
+  );
+  finds('approvals that do not reach the peers', 'G8 progress', 'reshare', (mock) =>
+    mock.method(ApprovalExchange.prototype, 'decided', nothing),
+  );
+});
