@@ -100,7 +100,8 @@ export class Connection {
     this.#ended = true;
     this.#socket.end();
     this.#socket.resume();
-    this.#linger = setTimeout(() => this.#socket.destroy(), LINGER_MILLIS).unref();
+    // This timer keeps the process alive: a broken socket may not, and a command would exit before it prints its result.
+    this.#linger = setTimeout(() => this.#socket.destroy(), LINGER_MILLIS);
   }
 
   /** Closes at once. No further frame is passed on. */

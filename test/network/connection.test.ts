@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { concatBytes } from '#src/core/bytes.js';
 import { Connection } from '#src/network/connection.js';
@@ -118,4 +119,17 @@ test('an end that the other side ignores is final all the same', async () => {
   connection.end('enough', { kind: 'bye' });
   assert.equal(await connection.closed, 'enough');
   clearTimeout(keepAlive);
+});
+
+test('a process that waits for the end of a connection does not exit before it', () => {
+  const script = `
+    import { Connection } from "${import.meta.resolve('#src/network/connection.js')}";
+    import { StuckSocket } from "${import.meta.resolve('./stuck-socket.js')}";
+    const connection = new Connection(new StuckSocket());
+    connection.end('left');
+    connection.closed.then(console.log);`;
+  const output = execFileSync(process.execPath, ['--input-type=module', '--eval', script], {
+    encoding: 'utf8',
+  });
+  assert.equal(output, 'left\n');
 });
