@@ -6,6 +6,7 @@ import { ApprovalExchange } from '#src/daemon/approvals/exchange.js';
 import { FreezeExchange } from '#src/daemon/keys/freeze-exchange.js';
 import { Recovery } from '#src/daemon/keys/recovery.js';
 import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
 import { either } from '../../support/torture.js';
 import { assertNothingNew, findingsOf } from './findings.js';
 import { simulate } from './history.js';
@@ -60,9 +61,16 @@ describe('random seeds find', () => {
       },
     );
   });
-  finds('a recovered party that never hears from its peers', 'G2 recovery', 'lose-and-restore', (mock) =>
-    mock.method(Recovery.prototype, 'asked', nothing),
-  );
+  finds('a recovery that stores no share', 'G2 recovery', 'lose-and-restore', (mock) => {
+    const { addSharing } = Keystore.prototype;
+    mock.method(
+      Keystore.prototype,
+      'addSharing',
+      function (this: Keystore, ...added: Parameters<typeof addSharing>) {
+        if (added[1] !== 'backup') addSharing.apply(this, added);
+      },
+    );
+  });
   finds('approvals of suspended approvers that count', 'G3 rules', 'suspend', (mock) =>
     mock.getter(People.prototype, 'suspended', () => new Set()),
   );
