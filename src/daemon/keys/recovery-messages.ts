@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { MAX_SUSPENDED, personField } from '../../approvals/people.js';
 import { entrySchema } from '../../approvals/spending.js';
 import { bytesField } from '../../core/codec.js';
+import { dateField, timeField } from '../../core/time-fields.js';
 import { keyIdField } from '../../party/operations/fields.js';
 import { termsSchema } from '../../storage/keystore/terms.js';
 
@@ -17,6 +18,7 @@ const toldEntry = entrySchema.extend({
   rule: z.string().max(200),
   asset: z.string().max(100).optional(),
   conditions: z.string().max(16).optional(),
+  until: timeField,
   amount: z.string().regex(/^\d{1,90}(\.\d{1,78})?$/),
 });
 
@@ -32,7 +34,7 @@ export const RECOVERY_SCHEMAS = {
           held: z.union([
             z.enum(['none', 'lost']),
             /** With the sharing in force, and when it was made. */
-            z.strictObject({ terms: termsSchema, shid: bytesField(32), since: z.iso.datetime() }),
+            z.strictObject({ terms: termsSchema, shid: bytesField(32), since: dateField }),
           ]),
         }),
       )

@@ -8,6 +8,7 @@ import { z } from 'zod';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { bytesField, compiled, decode, decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import type { PartyName } from '../../core/errors.js';
+import { dateField } from '../../core/time-fields.js';
 import {
   leaves,
   MAX_PARTIES,
@@ -184,12 +185,18 @@ export const manifestSchema1 = z.strictObject({
   condemned: z.array(z.string().regex(SECRET_FILE)),
 });
 
+/** Files of version 0.3.0 can hold a peer's date with any number of decimals. Reading cuts it to milliseconds. */
+const storedDate = z.codec(z.iso.datetime(), dateField, {
+  decode: (text) => new Date(text.replace(/(\.\d{3})\d+/, '$1')).toISOString(),
+  encode: (date) => date,
+});
+
 /** The file calls a confirmation `certificate`, here and in `departure`. */
 const sharingSchema = sharingSchema1.extend({
   origin: z.enum(ORIGINS),
   certificate: confirmationSchema.nullable(),
   history: historySchema.nullable(),
-  madeAt: z.iso.datetime().exactOptional(),
+  madeAt: storedDate.exactOptional(),
 });
 
 /** The most successors that are kept: the newest. Each is an attempt to change the parties that was cut off. */
@@ -200,7 +207,7 @@ const recordField = z.custom<Uint8Array>(
 );
 
 export const manifestSchema = manifestSchema1.extend({
-  terms: termsSchema,
+  terms: termsSchema.extend({ deletedAt: storedDate.nullable() }),
   sharings: z.array(sharingSchema),
   successors: z.array(recordField).max(MAX_SUCCESSORS),
   departure: z.strictObject({ record: recordField, certificate: confirmationSchema }).nullable(),

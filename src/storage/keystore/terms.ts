@@ -1,6 +1,7 @@
 /** The terms of a key: what its party agreed to beside the sharing. A party obeys its own until it approves new ones. */
 import { z } from 'zod';
 import { toHex } from '../../core/bytes.js';
+import { dateField } from '../../core/time-fields.js';
 
 /** 1 to 40 characters; not all hex digits, which could pass for the id of another key. */
 export const isKeyName = (name: string): boolean =>
@@ -16,7 +17,7 @@ export const termsSchema = z.strictObject({
   kinds: z.array(z.string().regex(/^[a-z][a-z-]{0,31}$/)).max(16),
   state: z.enum(KEY_STATES),
   /** ISO 8601: when this party erases its share. Only in the state `pending-deletion`. */
-  deletedAt: z.iso.datetime().nullable(),
+  deletedAt: dateField.nullable(),
   /** How many changes led to these terms. */
   number: z.int().min(0).max(0xffffffff),
 });

@@ -76,12 +76,6 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     after: [RESTORE, REPLACE],
     seed: 85,
   },
-  /** A recovered party records a peer's date of any length, and cannot read its audit log again. */
-  'recovered-date-spoils-log': {
-    symptoms: { 'G8 service': /record terms that is too long/ },
-    after: [RESTORE, ['lie']],
-    seed: 8030,
-  },
   /** A peer makes up the suspension of the approver who has frozen the key, and the recovered party drops the freeze. */
   'recovered-freeze-hidden': {
     symptoms: { 'G5 permanence': /the freeze/ },
