@@ -26,7 +26,9 @@ export interface DaemonContext extends Recording {
   readonly self: PartyName;
   readonly cluster: ClusterConfig;
   readonly settings: Pick<Settings, 'requestTimeoutMillis' | 'keepResultsMillis' | 'presignatures'> &
-    Partial<Pick<Settings, 'keepMessagesMillis' | 'refreshEveryMillis' | 'audit' | 'approveAlso'>>;
+    Partial<
+      Pick<Settings, 'keepMessagesMillis' | 'refreshEveryMillis' | 'audit' | 'approval' | 'approveAlso'>
+    >;
   readonly store: Keystore;
   /** A change is durable when `synced` resolves, and reaches the disk no later than any record that is made after it. */
   readonly journal: Pick<Journal, 'shelf'>;

@@ -24,6 +24,7 @@ import { epochField, recordField } from '../protocol/stored-sharing.js';
 import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
 import { request as recorded } from '../storage/audit/fields.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
+import { SURVEY_SCHEMAS } from './lots/survey-messages.js';
 import { BusyError } from './requests/key-lock.js';
 import { END_STATES } from './requests/states.js';
 
@@ -235,6 +236,7 @@ export const CONTROL_SCHEMAS = {
   /** The sender has lifted the freeze of a person, by this request and with these approvals. */
   unfrozen: liftingSchema,
   ...RECOVERY_SCHEMAS,
+  ...SURVEY_SCHEMAS,
   /** Make presignatures now, for the sender to use. */
   presign: z.strictObject({
     id,

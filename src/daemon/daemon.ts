@@ -19,6 +19,8 @@ import { Deletions } from './keys/deletions.js';
 import { Epochs } from './keys/epochs.js';
 import { FreezeExchange } from './keys/freeze-exchange.js';
 import { Recovery } from './keys/recovery.js';
+import { Holdings } from './lots/holdings.js';
+import { RefreshPreviews } from './lots/refresh-previews.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import { Initiator } from './requests/initiator.js';
 import { LastingRequests } from './requests/lasting/lasting-requests.js';
@@ -45,6 +47,8 @@ export class Daemon implements Disposable {
   readonly coverage: BackupCoverage;
   readonly epochs: Epochs;
   readonly confirmations: Confirmations;
+  readonly holdings: Holdings;
+  readonly refreshPreviews: RefreshPreviews;
   readonly deletions: Deletions;
   readonly freezes: FreezeExchange;
   readonly recovery: Recovery;
@@ -69,6 +73,8 @@ export class Daemon implements Disposable {
     const { initiator, participant } = this;
     this.exchange = new ApprovalExchange({ context, initiator, participant, version, console, logger });
     this.confirmations = new Confirmations(context, logger);
+    this.holdings = new Holdings(context, this);
+    this.refreshPreviews = new RefreshPreviews(context);
     this.deletions = new Deletions(context, (error) =>
       logger.warn({ reason: withHint(error) }, 'the share of a deleted key is not erased yet'),
     );
@@ -281,6 +287,14 @@ export class Daemon implements Disposable {
         return this.confirmations.asked(from, body);
       case 'certificate':
         return await this.confirmations.received(from, body);
+      case 'holdings':
+        return this.holdings.asked(from, body);
+      case 'holdings-answer':
+        return this.holdings.survey.answered(from, body);
+      case 'refresh-preview':
+        return this.refreshPreviews.asked(from, body);
+      case 'refresh-preview-answer':
+        return this.refreshPreviews.survey.answered(from, body);
       case 'deletion':
         return this.deletions.asked(from, body);
       case 'deletion-answer':

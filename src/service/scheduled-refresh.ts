@@ -3,6 +3,7 @@
 import { fromHex, toHex } from '../core/bytes.js';
 import { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
 import { type AnyRequest, entriesOf } from '../daemon/requests/validate-request.js';
+import type { EventSink } from '../party/events.js';
 import { inForce } from '../party/key-ring.js';
 import { listRequests } from './open-requests.js';
 import type { Service } from './service.js';
@@ -16,12 +17,16 @@ const keysOf = ({ operation, facts, content }: AnyRequest): readonly Uint8Array[
 
 export function scheduleOf(service: Service, warn: (reason: string) => void): RefreshSchedule {
   const { context, daemon } = service;
-  const asker = { emit: () => {}, signal: context.signal, authorise: <T>(order: T): T => order };
   return new RefreshSchedule({
     context,
     warn,
     differs: (peer, key) => daemon.epochs.differs(peer, key),
-    async refresh(keys) {
+    preview: (keys, holders) => daemon.refreshPreviews.of(keys, holders),
+    async refresh(keys, failed) {
+      const emit: EventSink = (event) => {
+        if (event.event === 'lot-key' && event.state === 'left') failed(event.keyId!, event.reason!);
+      };
+      const asker = { emit, signal: context.signal, authorise: <T>(order: T): T => order };
       const asked =
         keys.length === 1
           ? await service.ask('refresh', { key: keys[0], note: NOTE }, asker)

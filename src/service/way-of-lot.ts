@@ -1,5 +1,6 @@
 /** How an order for all keys becomes an answer: one request for the approval, and then one for each key. */
-import { asMpcError, MpcError } from '../core/errors.js';
+import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
+import { leaveStillHeld, leaveUnheld } from '../daemon/lots/leftovers.js';
 import { type Planning, planLot } from '../daemon/lots/plan-lot.js';
 import { runLot } from '../daemon/lots/run-lot.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
@@ -40,8 +41,8 @@ export async function wayOfLot(
   };
   // The lot is older than its requests, so it expires first.
   const head = askedBy(planning.requester);
-  const { planned, unfinished } = await planLot(planning);
-  if (order.keys === undefined) leaveUnheld(planning);
+  const { planned, unfinished, removal, omitted } = await planLot(planning);
+  if (order.keys === undefined) leaveUnheld(planning, removal);
   if (planned.length > 0)
     try {
       const request = await daemon.read({
@@ -56,18 +57,28 @@ export async function wayOfLot(
       asked(request.id);
       await daemon.run(own).finally(endLimits);
     } catch (cause) {
-      tally.giveUp(asMpcError(cause));
-      throw cause;
+      const error = withLostHint(
+        asMpcError(cause),
+        removal.parties.filter((party) => party !== context.self),
+      );
+      tally.giveUp(error);
+      throw error;
     }
+  if (order.keys === undefined) {
+    // The batch may have waited for approvers for hours.
+    const latest = planned.length === 0 ? removal : await daemon.holdings.removalOf(removal.parties, signal);
+    leaveStillHeld(planning, latest, omitted);
+  }
   const outcome = tally.outcome();
   unfinished?.finish();
   if (planned.length === 0) asked('');
   return describeOutcome(context.self, name, outcome);
 }
 
-/** Peers may say that this party is a holder of keys of which it has no share. */
-function leaveUnheld({ context: { self }, daemon, tally }: Planning): void {
-  for (const { key, party, epoch, message, hint } of daemon.epochs.stale(Number.POSITIVE_INFINITY))
-    if (party === self && epoch === undefined)
-      tally.leave({ keyId: key }, new MpcError('DISAGREEMENT', message, { hint }));
+/** A connected party takes part in its own removal, to erase its shares. If it refuses, the hint says how to do without it. */
+function withLostHint(error: MpcError, removed: readonly PartyName[]): MpcError {
+  const { code, message, culprits } = error;
+  if (culprits.length === 0 || !culprits.every((name) => removed.includes(name))) return error;
+  const hint = `to go ahead without ${culprits.join(', ')}, run the command again with --lost ${culprits.join(',')}`;
+  return new MpcError(code, message, { culprits, hint, cause: error });
 }

@@ -81,7 +81,7 @@ class Progress {
 
   take(event: LotKeyEvent): void {
     const { keyId = this.#keys.size, state, reason } = event;
-    const hasWaited = this.#keys.has(keyId);
+    const hasWaited = this.#keys.get(keyId)?.state === 'waiting';
     this.#keys.set(keyId, event);
     if (state === 'waiting') this.#total += 1;
     if (!hasWaited) return;

@@ -1,6 +1,7 @@
 /**
  * The setting `refreshEvery`: the daemon asks for a refresh of the keys whose shares are older. The request is an ordinary one, which each
- * party decides. All keys that are due go into one request, and only one is open at a time.
+ * party decides. The keys that need approvers go into one request, and those that need none into another. One of each sort is open at
+ * a time. Keys that a holder's rules deny are left out.
  *
  * The time of day only says what is due. Pauses run on the clock that nobody sets, and no timer is longer than a minute.
  */
@@ -14,6 +15,7 @@ import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 import type { DaemonContext } from '../context.js';
+import type { RefreshPreview } from '../lots/refresh-previews.js';
 
 const DAY_MILLIS = 86_400_000;
 
@@ -26,10 +28,20 @@ const TURN_MILLIS = 3_000;
 /** Most keys in one request. */
 const MAX_KEYS = 1_000;
 
+/** Most rejections by approval hooks before a pause: enough to single out one of {@link MAX_KEYS} keys by halving. */
+const MAX_REJECTIONS = 12;
+
+/** Most keys that are named for one problem, and most problems that are listed. */
+const MAX_NAMED = 10;
+
 export interface ScheduleOptions {
   readonly context: Pick<DaemonContext, 'self' | 'store' | 'settings' | 'backups' | 'isUp' | 'clock'>;
-  /** Asks for one refresh of the keys with these ids in hex. Rejects with what ends the request. */
-  readonly refresh: (keys: readonly string[]) => Promise<unknown>;
+  readonly preview: (keys: readonly Uint8Array[], holders: readonly PartyName[]) => Promise<RefreshPreview>;
+  /** Asks for one refresh of the keys with these ids in hex. Rejects with what ends the request. A batch reports each key that has `failed`. */
+  readonly refresh: (
+    keys: readonly string[],
+    failed: (key: string, reason: string) => void,
+  ) => Promise<unknown>;
   /** The ids of the keys that open requests of their holders give new shares. */
   readonly underWay: () => ReadonlySet<string>;
   /** Whether `peer` has no share that fits this party's. */
@@ -50,6 +62,8 @@ interface Retry {
   readonly sharing: string;
   readonly failures: number;
   readonly at: number;
+  /** Why the last try did not refresh the key. */
+  readonly problem: string | undefined;
 }
 
 export const NO_BACKUPS =
@@ -60,7 +74,8 @@ export class RefreshSchedule implements Disposable {
   /** Both by key id in hex. The second: since when the key is due and can be refreshed. */
   readonly #retries = new Map<string, Retry>();
   #ready = new Map<string, number>();
-  #failure: string | undefined;
+  /** The ids of the keys whose request needs approvers. Other keys do not wait for it. */
+  #awaited = new Set<string>();
   #restUntil = 0;
   #isAsking = false;
   #isOver = false;
@@ -86,28 +101,23 @@ export class RefreshSchedule implements Disposable {
     const keys = this.#keys().map((key) => ({ key, left: period - this.#ageOf(key) }));
     const due = keys.filter(({ left }) => left <= 0).map(({ key }) => key);
     const soonest = keys.reduce((least, { left }) => (left > 0 ? Math.min(least, left) : least), Infinity);
-    const held = new Map<string, string[]>();
-    for (const key of due) {
-      const why = this.#whyNot(key);
-      if (why !== undefined) held.set(why, [...(held.get(why) ?? []).slice(0, 10), nameOf(key)]);
-    }
-    const retry = due.reduce((least, key) => Math.min(least, this.#retryOf(key)?.at ?? Infinity), Infinity);
     const timeIn = (millis: number): string =>
       new Date(clock.now().getTime() + Math.max(0, millis)).toISOString();
+    const held = groupsOf(due, (key) => this.#whyNot(key));
+    const failed = groupsOf(due, (key) =>
+      this.#awaited.has(printId(key.keyId)) ? undefined : this.#retryOf(key)?.problem,
+    );
     return {
       everySeconds: period / 1000,
       due: due.length,
       next: soonest === Infinity ? undefined : timeIn(soonest),
       problems: [
         ...(backups.folder === undefined ? [NO_BACKUPS] : []),
-        ...Array.from(held, ([why, names]) => {
-          return `not refreshed, since ${why}: ${names.slice(0, 10).join(', ')}${names.length > 10 ? ', and more' : ''}`;
+        ...held.map(([why, group]) => `not refreshed, since ${why}: ${namesOf(group)}`),
+        ...failed.slice(0, MAX_NAMED).map(([why, group]) => {
+          const retry = group.reduce((least, key) => Math.min(least, this.#retryOf(key)!.at), Infinity);
+          return `not refreshed: ${namesOf(group)}; ${why}; the next try is at ${timeIn(retry - clock.millis())}`;
         }),
-        ...(this.#failure === undefined || retry === Infinity || this.#isAsking
-          ? []
-          : [
-              `the last refresh has failed: ${this.#failure}; the next try is at ${timeIn(retry - clock.millis())}`,
-            ]),
       ],
     };
   }
@@ -137,13 +147,17 @@ export class RefreshSchedule implements Disposable {
     const now = clock.millis();
     const underWay = this.#options.underWay();
     // Keys that are nearly due come along, so that people are asked once.
-    const old = this.#keys().filter((key) => this.#ageOf(key) >= 0.9 * period);
+    const old = this.#keys().filter(
+      (key) => this.#ageOf(key) >= 0.9 * period && !this.#awaited.has(printId(key.keyId)),
+    );
     // Should the request of another fail, this party does not ask the same people again at once.
     for (const key of old)
       if (underWay.has(printId(key.keyId))) this.#putOff(key, period / 30, period, false);
-    const possible = old.filter(
-      (key) => now >= (this.#retryOf(key)?.at ?? 0) && this.#whyNot(key) === undefined,
-    );
+    // Keys that are put off again and again must not keep those of other holders from their turn.
+    const retryAt = (key: ListedKey): number => this.#retryOf(key)?.at ?? 0;
+    const possible = old
+      .filter((key) => now >= retryAt(key) && this.#whyNot(key) === undefined)
+      .toSorted((one, other) => retryAt(one) - retryAt(other));
     const due = possible.filter((key) => this.#ageOf(key) >= period);
     this.#ready = new Map(due.map(({ keyId }) => [printId(keyId), this.#ready.get(printId(keyId)) ?? now]));
     const turn = due.reduce((earliest, key) => {
@@ -164,36 +178,98 @@ export class RefreshSchedule implements Disposable {
     return Infinity;
   }
 
+  /** Sorts keys of the same holders into requests, and waits for the request that needs no approvers. */
   async #ask(keys: readonly ListedKey[], period: number): Promise<void> {
-    const { context, refresh, warn } = this.#options;
-    const began = context.clock.millis();
+    const { preview, underWay, warn } = this.#options;
     this.#isAsking = true;
     try {
-      await refresh(keys.map(({ keyId }) => printId(keyId)));
-      this.#failure = undefined;
-    } catch (cause) {
-      if (this.#isOver) return;
-      const error = asMpcError(cause);
-      this.#failure = printable(error.message, 300);
-      warn(this.#failure);
-      for (const key of keys) this.#putOff(key, period / (isRefusal(error) ? 30 : 720), period, true);
+      const { keys: verdicts, batchHooks } = await preview(
+        keys.map(({ keyId }) => keyId),
+        inForce(keys[0]!).sharing.parties,
+      );
+      const taken = underWay();
+      const [automatic, attended, newlyDenied]: [ListedKey[], ListedKey[], ListedKey[]] = [[], [], []];
+      for (const [at, key] of keys.entries()) {
+        const { deniedBy, needsApprovers } = verdicts[at]!;
+        if (deniedBy.length > 0) {
+          const problem = `no rule allows the refresh at ${deniedBy.join(', ')}`;
+          if (this.#retryOf(key)?.problem !== problem) newlyDenied.push(key);
+          this.#putOff(key, period / 720, period, false, problem);
+        } else if (!taken.has(printId(key.keyId))) (needsApprovers ? attended : automatic).push(key);
+      }
+      if (newlyDenied.length > 0) warn(`no rule allows the refresh of ${namesOf(newlyDenied)}`);
+      if (this.#awaited.size > 0) for (const key of attended) this.#putOff(key, period / 720, period, false);
+      else {
+        this.#awaited = new Set(attended.map(({ keyId }) => printId(keyId)));
+        void this.#refresh(attended, batchHooks, period)
+          .catch((error: unknown) => warn(asMpcError(error).message))
+          .finally(() => this.#awaited.clear());
+      }
+      await this.#refresh(automatic, batchHooks, period);
+    } catch (error) {
+      if (!this.#isOver) warn(asMpcError(error).message);
     } finally {
-      // However short the period is, signatures get half of the time.
-      const now = context.clock.millis();
-      this.#restUntil = now + Math.min(now - began, LOOK_MILLIS.most);
       this.#ready.clear();
       this.#isAsking = false;
     }
   }
 
+  /** Refreshes the keys if one of them is due. An approval hook does not say for which key it rejects a batch, so it gets the halves. */
+  async #refresh(
+    keys: readonly ListedKey[],
+    batchHooks: readonly PartyName[],
+    period: number,
+  ): Promise<void> {
+    if (!keys.some((key) => this.#ageOf(key) >= period)) return;
+    const { context, refresh, warn } = this.#options;
+    const began = context.clock.millis();
+    // Keys that have failed before must not use up the rejections.
+    const failuresOf = (key: ListedKey): number => this.#retryOf(key)?.failures ?? 0;
+    const batches = [keys.toSorted((one, other) => failuresOf(one) - failuresOf(other))];
+    for (let rejections = 0; batches.length > 0 && rejections < MAX_REJECTIONS && !this.#isOver; ) {
+      const batch = batches.shift()!;
+      const reasons = new Map<string, string>();
+      try {
+        await refresh(
+          batch.map(({ keyId }) => printId(keyId)),
+          (key, reason) => reasons.set(key, reason),
+        );
+      } catch (cause) {
+        if (this.#isOver) return;
+        const error = asMpcError(cause);
+        warn(printable(error.message, 300));
+        const isByHook =
+          error.code === 'REJECTED' && error.culprits.some((name) => batchHooks.includes(name));
+        const isSplit = isByHook && batch.length > 1 && reasons.size === batch.length;
+        for (const key of batch) {
+          const problem = `the last refresh has failed: ${printable(reasons.get(printId(key.keyId)) ?? error.message, 300)}`;
+          this.#putOff(key, period / (isRefusal(error) ? 30 : 720), period, !isSplit, problem);
+        }
+        if (!isByHook) break;
+        rejections += 1;
+        if (isSplit) batches.unshift(batch.slice(0, batch.length >> 1), batch.slice(batch.length >> 1));
+      }
+    }
+    // However short the period is, signatures get half of the time.
+    const now = context.clock.millis();
+    this.#restUntil = now + Math.min(now - began, LOOK_MILLIS.most);
+  }
+
   /** Pauses double with each failure, from `first` to a quarter of the period. Short periods have from 5 seconds to 5 minutes. */
-  #putOff(key: ListedKey, first: number, period: number, hasFailed: boolean): void {
+  #putOff(
+    key: ListedKey,
+    first: number,
+    period: number,
+    hasFailed: boolean,
+    problem = this.#retryOf(key)?.problem,
+  ): void {
     const failures = this.#retryOf(key)?.failures ?? 0;
     const pause = Math.min(Math.max(first, 5_000) * 2 ** failures, Math.max(period / 4, 300_000));
     this.#retries.set(printId(key.keyId), {
       sharing: printId(inForce(key).sharing.shid),
       failures: failures + Number(hasFailed),
       at: this.#options.context.clock.millis() + pause,
+      problem,
     });
   }
 
@@ -233,6 +309,24 @@ export class RefreshSchedule implements Disposable {
       : undefined;
   }
 }
+
+/** The keys that have a problem, for each problem. */
+function groupsOf(
+  keys: readonly ListedKey[],
+  problemOf: (key: ListedKey) => string | undefined,
+): (readonly [string, readonly ListedKey[]])[] {
+  const groups = new Map<string, ListedKey[]>();
+  for (const key of keys) {
+    const problem = problemOf(key);
+    if (problem === undefined) continue;
+    if (!groups.has(problem)) groups.set(problem, []);
+    groups.get(problem)!.push(key);
+  }
+  return [...groups];
+}
+
+const namesOf = (keys: readonly ListedKey[]): string =>
+  `${keys.slice(0, MAX_NAMED).map(nameOf).join(', ')}${keys.length > MAX_NAMED ? ', and more' : ''}`;
 
 /** Whether people or rules have said no, or nobody has answered. */
 const isRefusal = ({ code }: MpcError): boolean => code === 'REJECTED' || code === 'TIMEOUT';

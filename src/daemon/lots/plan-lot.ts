@@ -7,18 +7,19 @@ import { changesHolders, chooseKeys, lostOf, whyUnchanged } from '../../party/lo
 import { entryBytes, type LotEntry, MAX_LOT_BYTES, MAX_LOT_KEYS } from '../../party/lots/entry.js';
 import { type LotKey, lotKeyOf, type Tally } from '../../party/lots/tally.js';
 import type { UnfinishedLot } from '../../party/lots/unfinished.js';
-import { changesAmong } from '../../party/operations/holder-changes.js';
+import { changesAmong, removedBy } from '../../party/operations/holder-changes.js';
 import type { LotName, LotOrder } from '../../party/operations/lot.js';
 import type { Requester } from '../../party/operations/operation.js';
 import { refresh } from '../../party/operations/refresh.js';
 import { reshare } from '../../party/operations/reshare.js';
 import type { Request } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
-import type { StoredKey } from '../../storage/keystore/keystore.js';
+import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
 import { entryOf } from './entry-of.js';
+import type { Removal } from './holdings.js';
 
 export interface PlannedKey {
   readonly key: LotKey;
@@ -38,17 +39,37 @@ export interface Planning {
   readonly connectMillis?: number | undefined;
 }
 
+export interface Plan {
+  readonly planned: readonly PlannedKey[];
+  readonly unfinished: UnfinishedLot | undefined;
+  readonly removal: Removal;
+  /** The keys that the order leaves out: ids, or prefixes for keys that only peers hold. */
+  readonly omitted: readonly string[];
+}
+
 /** A daemon that has just started has its links within such a time. */
 const CONNECT_MILLIS = 3_000;
 const LOOK_MILLIS = 100;
 
 /** The keys of the lot. The tally is told of all others. */
-export async function planLot(
-  planning: Planning,
-): Promise<{ readonly planned: readonly PlannedKey[]; readonly unfinished: UnfinishedLot | undefined }> {
+export async function planLot(planning: Planning): Promise<Plan> {
   const { context, daemon, order, tally, signal } = planning;
-  const { keys, unfinished } = chooseKeys(order, context, context.clock.now(), tally);
-  await linked(planning, keys);
+  const removed = removedBy(order, context.cluster);
+  // The keys of a removal depend on what the peers report.
+  if (removed.length > 0) await linked(planning, context.store.list());
+  const removal = await daemon.holdings.removalOf(removed, signal);
+  const foreign = new Set([...removal.foreign.values()].flat());
+  const { except = [] } = order;
+  const isForeign = (name: string): boolean => foreign.has(name) && context.store.find(name).length === 0;
+  const own = { ...order, except: except.filter((name) => !isForeign(name)) };
+  const { keys, omitted, unfinished } = chooseKeys(
+    own,
+    context,
+    context.clock.now(),
+    tally,
+    removal.concerns,
+  );
+  if (removed.length === 0) await linked(planning, keys);
   const planned: PlannedKey[] = [];
   let room = MAX_LOT_BYTES;
   // Approvers read the keys in this order.
@@ -59,12 +80,14 @@ export async function planLot(
     signal.throwIfAborted();
     const key = lotKeyOf(stored);
     try {
-      const reason = unfinished?.whyDone(stored) ?? whyNeedless(planning, stored);
+      const reason = removal.concerns(stored)
+        ? undefined
+        : (unfinished?.whyDone(stored) ?? whyNeedless(planning, stored));
       if (reason !== undefined) {
         tally.skip(key, reason);
         continue;
       }
-      const content = requestFor(planning, stored);
+      const content = requestFor(planning, stored, removal);
       const entry = entryOf(await daemon.initiator.read(content), context.store);
       checkReady(planning, entry);
       room -= entryBytes(entry).length + 4;
@@ -75,11 +98,11 @@ export async function planLot(
       tally.leave(key, asMpcError(cause));
     }
   }
-  return { planned, unfinished };
+  return { planned, unfinished, removal, omitted: [...omitted, ...except.filter(isForeign)] };
 }
 
 /** Waits a moment for the parties that are to have shares. */
-async function linked(planning: Planning, keys: readonly StoredKey[]): Promise<void> {
+async function linked(planning: Planning, keys: readonly ListedKey[]): Promise<void> {
   const { context, order, signal, connectMillis = CONNECT_MILLIS } = planning;
   const { self, isUp, clock } = context;
   const { replace = [], add = [], remove = [] } = order;
@@ -100,11 +123,12 @@ function whyNeedless({ context, daemon, order }: Planning, key: StoredKey): stri
   return changesHolders(order) ? whyUnchanged(order, key, context, hasShare) : undefined;
 }
 
-function requestFor({ name, order, requester }: Planning, stored: StoredKey): Request {
+function requestFor({ name, order, requester }: Planning, stored: StoredKey, removal: Removal): Request {
   const key = printId(stored.keyId);
   if (name === 'refresh-all') return refresh.requestOf({ key }, requester);
   const changes = changesAmong(order, inForce(stored).sharing.parties);
-  return reshare.requestOf({ key, ...changes, lost: lostOf(order, stored) }, requester);
+  const lost = lostOf(order, stored, removal.concerns(stored) ? removal.parties : []);
+  return reshare.requestOf({ key, ...changes, lost }, requester);
 }
 
 /** The lot needs the approval of all its parties, so it must not have one that is away. */

@@ -5,14 +5,14 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { printId } from '../../protocol/key-share.js';
 import { displayPath } from '../../storage/files/files.js';
-import type { StoredKey } from '../../storage/keystore/keystore.js';
+import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { type BackupTarget, newTarget } from '../backups/stored-backup.js';
 import { chooseKey } from '../choose-key.js';
 import { inForce } from '../key-ring.js';
 import { checkChanges, lostBy, policyAfter } from '../operations/holder-changes.js';
 import type { LotOrder } from '../operations/lot.js';
 import type { BackupInputs, KeyHolder } from '../operations/operation.js';
-import { knownOf, outsidersOf } from '../operations/reshare.js';
+import { knownOf, outsidersOf, possibleHolders } from '../operations/reshare.js';
 import { unlessDamaged } from './entry.js';
 import { lotKeyOf, type Tally } from './tally.js';
 import { UnfinishedLot } from './unfinished.js';
@@ -20,12 +20,23 @@ import { UnfinishedLot } from './unfinished.js';
 export interface ChosenKeys {
   /** In the order of their ids. */
   readonly keys: readonly StoredKey[];
+  /** The ids of the keys that the order leaves out. */
+  readonly omitted: readonly string[];
   /** Set where the holders stay, and the order names no keys. */
   readonly unfinished: UnfinishedLot | undefined;
 }
 
-/** Tells the tally of the keys that are left out or damaged. Throws `USAGE` or `CONFIG` for an order that fits no key. */
-export function chooseKeys(order: LotOrder, party: KeyHolder, now: Date, tally: Tally): ChosenKeys {
+/**
+ * Tells the tally of the keys that are left out or damaged. Throws `USAGE` or `CONFIG` for an order that fits no key. A deletion can be
+ * cancelled, so a key that is to be deleted is chosen if it `needsRemoval` of a party.
+ */
+export function chooseKeys(
+  order: LotOrder,
+  party: KeyHolder,
+  now: Date,
+  tally: Tally,
+  needsRemoval: (key: ListedKey) => boolean = () => false,
+): ChosenKeys {
   const { store, cluster } = party;
   checkChanges(order, cluster);
   const all = store.list();
@@ -33,7 +44,7 @@ export function chooseKeys(order: LotOrder, party: KeyHolder, now: Date, tally: 
     throw new MpcError('USAGE', `${displayPath(store.folder)} holds no key`, {
       hint: 'run the command at a party that holds the keys',
     });
-  const known = new Set([...partiesOf(cluster), ...all.flatMap((key) => inForce(key).sharing.parties)]);
+  const known = new Set([...partiesOf(cluster), ...all.flatMap(possibleHolders)]);
   const stranger = leaversOf(order).find((name) => !known.has(name));
   if (stranger !== undefined)
     throw new MpcError(
@@ -51,13 +62,15 @@ export function chooseKeys(order: LotOrder, party: KeyHolder, now: Date, tally: 
     const id = printId(listed.keyId);
     if (only?.has(id) === false) continue;
     if (except.has(id)) tally.skip(lotKeyOf(listed), 'named by --except');
-    else if (listed.terms.state === 'pending-deletion') tally.skip(lotKeyOf(listed), 'to be deleted');
+    else if (listed.terms.state === 'pending-deletion' && !needsRemoval(listed))
+      tally.skip(lotKeyOf(listed), 'to be deleted');
     else keys.push(...unlessDamaged(store, listed.keyId, (fault) => tally.leave(lotKeyOf(listed), fault)));
   }
   if (only === undefined) for (const fault of store.faults) tally.leave({}, fault);
   const isNoted = only === undefined && !changesHolders(order);
   return {
     keys: keys.toSorted((one, other) => Buffer.compare(one.keyId, other.keyId)),
+    omitted: [...except],
     unfinished: isNoted ? new UnfinishedLot(store, now, order.again === true) : undefined,
   };
 }
@@ -71,10 +84,10 @@ const leaversOf = ({ lost = [], replace = [], remove = [] }: LotOrder): readonly
 export const changesHolders = (order: LotOrder): boolean =>
   order.policy !== undefined || leaversOf(order).length + (order.add?.length ?? 0) > 0;
 
-/** The lost parties of the order that have had a share of this key. */
-export function lostOf(order: LotOrder, key: StoredKey): PartyName[] {
+/** The lost parties of the order that have had a share of this key. Only a peer may know that of those that are `removed`. */
+export function lostOf(order: LotOrder, key: StoredKey, removed: readonly PartyName[] = []): PartyName[] {
   const { parties } = inForce(key).sharing;
-  const owners = [...parties, ...outsidersOf(key, parties)];
+  const owners = [...parties, ...outsidersOf(key, parties), ...removed];
   return lostBy(order).filter((name) => owners.includes(name));
 }
 

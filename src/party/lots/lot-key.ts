@@ -1,11 +1,11 @@
 /** The event that tells of one key of a lot. */
 import type { ErrorCode, PartyName } from '../../core/errors.js';
 
-/** What has become of one key. A key that is `waiting` gets one more event. */
+/** What has become of one key. A key that is `waiting` gets one more event. In a removal, a `skipped` key can still be `left`. */
 export interface LotKeyEvent {
   readonly event: 'lot-key';
   readonly party: PartyName;
-  /** Missing for a damaged key. */
+  /** Missing for a damaged key. Only the first 16 digits for a key that only peers hold. */
   readonly keyId?: string | undefined;
   readonly name?: string | undefined;
   readonly state: 'waiting' | 'done' | 'skipped' | 'left';

@@ -27,10 +27,16 @@ export class Tally {
   readonly #left: (readonly [LotKey, MpcError])[] = [];
   #done = 0;
   #skipped = 0;
+  readonly #handled = new Set<string>();
 
   constructor(party: PartyName, emit: (event: LotKeyEvent) => void) {
     this.#party = party;
     this.#emit = emit;
+  }
+
+  /** The ids of the keys that wait, are done or are left. */
+  get handled(): ReadonlySet<string> {
+    return this.#handled;
   }
 
   waits(key: LotKey): void {
@@ -81,6 +87,7 @@ export class Tally {
 
   #tell(key: LotKey, what: Omit<LotKeyEvent, 'event' | 'party'>): void {
     if (what.state !== 'waiting') this.#waiting.delete(key);
+    if (what.state !== 'skipped' && key.keyId !== undefined) this.#handled.add(key.keyId);
     this.#emit({ event: 'lot-key', party: this.#party, ...key, ...what });
   }
 }

@@ -33,6 +33,22 @@ export const lostBy = ({ lost = [], replace = [] }: HolderChanges): PartyName[] 
   ...new Set([...lost, ...replace.flatMap(([old, next]) => (old === next ? [old] : []))]),
 ];
 
+/** The parties that are to hold no share afterwards. Throws as {@link checkChanges}. */
+export function removedBy(changes: HolderChanges, cluster: ClusterConfig): PartyName[] {
+  checkChanges(changes, cluster);
+  const { policy, replace = [], remove = [] } = changes;
+  if (policy !== undefined) {
+    const holders = leaves(parsePolicy(policy, partiesOf(cluster), true));
+    return partiesOf(cluster).filter((name) => !holders.includes(name));
+  }
+  const removed = [...remove, ...replace.flatMap(([old, next]) => (old === next ? [] : [old]))];
+  if (removed.length > MAX_PARTIES)
+    throw new MpcError('USAGE', `the changes remove more than ${MAX_PARTIES} parties`, {
+      hint: 'name fewer parties',
+    });
+  return removed;
+}
+
 /** Throws `USAGE` or `CONFIG` for changes that fit no key. */
 export function checkChanges(changes: HolderChanges, cluster: ClusterConfig): void {
   const { policy, replace = [], add = [], remove = [] } = changes;
@@ -90,11 +106,16 @@ export const changesAmong = (changes: HolderChanges, holders: readonly PartyName
   remove: changes.remove?.filter((name) => holders.includes(name)),
 });
 
-/** Throws `USAGE` if a party is to leave a key that it does not hold. */
-export function checkHeld({ replace = [], remove = [] }: HolderChanges, holders: readonly PartyName[]): void {
-  const stranger = [...replace.map(([old]) => old), ...remove].find((name) => !holders.includes(name));
+/** Throws `USAGE` if a party is to leave a key that it does not hold. A `possible` holder can be removed, but has no place to hand over. */
+export function checkHeld(
+  { replace = [], remove = [] }: HolderChanges,
+  holders: readonly PartyName[],
+  possible: readonly PartyName[],
+): void {
+  const stranger =
+    replace.find(([old]) => !holders.includes(old))?.[0] ?? remove.find((name) => !possible.includes(name));
   if (stranger !== undefined)
     throw new MpcError('USAGE', `${stranger} does not hold the key`, {
-      hint: `name one of ${holders.join(', ')}`,
+      hint: `name one of ${holders.join(', ')}; if a resharing to ${stranger} was interrupted: ecdsa-mpc reshare --all --remove ${stranger}`,
     });
 }

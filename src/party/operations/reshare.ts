@@ -19,7 +19,7 @@ import {
   sharingOfRecord,
 } from '../../protocol/stored-sharing.js';
 import type { KnownSharing } from '../../protocol/succession.js';
-import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
+import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
 import { backupField } from '../backups/backup-field.js';
 import { backUpStored, type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
@@ -100,7 +100,8 @@ export const reshare: OrderedOperation<
     checkComplete(stored);
     const { sharing } = inForce(stored);
     checkChanges(changes, cluster);
-    checkHeld(changes, sharing.parties);
+    const possible = possibleHolders(stored);
+    checkHeld(changes, sharing.parties, possible);
     const [policy, lost] = [policyAfter(sharing.policy, changes, cluster), lostBy(changes)];
     const isHere = (name: PartyName): boolean => name === store.party || isUp(name);
     const brings = (name: PartyName): boolean => isHere(name) && !lost.includes(name);
@@ -119,7 +120,7 @@ export const reshare: OrderedOperation<
         hint: 'see why: ecdsa-mpc status',
       });
     // Cancelling a deletion needs all parties. So a party that stands in the way can be removed.
-    const isRemoval = added.length === 0 && sharing.parties.some((name) => !leaves(policy).includes(name));
+    const isRemoval = added.length === 0 && possible.some((name) => !leaves(policy).includes(name));
     const state = isRemoval && stored.terms.state === 'pending-deletion' ? 'disabled' : keptState(stored);
     // Earlier changes that were cut off may have left shares with others.
     const tried = knownOf(stored).flatMap((each) => each.sharing.parties.filter(brings));
@@ -269,6 +270,15 @@ export const knownOf = ({ sharings, successors }: StoredKey): readonly KnownShar
     confirmed: confirmed || origin === 'backup',
   })),
   ...successors.map((record) => ({ sharing: sharingOfRecord(record), confirmed: false })),
+];
+
+/** The parties of all stored and noted sharings of a key. A confirmation can put any of these sharings in force. */
+export const possibleHolders = ({ sharings, successors }: ListedKey): readonly PartyName[] => [
+  ...new Set(
+    [...sharings.map(({ sharing }) => sharing), ...successors.map(sharingOfRecord)].flatMap(
+      ({ parties }) => parties,
+    ),
+  ),
 ];
 
 /** Parties beside `parties` that may have got a share of the key, in a resharing that was cut off. */

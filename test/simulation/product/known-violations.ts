@@ -83,23 +83,11 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     where: suspendsFalsely,
     seed: 214,
   },
-  /** A batch skips a key whose unconfirmed sharing has the party that is to be removed. */
-  'lot-skips-cut-off-holder': {
-    symptoms: { 'G1 removal': /has reported the removal as done/ },
-    after: [['reshare-all']],
-    seed: undefined,
-  },
   /** A daemon does not start without its backup folder. */
   'backup-folder-away': {
     symptoms: { 'G8 service': /does not start: FILE: backups-\w+ does not exist/ },
     after: [['unmount-backups']],
     seed: 361,
-  },
-  /** A key that no rule lets be refreshed fails the whole scheduled batch. */
-  'one-key-stops-scheduled-refresh': {
-    symptoms: { 'G8 schedule': /is not treasury/ },
-    after: [['schedule']],
-    seed: 167,
   },
 
   // Requests and approvals

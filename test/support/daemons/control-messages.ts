@@ -145,6 +145,10 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   unconfirmed: { key: common.key, above: 1 },
   certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },
   deletion: { id, key: common.key, at: 1_800_000_000_000 },
+  holdings: { id, parties: ['dave'] },
+  'holdings-answer': { id, prefixes: common.key.slice(0, 8) },
+  'refresh-preview': { id, keys: [common.key] },
+  'refresh-preview-answer': { id, verdicts: ['allow'], hasBatchHook: false },
   'deletion-answer': { id, key: common.key, answer: 'agreed' },
   frozen: { anew: true, keys: [{ key: frozen.key, operator: true, freezes: [{ ...frozen, ...assertion }] }] },
   unfrozen: {

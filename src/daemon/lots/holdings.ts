@@ -1,0 +1,118 @@
+/**
+ * Finds the keys from which a party has to be removed (docs/protocol.md §9). The sharing in force at the initiator does not show them
+ * all: the party may withhold the confirmation of another sharing, or stall an approved request, and perhaps only peers know of these.
+ */
+import { partiesOf } from '../../config/cluster.js';
+import { fromHex, toHex } from '../../core/bytes.js';
+import type { PartyName } from '../../core/errors.js';
+import { leaves, type Policy } from '../../crypto/access/policy.js';
+import { inForce } from '../../party/key-ring.js';
+import { possibleHolders } from '../../party/operations/reshare.js';
+import type { Request } from '../../party/operations/table.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import type { DaemonContext } from '../context.js';
+import type { ControlBody } from '../control-messages.js';
+import type { Epochs } from '../keys/epochs.js';
+import type { Initiator } from '../requests/initiator.js';
+import type { Participant } from '../requests/participant.js';
+import { entriesOf } from '../requests/validate-request.js';
+import { Survey } from './survey.js';
+import { MAX_HOLDINGS, PREFIX_BYTES, prefixOf } from './survey-messages.js';
+
+export interface Removal {
+  /** The parties to remove. */
+  readonly parties: readonly PartyName[];
+  /** For each peer: the id prefixes of the keys that it reports, and that this party does not hold. */
+  readonly foreign: ReadonlyMap<PartyName, readonly string[]>;
+  /** Whether a key needs a resharing: one of its holders reports it, has not answered, or has another sharing. */
+  readonly concerns: (key: ListedKey) => boolean;
+}
+
+interface DaemonParts {
+  readonly epochs: Epochs;
+  readonly initiator: Initiator;
+  readonly participant: Participant;
+}
+
+export class Holdings {
+  readonly survey: Survey<ControlBody<'holdings-answer'>>;
+  readonly #context: DaemonContext;
+  readonly #daemon: DaemonParts;
+
+  constructor(context: DaemonContext, daemon: DaemonParts) {
+    this.survey = new Survey(context);
+    this.#context = context;
+    this.#daemon = daemon;
+  }
+
+  /** Asks all connected peers, except the parties to remove. */
+  async removalOf(parties: readonly PartyName[], signal: AbortSignal): Promise<Removal> {
+    if (parties.length === 0) return { parties, foreign: new Map(), concerns: () => false };
+    const { self, cluster, store, post } = this.#context;
+    const answers = await this.survey.ask(
+      partiesOf(cluster).filter((name) => !parties.includes(name)),
+      (peer, id) => post(peer, 'holdings', { id, parties: [...parties] }),
+      signal,
+    );
+    const reports = new Map([[self, new Set(this.#heldBy(parties))]]);
+    for (const [peer, { prefixes }] of answers) reports.set(peer, new Set(split(prefixes)));
+    const concerns = (key: ListedKey): boolean => {
+      const id = toHex(key.keyId);
+      return inForce(key).sharing.parties.some(
+        (holder) =>
+          (reports.get(holder)?.has(prefixOf(id)) ?? true) || this.#daemon.epochs.differs(holder, id),
+      );
+    };
+    const own = new Set(store.list().map(({ keyId }) => prefixOf(toHex(keyId))));
+    const foreign = new Map(
+      Array.from(reports, ([peer, keys]) => [peer, [...keys].filter((key) => !own.has(key))]),
+    );
+    return { parties, foreign, concerns };
+  }
+
+  asked(from: PartyName, { id, parties }: ControlBody<'holdings'>): void {
+    const held = this.#heldBy(parties);
+    // A truncated answer would vouch for the keys that it omits.
+    if (held.length <= MAX_HOLDINGS)
+      this.#context.post(from, 'holdings-answer', { id, prefixes: fromHex(held.join(''))! });
+  }
+
+  #heldBy(parties: readonly PartyName[]): string[] {
+    const hasOne = (holders: readonly PartyName[]): boolean => holders.some((name) => parties.includes(name));
+    const promised = new Set(this.#promised((policy) => hasOne(leaves(policy))));
+    return this.#context.store
+      .list()
+      .filter((key) => hasOne(possibleHolders(key)) || promised.has(toHex(key.keyId)))
+      .map(({ keyId }) => prefixOf(toHex(keyId)));
+  }
+
+  /** The ids of the keys with an open resharing to such a policy, which this party has approved. */
+  *#promised(isWanted: (policy: Policy) => boolean): Generator<string> {
+    const { initiator, participant } = this.#daemon;
+    for (const [id, { request, isApproved, by }] of this.#context.audit.unfinished()) {
+      const { operation, key } = request;
+      // A batch that only the settings have approved needs another decision for each key.
+      if (!isApproved || !(operation === 'reshare' || (operation === 'reshare-all' && by !== 'rule')))
+        continue;
+      const open = initiator.find(id) ?? participant.find(id);
+      if (open !== undefined) yield* resharedBy(open.request.content, isWanted);
+      // After a restart, the policy of a durable request is unknown until its initiator is back.
+      else if (key !== undefined) yield key;
+    }
+  }
+}
+
+function resharedBy(content: Request, isWanted: (policy: Policy) => boolean): string[] {
+  const entries =
+    content.operation === 'reshare'
+      ? [{ key: content.sharing.keyId, resharing: content }]
+      : (entriesOf(content) ?? []);
+  return entries.flatMap(({ key, resharing }) =>
+    resharing && isWanted(resharing.policy) ? [toHex(key)] : [],
+  );
+}
+
+const split = (prefixes: Uint8Array): string[] =>
+  Array.from({ length: prefixes.length / PREFIX_BYTES }, (_, n) =>
+    toHex(prefixes.subarray(n * PREFIX_BYTES, (n + 1) * PREFIX_BYTES)),
+  );

@@ -1,0 +1,69 @@
+/** A batch removal reports no false success, and no key holds up the scheduled refresh of others. */
+import type { Edit, Mutant } from '../mutant.js';
+
+type Row = readonly [name: string, file: string, edit: Edit, named: string];
+
+const HOLDINGS = 'daemon/lots/holdings';
+const LEFTOVERS = 'daemon/lots/leftovers';
+const SCHEDULE = 'daemon/keys/refresh-schedule';
+
+const REMOVAL: readonly Row[] = [
+  [
+    'unconfirmed sharings do not count',
+    HOLDINGS,
+    ['possibleHolders(key)', 'inForce(key).sharing.parties'],
+    'only peers know',
+  ],
+  ['silence vouches for a key', HOLDINGS, ['?? true', '?? false'], 'does not answer in time'],
+  [
+    'a stale party skips the key',
+    HOLDINGS,
+    ['this.#daemon.epochs.differs(holder, id)', 'false'],
+    'missed the handover',
+  ],
+  [
+    'approved resharings do not count',
+    HOLDINGS,
+    ['promised.has(toHex(key.keyId))', 'false'],
+    'that dave stalls',
+  ],
+  [
+    'a key that is to be deleted is skipped',
+    'party/lots/choose-keys',
+    ['!needsRemoval(listed)', 'true'],
+    'is to be deleted',
+  ],
+  ['new keys go unnoticed', LEFTOVERS, ['removal.concerns(key)', 'false'], 'while the batch waits'],
+  ['keys of peers go unnoticed', LEFTOVERS, ['of removal.foreign', 'of []'], 'only peers hold'],
+  [
+    'the removed party makes up keys',
+    LEFTOVERS,
+    ['!removal.parties.includes(name)', 'true'],
+    'a made-up key',
+  ],
+];
+
+const SCHEDULED: readonly Row[] = [
+  ['denied keys join the batch', SCHEDULE, ['deniedBy.length > 0', 'false'], 'is left out and named'],
+  ['a denied key takes every turn', SCHEDULE, ['retryAt(one) - retryAt(other)', '0'], 'every turn'],
+  [
+    'all keys wait for approvers',
+    SCHEDULE,
+    ['needsApprovers ? attended : automatic', 'attended'],
+    'share one request',
+  ],
+  [
+    'an operator is asked for the halves',
+    SCHEDULE,
+    ['batchHooks.includes(name)', 'true'],
+    'pauses after rejection',
+  ],
+];
+
+const mutantsOf = (rows: readonly Row[], test: string): Mutant[] =>
+  rows.map(([name, file, edit, named]) => ({ name, file, edits: [edit], test, named }));
+
+export const mutants: readonly Mutant[] = [
+  ...mutantsOf(REMOVAL, 'daemon/lots/removal'),
+  ...mutantsOf(SCHEDULED, 'daemon/lots/scheduled'),
+];
