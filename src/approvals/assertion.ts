@@ -8,6 +8,7 @@ import { type JsonObject, readObject } from '../content/json.js';
 import { sha256, utf8 } from '../content/kind.js';
 import { concatBytes, equalBytes, fromHex } from '../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
+import { signedTimeField } from '../core/time-fields.js';
 import { hash } from '../core/transcript.js';
 import { quoted } from '../core/untrusted.js';
 import { personalApproval, personalDecision } from '../storage/audit/record.js';
@@ -35,6 +36,16 @@ export const personalApprovalSchema: z.ZodType<PersonalApproval> = z.strictObjec
 
 /** An approval, or a rejection with its reason. */
 export const personalDecisionSchema: z.ZodType<PersonalApproval> = z.strictObject(personalDecision);
+
+/** The same two as peers and consoles send them. Stored ones may have a later `until`. */
+export const receivedApprovalSchema: z.ZodType<PersonalApproval> = z.strictObject({
+  ...personalApproval,
+  until: signedTimeField,
+});
+export const receivedDecisionSchema: z.ZodType<PersonalApproval> = z.strictObject({
+  ...personalDecision,
+  until: signedTimeField,
+});
 
 /** What the passkey signs: 32 bytes. `id` is that of the request, 64 hex digits. */
 export function approvalChallenge(

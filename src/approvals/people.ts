@@ -12,9 +12,11 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { savedText } from '../core/saved-text.js';
 import { hash } from '../core/transcript.js';
 import type { AuditEvent } from '../storage/audit/record.js';
+import { checkedJson } from '../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
 import { checkPersonalApproval, personalApprovalSchema } from './assertion.js';
+import { keyOf } from './checks.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 import {
   type Followed,
@@ -32,6 +34,8 @@ const MAX_BYTES = 16 * 1024 * 1024;
 
 /** Most first uses of new passkeys that are known at a time, of each party. The oldest make room. */
 const MAX_USES = 100;
+/** Their largest size together. The first uses of 64 parties fill at most half of the file. */
+const MAX_USES_BYTES = 128 * 1024;
 
 export const passkeyField: z.ZodType<Passkey> = z.strictObject({
   /** Credential id, base64url. */
@@ -145,12 +149,15 @@ export class People {
     const fingerprint = enrolmentId(person, passkey);
     const before = this.#uses.get(party) ?? [];
     if (before.some((each) => enrolmentId(each.person, each.passkey) === fingerprint)) return fingerprint;
+    if (keyOf(passkey) === undefined)
+      throw new MpcError('FORBIDDEN', `the new passkey of ${person} has no valid public key`);
     const people = new Map([[person, { passkeys: [passkey], asks: [] }]]);
     const console = checkPersonalApproval({ ...policy, people }, fingerprint, proof);
     if (console !== party)
       throw new MpcError('FORBIDDEN', `${person} has used the new passkey at ${console}, not at ${party}`);
-    this.#uses.set(party, [...before, use].slice(-MAX_USES));
-    this.#write();
+    const kept = [...before, use].slice(-MAX_USES);
+    while (JSON.stringify(kept).length > MAX_USES_BYTES) kept.shift();
+    this.#write(new Map(this.#uses).set(party, kept));
     return fingerprint;
   }
 
@@ -205,13 +212,14 @@ export class People {
     this.#write();
   }
 
-  #write(): void {
+  #write(all = this.#uses): void {
     const file: PeopleFile = {
       version: 2,
-      uses: Object.fromEntries(Array.from(this.#uses, ([party, uses]) => [party, [...uses]])),
+      uses: Object.fromEntries(Array.from(all, ([party, uses]) => [party, [...uses]])),
       suspensions: [...this.#suspensions.all],
     };
-    this.#folder.replace(PEOPLE_FILE, new TextEncoder().encode(`${JSON.stringify(file)}\n`));
+    this.#folder.replace(PEOPLE_FILE, checkedJson(PEOPLE_FILE, peopleSchema, MAX_BYTES, file));
+    this.#uses = all;
   }
 }
 

@@ -9,6 +9,7 @@ import { DIGITS, decimal, sumOf, unitsOf } from '../content/amount.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { invariant, MpcError } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
+import { checkedJson } from '../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
 import type { SumName } from './condition.js';
@@ -239,8 +240,8 @@ export class Spending {
   }
 
   #write(entries: readonly Entry[], unrecorded: readonly Addition[]): void {
-    const text = `${JSON.stringify({ version: VERSION, entries, unrecorded })}\n`;
-    this.#folder.replace(SPENDING_FILE, new TextEncoder().encode(text));
+    const file = { version: VERSION, entries, unrecorded };
+    this.#folder.replace(SPENDING_FILE, checkedJson(SPENDING_FILE, spendingSchema, MAX_BYTES, file));
     this.#entries = entries;
   }
 

@@ -11,7 +11,7 @@ import { type ClusterConfig, clusterParty, loadCluster, parseCluster, partiesOf 
 import { parseFields, parseJson } from '../config/json-file.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { fingerprintOf } from '../network/certificate.js';
-import { displayPath, exists, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
+import { displayPath, exists, MAX_FILE_BYTES, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
 import { certificateIn, readCertificate } from './files.js';
 import { type InstalledCertificate, install } from './install.js';
 import { asidePath } from './requests.js';
@@ -73,7 +73,7 @@ export function makeBundles(cluster: ClusterConfig, folder = '.'): MadeBundles {
   const text = `${JSON.stringify({ ...file, parties }, null, 2)}\n`;
   const clusterHash = sha256(text);
   if (missing.length > 0) return { bundles: [], missing, clusterHash };
-  const bundles = partiesOf(cluster).map((party) => {
+  const files = partiesOf(cluster).map((party) => {
     const path = resolve(folder, `${party}.bundle`);
     const bundle: z.output<typeof bundleSchema> = {
       version: 1,
@@ -82,10 +82,14 @@ export function makeBundles(cluster: ClusterConfig, folder = '.'): MadeBundles {
       ca: ca.toString(),
       certificate: certificates.get(party)?.toString() ?? null,
     };
-    putInPlace(path, `${JSON.stringify(bundle, null, 2)}\n`, PUBLIC);
-    return path;
+    return { path, contents: `${JSON.stringify(bundle, null, 2)}\n` };
   });
-  return { bundles, missing, clusterHash };
+  if (files.some(({ contents }) => Buffer.byteLength(contents) > MAX_FILE_BYTES))
+    throw new MpcError('CONFIG', `${displayPath(cluster.path)} is too large for a bundle of 1 MiB`, {
+      hint: 'shorten its lists',
+    });
+  for (const { path, contents } of files) putInPlace(path, contents, PUBLIC);
+  return { bundles: files.map(({ path }) => path), missing, clusterHash };
 }
 
 /** Whether the file holds a bundle, and not a certificate. */

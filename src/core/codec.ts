@@ -71,7 +71,9 @@ class PlainTokenizer extends cborg.Tokenizer {
 
   override next(): cborg.Token {
     if (this.#valuesLeft-- === 0) throw new UndecodableError('has too many values');
+    const start = this.pos();
     const token = super.next();
+    if (token.type === cborg.Type.string) this.#keepByteOrderMark(token, start);
     const { type, value } = token;
     if (type === cborg.Type.float) throw new UndecodableError('has a floating-point number');
 
@@ -87,6 +89,15 @@ class PlainTokenizer extends cborg.Tokenizer {
     if (isMap || type === cborg.Type.array) this.#open.push({ isMap, lacks: isMap ? 2 * value : value });
     if (this.#open.length > MAX_DEPTH) throw new UndecodableError('nested too deeply');
     return token;
+  }
+
+  /** cborg drops U+FEFF at the start of a text. Such a text could be encoded and stored, and never be decoded. */
+  #keepByteOrderMark(token: cborg.Token, start: number): void {
+    const { data } = this;
+    const minor = data[start]! & 31;
+    const first = start + 1 + (minor < 24 ? 0 : 1 << (minor - 24));
+    if (minor > 0 && data[first] === 0xef)
+      token.value = Buffer.from(data.subarray(first, this.pos())).toString();
   }
 }
 

@@ -9,3 +9,15 @@ export const dateField = z.iso.datetime({ precision: 3 });
 
 /** Milliseconds since 1970, up to {@link MAX_TIME}. */
 export const timeField = z.int().refine((millis) => millis >= 0 && millis <= MAX_TIME);
+
+/**
+ * A {@link timeField} that is checked only on receipt. Version 0.3.0 stored signed times of any size. They cannot be changed, and
+ * relaying one must not fail.
+ */
+export const signedTimeField = z.codec(z.int().min(0), z.int().min(0), {
+  decode: (millis, { issues }) => {
+    if (millis > MAX_TIME) issues.push({ code: 'custom', input: millis, message: 'is after the year 9999' });
+    return millis;
+  },
+  encode: (millis) => millis,
+});

@@ -4,12 +4,13 @@
  */
 
 import { z } from 'zod';
-import { personalApprovalSchema, personalDecisionSchema } from '../approvals/assertion.js';
+import { receivedApprovalSchema, receivedDecisionSchema } from '../approvals/assertion.js';
 import { freezeNameSchema, liftingSchema, personalFreezeSchema } from '../approvals/freeze.js';
 import { firstUse, MAX_SUSPENDED, personField } from '../approvals/people.js';
 import { bytesField, compiled, decodeAs, encodeAs, encodePlain, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
+import { timeField } from '../core/time-fields.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { MAX_TOLD } from '../party/freezes/freezes.js';
@@ -138,11 +139,11 @@ export const CONTROL_SCHEMAS = {
   /** These lasting requests of the receiver are open at the sender. */
   pending: z.strictObject({ ids: z.array(id).max(MAX_PENDING) }),
   /** A person has rejected this request at the sender's console. */
-  rejection: z.strictObject({ request: identity, approval: personalDecisionSchema }),
+  rejection: z.strictObject({ request: identity, approval: receivedDecisionSchema }),
   /** The sender has stored the rejection, or does not need it. */
   'rejection-stored': z.strictObject({ id }),
   /** Decisions of people on a request: of the receiver, given at the sender's console, or of the sender, given anywhere. */
-  approvals: z.strictObject({ id, approvals: z.array(personalDecisionSchema).min(1).max(MAX_APPROVALS) }),
+  approvals: z.strictObject({ id, approvals: z.array(receivedDecisionSchema).min(1).max(MAX_APPROVALS) }),
   /** The change of the approval policy that follows the one in the receiver's greeting, with what proves it. */
   'policy-change': z.strictObject({
     /** The party that has asked for the change. */
@@ -152,7 +153,7 @@ export const CONTROL_SCHEMAS = {
       (value) => value instanceof Uint8Array && value.length <= MAX_POLICY_REQUEST_BYTES,
       'is not a request',
     ),
-    approvals: z.array(personalApprovalSchema).max(MAX_APPROVALS),
+    approvals: z.array(receivedApprovalSchema).max(MAX_APPROVALS),
   }),
   /** A first approval policy, which the receiver's operator may adopt. `null` takes the offer back. */
   'policy-offer': z.strictObject({
@@ -162,7 +163,7 @@ export const CONTROL_SCHEMAS = {
       .nullable(),
   }),
   /** A person has used a new passkey at the sender's console. */
-  enrolment: firstUse,
+  enrolment: firstUse.extend({ proof: receivedApprovalSchema }),
   /**
    * All have approved these requests, which one session can serve: begin this attempt at each now, alone on their key
    * (`exclusive`) or side by side with others.
@@ -217,7 +218,7 @@ export const CONTROL_SCHEMAS = {
   /** The confirmation of a sharing: all of its parties have stored their shares. Its name on the wire is `certificate`. */
   certificate: z.strictObject({ sharing: recordField, certificate: confirmationSchema }),
   /** The days of a deleted key ended `at` this time, milliseconds since 1970, by the sender's clock. Does the receiver agree? */
-  deletion: z.strictObject({ id, key: keyIdField, at: z.int().min(0) }),
+  deletion: z.strictObject({ id, key: keyIdField, at: timeField.min(0) }),
   /** The sender agrees. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */
   'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
   /** The freezes of these keys at the sender: by its operator, and by people. `anew`: no other key is frozen there. */
@@ -234,7 +235,7 @@ export const CONTROL_SCHEMAS = {
       .max(MAX_FROZEN),
   }),
   /** The sender has lifted the freeze of a person, by this request and with these approvals. */
-  unfrozen: liftingSchema,
+  unfrozen: liftingSchema.extend({ approvals: z.array(receivedApprovalSchema).min(1).max(MAX_APPROVALS) }),
   ...RECOVERY_SCHEMAS,
   ...SURVEY_SCHEMAS,
   /** Make presignatures now, for the sender to use. */

@@ -1,7 +1,7 @@
 /** The commands about the approval policy and its people, for the table in schemas.ts. */
 
 import { z } from 'zod';
-import { personalDecisionSchema } from '../approvals/assertion.js';
+import { receivedDecisionSchema } from '../approvals/assertion.js';
 import { firstUse, passkeyField, personField } from '../approvals/people.js';
 import { earlierRejections } from './history-schemas.js';
 import { requestIdField as id } from './lasting-schemas.js';
@@ -90,7 +90,7 @@ export const APPROVAL_COMMANDS = {
   },
   /** Hands in what a person has decided with a passkey. */
   'give-approval': {
-    order: z.strictObject({ id, approval: personalDecisionSchema }),
+    order: z.strictObject({ id, approval: receivedDecisionSchema }),
     result: z.strictObject({
       event: z.literal('approval-given'),
       party,

@@ -8,6 +8,7 @@ import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/requests/validate-request.js';
+import { clampedDate } from '../storage/audit/fields.js';
 import { findRequest, notOpen } from './open-requests.js';
 import type { CommandOrder, CommandResult } from './schemas.js';
 
@@ -88,7 +89,7 @@ export function explain(
       person: approval.person,
       console,
       decision: approval.decision,
-      until: new Date(approval.until).toISOString(),
+      until: clampedDate(approval.until),
     })),
     otherAt: [...daemon.exchange.otherAt()],
     earlierRejections: earlierRejections.of(id, findRequest(daemon, self, id)!.request.facts),

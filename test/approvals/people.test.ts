@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { enrolmentId, type FirstUse, People } from '#src/approvals/people.js';
+import { enrolmentId, type FirstUse, PEOPLE_FILE, People } from '#src/approvals/people.js';
 import { MAX_SUSPENDED, Suspensions } from '#src/approvals/suspensions.js';
+import { folderInMemory } from '#src/storage/files/folder.js';
 import { Authenticator, CONSOLES, policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
@@ -42,4 +43,35 @@ test('a greeting has room for all who are suspended, however often that was repe
   const suspensions = new Suspensions('alice', []);
   for (let n = 0; n < 2_100; n += 1) suspensions.suspend(`p${n % 700}`);
   assert.deepEqual([suspensions.list.length, new Set(suspensions.list).size], [MAX_SUSPENDED, 700]);
+});
+
+test('a first use with an invalid public key is refused, which does not end the daemon', () => {
+  const phone = new Authenticator();
+  const passkey = { ...phone.passkey, key: 'AQID' };
+  const decided = { person: 'dora', decision: 'approved', until: 1, policy: policy.hash } as const;
+  const proof = phone.approve(enrolmentId('dora', passkey), decided, { origin: CONSOLES.alice });
+  assert.throws(() => newPeople().addUse(policy, 'alice', { person: 'dora', passkey, proof }), {
+    code: 'FORBIDDEN',
+  });
+});
+
+test('the first uses of one party take at most 128 KiB of the file', () => {
+  const folder = folderInMemory();
+  const people = new People({ self: 'bob', record() {}, sync() {} }, folder);
+  const phone = new Authenticator();
+  const passkey = { ...phone.passkey, id: 'A'.repeat(1364) };
+  for (let n = 0; n < 50; n += 1) {
+    const person = `p${n}`;
+    const decided = { person, decision: 'approved', until: 1, policy: policy.hash } as const;
+    const proof = phone.approve(enrolmentId(person, passkey), decided, { origin: CONSOLES.alice });
+    people.addUse(policy, 'alice', { person, passkey, proof: { ...proof, credential: passkey.id } });
+  }
+  assert.ok(folder.read(PEOPLE_FILE, Infinity, '')!.length < 129 * 1024);
+  assert.equal(people.enrolments().at(-1)?.person, 'p49');
+});
+
+test('a first use that could not be read again is not stored', () => {
+  const people = newPeople();
+  assert.throws(() => people.addUse(policy, 'alice', useAtAlice('No Name')), { code: 'BUG' });
+  assert.deepEqual(people.enrolments(), []);
 });

@@ -208,3 +208,12 @@ test('the coin of a listed chain keeps its sum under another symbol', () => {
   spending.count(fileWith('ETH'), [payment('3', 'listed')], NOW);
   assert.deepEqual(sums(spending, fileWith('Ether')), ['listed 3']);
 });
+
+test('totals that could not be read again are neither written nor counted', () => {
+  const folder = folderInMemory();
+  const spending = new Spending(folder);
+  const large = payment('1', 'payments', 'x'.repeat(2 ** 24));
+  assert.throws(() => spending.count(policy, [large], NOW), { code: 'FILE', message: /would be larger/ });
+  assert.throws(() => spending.count(policy, [payment('1')], new Date(Number.NaN)), { code: 'BUG' });
+  assert.deepEqual([folder.list(), sums(spending, policy)], [[], []]);
+});

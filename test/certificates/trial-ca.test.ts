@@ -16,6 +16,7 @@ import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
+import { makeBundles } from '#src/certificates/bundle.js';
 import { loadIdentity } from '#src/certificates/identity.js';
 import { makeCertificates } from '#src/certificates/trial-ca.js';
 import { type ClusterConfig, loadCluster } from '#src/config/cluster.js';
@@ -402,3 +403,12 @@ async function replaceAliceCertificate(
   });
   writeFileSync(file(cluster, 'alice-cert.pem'), made.toString('pem'));
 }
+
+test('no bundle is written that is too large to be installed', () => {
+  const folder = mkdtempSync(join(root, 'bundles-'));
+  const path = join(folder, 'cluster.json');
+  // Indentation makes the file several times as large.
+  writeFileSync(path, JSON.stringify({ parties: [], tokens: Array(200_000).fill(0) }));
+  assert.throws(() => makeBundles({ ...reference, path }, folder), { code: 'CONFIG', message: /too large/ });
+  assert.deepEqual(readdirSync(folder), ['cluster.json']);
+});

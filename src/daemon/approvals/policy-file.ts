@@ -9,6 +9,7 @@
  * an earlier version may have accepted it, and no upgrade may stop a daemon.
  */
 import { z } from 'zod';
+import { personalApprovalSchema } from '../../approvals/assertion.js';
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
@@ -21,7 +22,7 @@ import { refused } from '../../party/operations/fields.js';
 import { requestSchema } from '../../party/operations/table.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import { CONTROL_SCHEMAS, type ControlBody } from '../control-messages.js';
+import { CONTROL_SCHEMAS, type ControlBody, MAX_APPROVALS } from '../control-messages.js';
 import type { Recording } from '../recorder.js';
 import { describeRequest, identityOf } from '../requests/validate-request.js';
 
@@ -30,7 +31,10 @@ const MAX_CHANGE_BYTES = 1024 * 1024;
 /** A change of the file by a request: who has asked for it, the encoded request, and the approvals. */
 export type PolicyChange = ControlBody<'policy-change'>;
 /** A file `approvals-HASH.change`. */
-export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({ version: z.literal(1) });
+export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({
+  approvals: z.array(personalApprovalSchema).max(MAX_APPROVALS),
+  version: z.literal(1),
+});
 
 /** Most warnings about one file, and their length. */
 const MAX_WARNINGS = 10;
@@ -141,6 +145,7 @@ export class PolicyFile {
     const { hash, text, previous } = policy;
     const { from } = change;
     const approvals = [...change.approvals];
+    const bytes = encodeAs(storedChange, { ...change, version: 1 });
     this.#context.record({
       event: 'approval-policy',
       policy: hash,
@@ -151,7 +156,7 @@ export class PolicyFile {
       ...proofOf(id, change),
     });
     this.#recorded = hash;
-    this.#write(policy, { name: changeFile(previous!), change });
+    this.#write(policy, { name: changeFile(previous!), bytes });
     this.#made.add(id);
     this.#use(policy, id);
   }
@@ -176,10 +181,10 @@ export class PolicyFile {
   }
 
   /** Writes a file that the log has as the one in force, after the change that has brought it. */
-  #write({ text }: ApprovalPolicy, by?: { readonly name: string; readonly change: PolicyChange }): void {
+  #write({ text }: ApprovalPolicy, by?: { readonly name: string; readonly bytes: Uint8Array }): void {
     this.#context.sync();
     try {
-      if (by) this.#folder.replace(by.name, encodeAs(storedChange, { ...by.change, version: 1 }));
+      if (by) this.#folder.replace(by.name, by.bytes);
       this.#folder.replace(APPROVALS_FILE, new TextEncoder().encode(text));
     } catch (error) {
       // The earlier one stays in force.

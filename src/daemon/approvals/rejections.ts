@@ -3,7 +3,7 @@
  * also of a request that it does not know. Otherwise an initiator could show the approvals alone to a party that was away.
  */
 import { z } from 'zod';
-import { checkRejection, type PersonalApproval } from '../../approvals/assertion.js';
+import { checkRejection, type PersonalApproval, personalDecisionSchema } from '../../approvals/assertion.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -29,7 +29,10 @@ const STORE_MILLIS = 10_000;
 /** How far an initiator's clock may be ahead. Requests of a later time would make this party forget, and refuse, present ones. */
 const AHEAD_MILLIS = 5 * 60_000;
 
-export const unacknowledged = z.strictObject({ message: CONTROL_SCHEMAS.rejection, peers: partiesField });
+export const unacknowledged = z.strictObject({
+  message: CONTROL_SCHEMAS.rejection.extend({ approval: personalDecisionSchema }),
+  peers: partiesField,
+});
 
 type Context = Pick<
   DaemonContext,

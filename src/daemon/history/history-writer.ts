@@ -4,11 +4,11 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '../../core/clock.js';
-import { asMpcError, type MpcError } from '../../core/errors.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
 import { appendLines, sizeOf } from '../../storage/files/blocks.js';
 import { makeFolder } from '../../storage/files/files.js';
 import type { KeyNames, NewLine } from '../../storage/history/ends.js';
-import { textOf } from '../../storage/history/entry.js';
+import { checkedTextOf } from '../../storage/history/entry.js';
 import { LogFollower } from '../../storage/history/from-logs.js';
 import { historyFolder, monthFile, monthOf, newestLine } from '../../storage/history/months.js';
 
@@ -103,11 +103,19 @@ export class HistoryWriter {
     for (let start = 0, end = 0; start < lines.length; start = end) {
       const month = monthOf(lines[start]!.time);
       let text = '';
-      for (; lines[end]?.time.startsWith(month); end += 1) text += textOf({ ...lines[end]!, n: ++place.n });
+      for (; lines[end]?.time.startsWith(month); end += 1) text += this.#textOf(lines[end]!, place);
       const path = monthFile(folder, month);
       if (path !== place.last?.path) makeFolder(historyFolder(folder));
       place.last = { path, size: appendLines(path, text) };
     }
+  }
+
+  /** An invalid line is reported and skipped, so that it does not block the later ones. */
+  #textOf(line: NewLine, place: Place): string {
+    const text = checkedTextOf({ ...line, n: place.n + 1 });
+    if (text !== undefined) place.n += 1;
+    else this.#options.failed(new MpcError('BUG', `the history entry of the request ${line.id} is invalid`));
+    return text ?? '';
   }
 
   #fail(cause: unknown): void {

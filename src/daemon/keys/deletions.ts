@@ -134,7 +134,8 @@ export class Deletions implements Disposable {
     const { keyId, terms } = key;
     try {
       const { parties, policy } = inForce(keys.stored(keyId)).sharing;
-      const message = { id: random(32), key: keyId, at: Date.parse(terms.deletedAt!) };
+      // A recovered date comes from peers, and can be before 1970.
+      const message = { id: random(32), key: keyId, at: Math.max(0, Date.parse(terms.deletedAt!)) };
       const question: Question = {
         message,
         peers: parties.filter((name) => name !== self),

@@ -14,7 +14,7 @@ import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { KeyLog } from '../key-log.js';
-import { freezesOf } from './freezes.js';
+import { freezesOf, MAX_INHERITED_LIFTED } from './freezes.js';
 
 export class Freezer {
   readonly #store: Keystore;
@@ -81,6 +81,11 @@ export class Freezer {
     const freezes = freezesOf(this.#store);
     // A freeze that stands here is lifted only with a proof.
     const unknown = lifted.filter((name) => !freezes.stands(name) && !freezes.isLifted(name));
+    if (unknown.length > 0 && freezes.liftedCount + unknown.length > MAX_INHERITED_LIFTED)
+      throw new MpcError(
+        'DISAGREEMENT',
+        `${this.#store.party} has no room for the lifted freezes of the key`,
+      );
     for (const name of unknown) freezes.lift(name);
     const added = standing.filter(({ freeze }) => !freezes.stands(freeze) && !freezes.isLifted(freeze));
     for (const { freeze } of added) freezes.add({ freeze, since: now.toISOString() });

@@ -23,6 +23,9 @@ import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 /** The most freezes that stand: of one person on one key, of one person, and of all people. */
 export const MOST = { onKey: 4, ofPerson: 256, inAll: 2_048 } as const;
 
+/** A resharing may bring the number of stored lifted freezes up to this. The rest of the file is reserved for new freezes. */
+export const MAX_INHERITED_LIFTED = 20_000;
+
 /** The proofs of the latest liftings are kept for parties that were away, with so many approvals in all. */
 export const MAX_KEPT_APPROVALS = 512;
 
@@ -124,6 +127,10 @@ export class Freezes {
   /** How many freezes of people stand. */
   get size(): number {
     return this.#all.length;
+  }
+
+  get liftedCount(): number {
+    return this.#lifted.size;
   }
 
   /** Why no further freeze of this person can be stored. */

@@ -47,12 +47,21 @@ const label = z
 const names = z.array(label).max(MAX_PARTIES);
 const partLength = z.int().min(0).nullable();
 
+/** The longest honest text in a descriptor has the derivation paths of 64 messages: about 7,000 characters. */
+const MAX_DESCRIPTOR_TEXT = 16 * 1024;
+/** Each of 64 signatures has up to four fields. */
+const MAX_DESCRIPTOR_FIELDS = 512;
+
+const descriptor = z
+  .record(label, z.union([z.string().refine((text) => text.length <= MAX_DESCRIPTOR_TEXT), z.int()]))
+  .refine((fields) => Object.keys(fields).length <= MAX_DESCRIPTOR_FIELDS);
+
 /** Opens a session. Every protocol version keeps the fields `kind`, `operation` and `version`. */
 const hello = z.strictObject({
   kind: z.literal('hello'),
   operation: label,
   version: z.literal(PROTOCOL_VERSION),
-  descriptor: z.record(label, z.union([z.string(), z.int()])),
+  descriptor,
   sharings: z
     .array(z.strictObject({ epoch: z.int().min(0), shid: bytesField(DIGEST_BYTES) }))
     .max(MAX_SHARINGS),

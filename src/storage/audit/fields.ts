@@ -1,5 +1,6 @@
 /** The fields that the records of an audit log are made of (record.ts). */
 import { z } from 'zod';
+import { MAX_TIME } from '../../core/time-fields.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 
 /** Most signatures and approvals of one request. */
@@ -41,6 +42,8 @@ export const signature = z.string().regex(/^(?:[0-9a-f]{2}){8,72}$/, 'not a sign
 export const count = z.int().min(1);
 export const time = z.iso.datetime({ precision: 3 });
 export const moment = z.int().min(0);
+/** A recorded moment as a date. A peer may have chosen one after the year 9999, which becomes the end of that year. */
+export const clampedDate = (millis: number): string => new Date(Math.min(millis, MAX_TIME)).toISOString();
 export const reason = z
   .string()
   .max(MAX_REASON)

@@ -330,7 +330,7 @@ const NO_HASH = '0'.repeat(64);
 const hashOf = (text: string, previous: string): string =>
   toHex(hash('audit', [fromHex(previous)!, `${text.slice(0, -ending(NO_HASH).length)}}`]));
 
-/** The record of `event` that follows `head`, also as a line without its newline, and the new head. */
+/** The record of `event` that follows `head`, also as a line without its newline, and the new head. Throws `BUG` if no reader would accept it. */
 export function recordLine(
   event: AuditEvent,
   head: Head,
@@ -348,6 +348,7 @@ export function recordLine(
   const text = textOf(record);
   record.hash = hashOf(text, head.hash);
   const line = Buffer.from(text.slice(0, -ending(NO_HASH).length) + ending(record.hash));
+  invariant(line.length <= MAX_RECORD_BYTES, `audit log: the record ${record.event} is too long`);
   return { record, line, head: { n, hash: record.hash } };
 }
 

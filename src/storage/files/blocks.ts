@@ -5,7 +5,7 @@ import { displayPath, READ_HINT, SECRET, withFile } from './files.js';
 
 const BLOCK_BYTES = 256 * 1024;
 /** A longer line comes in pieces. */
-const MAX_BLOCK_BYTES = 4 * 1024 * 1024;
+export const MAX_BLOCK_BYTES = 4 * 1024 * 1024;
 const [LF, CR] = [10, 13];
 
 /** Opens a plain file. Does not wait for the other end of a pipe. */

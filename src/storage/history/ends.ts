@@ -1,5 +1,7 @@
 /** Makes the lines of the history from the records of an audit log, of any format. */
+
 import { unpackCalls } from '../audit/facts.js';
+import { clampedDate } from '../audit/fields.js';
 import type { AuditRecord } from '../audit/record.js';
 import { type Entry, HISTORY_VERSION, type Line } from './entry.js';
 
@@ -94,8 +96,7 @@ export class Ends {
     const carried = asked.event === 'carried' ? asked : undefined;
     const messages = messagesOf(asked);
     return {
-      since:
-        asked.event === 'requested' || asked.made === undefined ? time : new Date(asked.made).toISOString(),
+      since: asked.event === 'requested' || asked.made === undefined ? time : clampedDate(asked.made),
       id,
       from,
       client,

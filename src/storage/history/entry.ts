@@ -5,6 +5,7 @@ import { compiled } from '../../core/codec.js';
 import { jsonOf } from '../../core/json.js';
 import { END_STATES } from '../../core/request-states.js';
 import { asciiJson } from '../../core/untrusted.js';
+import { MAX_BLOCK_BYTES } from '../files/blocks.js';
 
 export const HISTORY_VERSION = 1;
 
@@ -91,6 +92,12 @@ export type Line = z.output<typeof lineSchema>;
 export const LINE_START = `{"version":${HISTORY_VERSION},"time":"`;
 
 export const textOf = (line: Line): string => `${asciiJson(line)}\n`;
+
+/** The text of a line, or `undefined` if readers would take it for a damaged one. */
+export function checkedTextOf(line: Line): string | undefined {
+  const text = textOf(line);
+  return text.length < MAX_BLOCK_BYTES && compiled(lineSchema).safeParse(line).success ? text : undefined;
+}
 
 /** The line in `text`, or `undefined` for a damaged one. */
 export function lineIn(text: string): Line | undefined {

@@ -119,3 +119,12 @@ test('only a holder can answer, and only the question that is open', async (cont
   assert.match(warnings.join(), /too few of its parties can be asked/);
   assert.doesNotMatch(warnings.join(), /dave/);
 });
+
+test('a deletion date before 1970, which a recovery can bring, is put to the peers like any other', async () => {
+  const { holders, settings, warnings } = await deleted();
+  const terms = { ...holders.key('alice')!.terms, deletedAt: '1960-01-01T00:00:00.000Z' };
+  holders.at('alice').keystore.changeTerms(holders.sharing.keyId, terms);
+  await holders.daemons.restart('alice', settings);
+  await until(() => /the period is not over/.test(warnings.join()), 'the answers');
+  assert.deepEqual(withShare(holders, HOLDERS), HOLDERS);
+});

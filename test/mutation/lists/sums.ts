@@ -5,7 +5,12 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'sums are not written',
     file: 'approvals/spending',
-    edits: [['this.#folder.replace(SPENDING_FILE, new TextEncoder().encode(text));', '']],
+    edits: [
+      [
+        'this.#folder.replace(SPENDING_FILE, checkedJson(SPENDING_FILE, spendingSchema, MAX_BYTES, file));',
+        '',
+      ],
+    ],
     test: 'approvals/spending',
     named: 'an amount counts for its rule',
   },

@@ -1,12 +1,6 @@
 /** Turns what one party records and stores into observations for the model. It judges nothing. */
 import { describeKeys } from '#src/service/describe.js';
-import {
-  type AuditEvent,
-  type AuditEventOf,
-  MAX_RECORD_BYTES,
-  recordLine,
-  startOf,
-} from '#src/storage/audit/record.js';
+import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/storage/audit/record.js';
 import type { Machine } from '../machine.js';
 import type { Cluster } from './cluster.js';
 
@@ -57,12 +51,8 @@ export class Observer {
   recorded(event: AuditEvent): void {
     const cluster = this.#cluster;
     const party = this.#machine.self;
-    if (recordLine(event, startOf(party), new Date(0)).line.length > MAX_RECORD_BYTES)
-      cluster.note({
-        type: 'broke',
-        party,
-        reason: `writes a record ${event.event} that is too long for its next start`,
-      });
+    // Throws for a record that the real log refuses.
+    recordLine(event, startOf(party), new Date(0));
     if (CHANGES.has(event.event)) this.#lookSoon();
     if (event.event === 'requested') this.#requested(event);
     if (event.event === 'signing') this.#signing(event);

@@ -285,3 +285,11 @@ test('the files of version 1 open', () => {
     ['c', 'last'],
   ]);
 });
+
+test('a value that does not fit its shelf is refused, and the earlier one stays', () => {
+  using journal = newFolder().open();
+  const shelf = journal.shelf('notes', z.string().max(5));
+  shelf.put('one', 'short');
+  assert.throws(() => shelf.put('one', 'too long'));
+  assert.equal(shelf.get('one'), 'short');
+});

@@ -7,6 +7,7 @@ import {
   decodeManifest,
   emptyManifest,
   encodeManifest,
+  listManifest,
   type Manifest,
   shareFile,
 } from '#src/storage/keystore/manifest.js';
@@ -101,4 +102,14 @@ test('only files of secrets of this key can be condemned, and none that is in us
   refused(condemning(condemned[0]!, condemned[0]!));
   for (const name of ['keystore.json', `${toHex(keyId)}.key`, `../${condemned[0]}`, `${condemned[0]}/..`])
     assert.throws(() => condemning(name), name);
+});
+
+test('an overlong date that version 0.3.0 has stored is cut to milliseconds', () => {
+  const date = '2999-01-01T00:00:00.999Z';
+  const long = date.replace('Z', `${'9'.repeat(2 ** 20)}Z`);
+  const plain = decode(encodeManifest(manifest), 100_000) as { sharings: Record<string, Plain>[] };
+  const terms = { ...manifest.terms, deletedAt: long };
+  const bytes = encode({ ...plain, terms, sharings: [{ ...plain.sharings[0], madeAt: long }] });
+  for (const read of [decodeManifest(bytes, 3, keyId, 'alice'), listManifest(bytes, 3, keyId)])
+    assert.deepEqual([read.terms.deletedAt, read.sharings[0]!.madeAt], [date, date]);
 });

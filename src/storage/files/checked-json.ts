@@ -1,0 +1,12 @@
+/** Checks the content of a JSON state file before it is written, so that the next start can read it. */
+import type { z } from 'zod';
+import { compiled } from '../../core/codec.js';
+import { invariant, MpcError } from '../../core/errors.js';
+
+/** The bytes of the file `name`. Throws `BUG` when `value` does not fit the reader's schema, and `FILE` when it is too large. */
+export function checkedJson<T>(name: string, schema: z.ZodType<T>, maxBytes: number, value: T): Uint8Array {
+  invariant(compiled(schema).safeParse(value).success, `the new content of ${name} is invalid`);
+  const bytes = new TextEncoder().encode(`${JSON.stringify(value)}\n`);
+  if (bytes.length <= maxBytes) return bytes;
+  throw new MpcError('FILE', `${name} would be larger than ${maxBytes} bytes, and was not changed`);
+}

@@ -1,0 +1,47 @@
+/** The rounds of all protocols. protocol/released-protocol.test.ts checks that none is missing. */
+import { parsePolicy } from '#src/crypto/access/policy.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { round as freezesRound } from '#src/party/freezes/carry.js';
+import { round as lotRound } from '#src/party/lots/one-shot.js';
+import { numberRound, storedRound } from '#src/party/operations/terms.js';
+import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
+import { dkgRounds } from '#src/protocol/dkg.js';
+import { importRounds } from '#src/protocol/import.js';
+import { pendingRounds } from '#src/protocol/pending.js';
+import { presignRounds } from '#src/protocol/presign.js';
+import { refreshRounds } from '#src/protocol/refresh.js';
+import { reshareRounds } from '#src/protocol/reshare.js';
+import { type AnyRound, confirmRound } from '#src/protocol/session/run.js';
+import { confirmedSetupRounds } from '#src/protocol/setup.js';
+import { signRounds } from '#src/protocol/sign.js';
+import { schnorrRounds } from '#src/protocol/sign-schnorr.js';
+import { testMultiplication } from './protocols.js';
+
+const curve = curveByName('P-256');
+const parties = ['alice', 'bob', 'charlie'];
+const policy = parsePolicy({ threshold: 2, of: parties }, parties);
+
+/** Every round of every protocol, for one curve and policy. */
+export const rounds: readonly AnyRound[] = [
+  confirmRound('agree', 'confirm'),
+  numberRound,
+  storedRound,
+  freezesRound,
+  lotRound,
+  ...agreeOnSharingRounds(curve),
+  ...pendingRounds(curve),
+  ...dkgRounds({ curve, policy }),
+  ...importRounds({ curve, policy, importer: 'alice', publicKey: curve.G, chainCode: null }),
+  ...(['paillier', 'ot'] as const).flatMap((name) => {
+    const multiplication = testMultiplication(curve, 0, name);
+    return [
+      ...confirmedSetupRounds(multiplication),
+      ...refreshRounds({ curve, policy } as Parameters<typeof refreshRounds>[0], multiplication),
+      ...Object.values(presignRounds(multiplication, 1)),
+    ];
+  }),
+  ...reshareRounds({ old: { curve }, policy } as Parameters<typeof reshareRounds>[0]),
+  ...signRounds(curve, 1),
+  ...schnorrRounds(curveByName('Ed25519'), 1),
+  ...schnorrRounds(curveByName('BIP-340'), 1),
+];
