@@ -1,6 +1,9 @@
 /** What commands do with the keys in a state folder when no daemon is up: see daemon-or-store.ts. */
 
 import { systemClock } from '../core/clock.js';
+import { terminalSafe } from '../core/untrusted.js';
+import { AutoBackup } from '../party/backups/auto-backup.js';
+import { manifestsOf } from '../party/backups/manifests.js';
 import { checkDue, chooseKey } from '../party/choose-key.js';
 import { CommandLog } from '../party/key-log.js';
 import { KeyRing } from '../party/key-ring.js';
@@ -14,6 +17,7 @@ import { freezeByOperator } from '../service/freezes.js';
 import type { CommandOrder, CommandResult } from '../service/schemas.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { partyOptions } from './party-command.js';
+import { readFiles } from './party-files.js';
 import type { KeyCommand, PartyAccess, PartyKeys } from './party-keys.js';
 import { withStore } from './store.js';
 import { programVersion } from './version.js';
@@ -54,6 +58,8 @@ const HANDLERS: Handlers = {
   },
 };
 
+const MAKE_SHARES: ReadonlySet<string> = new Set(['keygen', 'import', 'refresh', 'refresh-all']);
+
 /** Opens the state folder of the party, runs `body` with its keys, and closes the folder. */
 export async function withStoredKeys<T>(
   access: PartyAccess,
@@ -64,17 +70,23 @@ export async function withStoredKeys<T>(
     body({
       run: (name, order) => HANDLERS[name](store, order, access),
       async operate(name, order) {
+        const { backup } = readFiles(options, self).settings;
+        const autoBackup =
+          backup && MAKE_SHARES.has(name) ? new AutoBackup(backup, cluster, self) : undefined;
         // Only operations need the network.
         const party = {
           ...partyOptions({ self, cluster, emit }, options, context),
           store,
           version: programVersion(),
+          autoBackup,
         };
         if (name === 'reshare-all') throw needsDaemon(self, 'give keys other holders');
         const outcome =
           name === 'refresh-all'
             ? await (await import('../party/lots/one-shot.js')).refreshAllOnce(order as LotOrder, party)
             : await (await import('../party/one-shot.js')).runOneShot(name, order, party);
+        for (const { message } of autoBackup?.failures.values() ?? [])
+          process.stderr.write(`warning: a backup failed: ${terminalSafe(message)}\n`);
         return describeOutcome(self, name, outcome);
       },
       async findKey(key, path) {
@@ -82,6 +94,9 @@ export async function withStoredKeys<T>(
         const { keyId, curve, publicKey } = await describePublicKey(self, stored, path);
         return { keyId, curve, publicKey, kinds: stored.terms.kinds };
       },
+    }).finally(() => {
+      for (const problem of manifestsOf(store).problems.values())
+        process.stderr.write(`warning: ${terminalSafe(problem)}\n`);
     }),
   );
 }

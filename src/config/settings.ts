@@ -112,7 +112,7 @@ const backupSchema = (folder: string) =>
     folder: pathField(folder)
       .optional()
       .describe(
-        'an existing folder for the backup of each refreshed share, and for backups that clients ask for',
+        'an existing folder for the backups. Default: `backups/PARTY` beside the cluster file, which is created',
       ),
   });
 
@@ -178,8 +178,8 @@ export const settingsSchema = (folder: string) =>
     backup: backupSchema(folder)
       .optional()
       .describe(
-        'the only recovery key to which the daemon backs up shares. With `folder`, each refresh backs up the new share ' +
-          'before storing it, also if another party asked for the refresh; a failed backup ends the refresh',
+        'the daemon backs up every share, and only to this recovery key. `backup setup` writes this setting. ' +
+          'While the folder is missing, backups and refreshes fail',
       ),
     refreshEvery: millisField(
       (text) => ((parsePeriod(text) ?? 0) >= 1_000 ? parsePeriod(text) : undefined),
@@ -187,7 +187,7 @@ export const settingsSchema = (folder: string) =>
     )
       .optional()
       .describe(
-        'the daemon asks for a refresh of all keys whose shares are older, such as `"30d"`; see docs/resharing.md. Set `backup.folder` at every party',
+        'the daemon asks for a refresh of all keys whose shares are older, such as `"30d"`; see docs/resharing.md. Run `backup setup` at every party',
       ),
     monitor: z
       .preprocess((value) => (typeof value === 'string' ? { address: value } : value), monitorSchema(folder))

@@ -111,7 +111,7 @@ export function assemble(parts: DaemonParts): Assembled {
     pool: new PresignaturePool(clock),
     flights: new Flights(self, peers),
     running: new RunningOperations(clock, parts.took),
-    backups: new Backups(settings.backup, self, recorder),
+    backups: new Backups(settings.backup, peers.cluster, self, recorder),
     kept: new KeptRequests(
       parts.journal,
       clock,
@@ -134,12 +134,13 @@ export function assemble(parts: DaemonParts): Assembled {
     during: (kind, ending, act) =>
       peers.during(kind, ending, (session) => act({ ...session, cluster: context.cluster })),
   };
-  const { version, console, logger, fatal } = parts;
+  const { version, console, logger, fatal, reachFolder } = parts;
   const byMode = parts.approval(policyApprovals);
   const approval: Approval = (request, ending) =>
     isForPeopleOnly(request.operation) ? policyApprovals.wait(request, ending) : byMode(request, ending);
-  const daemon = new Daemon({ context, approval, version, console, logger, fatal });
+  const daemon = new Daemon({ context, approval, version, console, logger, fatal, reachFolder });
   assembled = { daemon, context };
+  daemon.backups.start();
   return assembled;
 }
 

@@ -197,6 +197,8 @@ export const CONTROL_SCHEMAS = {
   /** The sender has a verified backup of each of these shares of its own. `anew`: what it told before does not count. */
   'backed-up': z.strictObject({
     anew: z.boolean(),
+    /** Whether the sender backs up new shares: it has no recovery key, it does, or its folder cannot be used. */
+    folder: z.enum(['none', 'ready', 'failing']),
     shares: z.array(z.strictObject({ key: keyIdField, shid: bytesField(32) })).max(MAX_BACKED_UP),
   }),
   /** The lowest and the highest epoch of the sender's shares of each key; `null`: it has none. An answer is not answered. */

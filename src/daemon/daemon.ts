@@ -14,6 +14,7 @@ import { ApprovalExchange } from './approvals/exchange.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, type ControlMessage, decodeControl } from './control-messages.js';
 import { BackupCoverage } from './keys/backup-coverage.js';
+import { BackupKeeper, type KeeperOptions } from './keys/backup-keeper.js';
 import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
 import { Epochs } from './keys/epochs.js';
@@ -35,6 +36,7 @@ export interface DaemonOptions {
   /** Origin of this party's console, if it has one. */
   readonly console?: string | undefined;
   readonly logger: TransportLogger;
+  readonly reachFolder?: KeeperOptions['reach'];
   /** Told of an error that ends the daemon: what cannot be recorded must not be done. */
   readonly fatal: (error: MpcError) => void;
 }
@@ -45,6 +47,7 @@ export class Daemon implements Disposable {
   readonly participant: Participant;
   readonly exchange: ApprovalExchange;
   readonly coverage: BackupCoverage;
+  readonly backups: BackupKeeper;
   readonly epochs: Epochs;
   readonly confirmations: Confirmations;
   readonly holdings: Holdings;
@@ -66,6 +69,13 @@ export class Daemon implements Disposable {
     );
     this.lasting = new LastingRequests(context, this);
     this.coverage = new BackupCoverage(context);
+    this.backups = new BackupKeeper({
+      context,
+      reach: options.reachFolder,
+      backedUp: (keyId) => this.coverage.changed(keyId),
+      stateChanged: (state) => this.coverage.folderChanged(state),
+      warn: (reason) => logger.warn({ reason }, 'backups'),
+    });
     this.freezes = new FreezeExchange(context);
     this.recovery = new Recovery(context);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
@@ -130,6 +140,7 @@ export class Daemon implements Disposable {
     const { pool, store } = this.#options.context;
     pool.keyChanged(keyId, store.key(keyId));
     this.coverage.changed(keyId);
+    this.backups.changed(keyId);
     this.epochs.changed(keyId);
     this.confirmations.changed(keyId);
     this.deletions.changed(keyId);
@@ -189,6 +200,7 @@ export class Daemon implements Disposable {
       hint: 'ask again when the daemon has been started',
     });
     this.#refiller[Symbol.dispose]();
+    this.backups[Symbol.dispose]();
     this.lasting.stop();
     this.initiator.stop(reason);
     this.participant.stop(reason);
@@ -207,6 +219,7 @@ export class Daemon implements Disposable {
   [Symbol.dispose](): void {
     this.#refiller[Symbol.dispose]();
     this.participant[Symbol.dispose]();
+    this.backups[Symbol.dispose]();
     this.deletions[Symbol.dispose]();
     this.#options.context.pool[Symbol.dispose]();
   }

@@ -13,7 +13,7 @@ import { tellsOfShares } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
-import { displayPath } from '../storage/files/files.js';
+import { displayPath, reachFolder } from '../storage/files/files.js';
 import { folderOnDisk } from '../storage/files/folder.js';
 import type { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
@@ -81,6 +81,7 @@ export class Host implements Disposable {
       ...options,
       fatal,
       peers: peersOf(party),
+      reachFolder,
       folder: folderOnDisk(store.folder),
       recorder: new Recorder({ log: audit, journal, fatal, pause: () => setImmediate() }),
       recorded: () => this.history.recorded(),
@@ -116,7 +117,7 @@ export class Host implements Disposable {
   async reload(cluster: ClusterConfig, settings: Settings): Promise<void> {
     const { self, party } = this.#options;
     checkChange(party.cluster, cluster, self);
-    const backups = new Backups(settings.backup, self, this.context);
+    const backups = new Backups(settings.backup, cluster, self, this.context);
     if (await party.renew(cluster)) this.#tellRenewed();
     this.context.policyApprovals.read();
     const recorded = recordedSettings(settings);
@@ -127,6 +128,7 @@ export class Host implements Disposable {
     this.#notifier.program = settings.notify;
     this.context.settings = settings;
     this.context.backups = backups;
+    this.daemon.backups.start();
     // The new settings may allow what the old ones have refused, also to the clients of peers.
     this.context.policyApprovals.changed();
     this.context.kept.sweep();

@@ -265,6 +265,7 @@ class Server implements ServiceControl {
 
   #measure(): Measured {
     const { store } = this.#options;
+    void this.#host.daemon.backups.checkFolder();
     const allKeys = store.list().map((key) => ({
       ...stateOfKey(key),
       ageSeconds: Math.max(0, (systemClock.now().getTime() - sharesSince(store, key).getTime()) / 1000),

@@ -25,7 +25,6 @@ import { confirmedSetup, confirmedSetupRounds, type PairwiseSetup } from '../pro
 import type {
   ConfirmedSharing,
   Keystore,
-  ListedSharing,
   NewSetup,
   SetupInfo,
   SharingInfo,
@@ -33,12 +32,16 @@ import type {
 } from '../storage/keystore/keystore.js';
 import type { KeyTerms } from '../storage/keystore/terms.js';
 import { lossesOf } from './backups/losses.js';
+import { manifestsOf } from './backups/manifests.js';
 import { ShareEraser } from './erasure.js';
 import type { EventSink, PartyEvent } from './events.js';
 import { Freezer } from './freezes/freezer.js';
 import type { KeyLog } from './key-log.js';
 import { LoadedSetups } from './loaded-setups.js';
 import { openSession, type SessionContext } from './session.js';
+import { isPending, usableOf } from './sharings.js';
+
+export { inForce, isPending, newestOf, usableOf } from './sharings.js';
 
 /** What belongs to one operation. Nothing here outlives it: other operations may use what it has loaded. */
 export interface OperationContext {
@@ -89,7 +92,10 @@ export class KeyRing {
     this.#log = log;
     this.#eraser = new ShareEraser(store, log);
     this.#setups = new LoadedSetups(store, log);
-    this.#changed = changed;
+    this.#changed = (keyId) => {
+      manifestsOf(store).changed(keyId);
+      changed(keyId);
+    };
   }
 
   get self(): PartyName {
@@ -106,8 +112,18 @@ export class KeyRing {
   /** All parties have confirmed this sharing, which this party has stored or noted: what it replaces is erased. */
   confirm(sharing: Sharing, confirmation?: Confirmation): void {
     this.#recordHolders(sharing);
-    this.#eraser.replaced(sharing, confirmation);
-    this.#changed(sharing.keyId);
+    this.#erasing(sharing.keyId, () => this.#eraser.replaced(sharing, confirmation));
+  }
+
+  /** Runs what may erase this party's last share of a key. */
+  #erasing(keyId: Uint8Array, erase: () => void): void {
+    const before = this.store.key(keyId);
+    erase();
+    if (before !== undefined && this.store.key(keyId) === undefined) {
+      lossesOf(this.store).settle(printId(keyId));
+      manifestsOf(this.store).left(before);
+    }
+    this.#changed(keyId);
   }
 
   /** Records who holds a new or reshared key, before this party can use its share. */
@@ -168,14 +184,12 @@ export class KeyRing {
 
   /** Erases this party's shares of a key that has other holders, on the command of its operator. */
   forget(proved: ConfirmedSharing): void {
-    this.#eraser.forgotten(proved);
-    this.#changed(proved.sharing.keyId);
+    this.#erasing(proved.sharing.keyId, () => this.#eraser.forgotten(proved));
   }
 
   /** Erases this party's shares of a deleted key, which nothing may be using. `by`: who says that its days are over. */
   erase(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
-    this.#eraser.deleted(keyId, by);
-    this.#changed(keyId);
+    this.#erasing(keyId, () => this.#eraser.deleted(keyId, by));
   }
 
   /** The participants of `use` agree on what they do, and with which sharing and set-up of the key. */
@@ -340,35 +354,6 @@ const notAlone = (keyId: Uint8Array): MpcError =>
     `the key ${printId(keyId)} needs a set-up or a confirmation, which cannot be made while other operations use it`,
     { hint: 'start again when nothing else uses the key' },
   );
-
-/** A key as it is stored, or as it is listed. */
-interface WithSharings<S extends ListedSharing> {
-  readonly sharings: readonly S[];
-}
-
-/** Whether a sharing gave the key to parties that had none, and this party has not seen all of them confirm it. */
-export const isPending = ({ origin, confirmed }: ListedSharing): boolean =>
-  !confirmed && origin !== 'refresh' && origin !== 'backup';
-
-/** The sharings that the parties may use, newest first: no pending one, unless the key has no other. */
-export const usableOf = <S extends ListedSharing>({ sharings }: WithSharings<S>): readonly S[] => {
-  const usable = sharings.filter((info) => !isPending(info));
-  return usable.length > 0 ? usable : sharings;
-};
-
-/** The usable sharing of the highest epoch. */
-export const newestOf = <S extends ListedSharing>(key: WithSharings<S>): S => {
-  const [newest] = usableOf(key);
-  invariant(newest, 'a stored key has no sharing');
-  return newest;
-};
-
-/**
- * The sharing that all parties have confirmed, or the newest where there is none. Take the chain code from this one: a
- * refresh that was cut off may be given up, and with it the first chain code of a key of version 0.1.0.
- */
-export const inForce = <S extends ListedSharing>(key: WithSharings<S>): S =>
-  key.sharings.find(({ confirmed }) => confirmed) ?? newestOf(key);
 
 function sharingOf({ sharings }: StoredKey, shid: Uint8Array): SharingInfo {
   const info = sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));

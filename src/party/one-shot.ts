@@ -11,6 +11,7 @@ import { systemClock } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
+import type { AutoBackup } from './backups/auto-backup.js';
 import { storedName } from './choose-key.js';
 import type { PartyEvent } from './events.js';
 import { CommandLog } from './key-log.js';
@@ -26,6 +27,7 @@ export interface OneShotOptions extends PartyOptions {
   readonly store: Keystore;
   /** Of this program. */
   readonly version: string;
+  readonly autoBackup?: AutoBackup | undefined;
 }
 
 /**
@@ -85,6 +87,7 @@ export async function runOneShot<N extends OperationName>(
           emit,
           clock: systemClock,
           keys: new KeyRing(store, log),
+          autoBackup: options.autoBackup,
           backupTarget: backupTarget && (() => backupTarget),
         },
         request,

@@ -67,7 +67,10 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   }),
   'public-key': ({ context: { self, store } }, { key, path }) =>
     describePublicKey(self, chooseKey(store, key), path),
-  status: ({ status }) => status(),
+  async status({ daemon, status }) {
+    await daemon.backups.checkFolder();
+    return await status();
+  },
   requests: ({ context, daemon }, { from }) => ({
     event: 'requests',
     party: context.self,

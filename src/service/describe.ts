@@ -289,6 +289,7 @@ export function describeStatus({
   const { n, hash } = audit.head;
   const listed = store.list();
   const stale = daemon.epochs.stale(Number.POSITIVE_INFINITY);
+  const backupProblems = daemon.backups.problems();
   const recovery = daemon.recovery.problems();
   return {
     event: 'status',
@@ -323,7 +324,11 @@ export function describeStatus({
     moreStaleShares: stale.length > MAX_STALE ? stale.length - MAX_STALE : undefined,
     recovery: recovery.length > 0 ? recovery : undefined,
     refresh: schedule?.status(),
-    backups: describeBackups(daemon.coverage.missing(listed), listed.length),
+    backups: {
+      ...describeBackups(daemon.coverage.missing(listed), listed.length),
+      folder: context.backups.auto?.folder,
+      problems: backupProblems.length > 0 ? backupProblems : undefined,
+    },
     presignatures: pool
       .levels(settings.presignatures)
       .map(({ key, quorum, ready, wanted }) => ({ key, quorum: [...quorum], ready, wanted })),

@@ -21,6 +21,7 @@ export function scheduleOf(service: Service, warn: (reason: string) => void): Re
     context,
     warn,
     differs: (peer, key) => daemon.epochs.differs(peer, key),
+    whyNoBackups: (key) => daemon.coverage.whyNotRenewed(key),
     preview: (keys, holders) => daemon.refreshPreviews.of(keys, holders),
     async refresh(keys, failed) {
       const emit: EventSink = (event) => {

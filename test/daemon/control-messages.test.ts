@@ -22,7 +22,7 @@ const idOf = (from: string, request: Request): string => describeRequest(from, r
 
 test('the message with the most values can be decoded', () => {
   const shares = new Array(MAX_BACKED_UP).fill({ key: randomBytes(16), shid: randomBytes(32) });
-  const body = { anew: true, shares };
+  const body = { anew: true, folder: 'ready' as const, shares };
   assert.deepEqual(decodeControl('backed-up', encodeControl('backed-up', body)).body, body);
 });
 

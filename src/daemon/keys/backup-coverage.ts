@@ -11,6 +11,8 @@ import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_BACKED_UP } from '../control-messages.js';
 
 type BackedUp = ControlBody<'backed-up'>['shares'][number];
+export type FolderState = ControlBody<'backed-up'>['folder'];
+type CoverageContext = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
 
 /** A key, and the parties that are not known to have a backup of their present share. */
 export interface MissingBackups {
@@ -19,11 +21,15 @@ export interface MissingBackups {
 }
 
 export class BackupCoverage {
-  readonly #context: Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
+  readonly #context: CoverageContext;
   /** By peer and key id in hex: the shid of the share that it has backed up, as it told last. */
   readonly #told = new Map<PartyName, Map<string, Uint8Array>>();
+  readonly #folders = new Map<PartyName, FolderState>();
+  /** The peers that have been told `#folder`. */
+  readonly #informed = new Set<PartyName>();
+  #folder: FolderState = 'none';
 
-  constructor(context: Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>) {
+  constructor(context: CoverageContext) {
     this.#context = context;
   }
 
@@ -42,15 +48,41 @@ export class BackupCoverage {
     });
   }
 
+  /** Why a refresh of the key would fail for lack of a backup, or leave a holder without the backup that it has now. */
+  whyNotRenewed(key: ListedKey): string | undefined {
+    const lacking = this.missing([key])[0]?.parties ?? [];
+    for (const party of inForce(key).sharing.parties) {
+      const folder = party === this.#context.self ? this.#folder : this.#folders.get(party);
+      if (folder === undefined) return `${party} has not reported its backups`;
+      if (folder === 'failing') return `the backup folder of ${party} cannot be used`;
+      if (folder === 'none' && !lacking.includes(party))
+        return `no new backup would replace the valid one of ${party} (run \`ecdsa-mpc backup setup\` there)`;
+    }
+    return undefined;
+  }
+
+  folderChanged(folder: FolderState): void {
+    const { isUp, post } = this.#context;
+    if (folder === this.#folder) return;
+    this.#folder = folder;
+    for (const peer of this.#informed)
+      if (isUp(peer)) post(peer, 'backed-up', { anew: false, folder, shares: [] });
+  }
+
   /** Tells `peer` of all backups. What it was told before does not count any more: it may have forgotten it. */
   linkUp(peer: PartyName): void {
     const shares = this.#context.store
       .list()
       .filter((key) => inForce(key).sharing.parties.includes(peer))
       .flatMap((key) => this.#ownOf(key) ?? []);
+    this.#informed.add(peer);
     let at = 0;
     do {
-      this.#context.post(peer, 'backed-up', { anew: at === 0, shares: shares.slice(at, at + MAX_BACKED_UP) });
+      this.#context.post(peer, 'backed-up', {
+        folder: this.#folder,
+        anew: at === 0,
+        shares: shares.slice(at, at + MAX_BACKED_UP),
+      });
       at += MAX_BACKED_UP;
     } while (at < shares.length);
   }
@@ -62,11 +94,13 @@ export class BackupCoverage {
     const own = key && this.#ownOf(key);
     if (own === undefined) return;
     for (const peer of inForce(key!).sharing.parties)
-      if (peer !== self && isUp(peer)) post(peer, 'backed-up', { anew: false, shares: [own] });
+      if (peer !== self && isUp(peer))
+        post(peer, 'backed-up', { folder: this.#folder, anew: false, shares: [own] });
   }
 
   /** `peer` tells of its backups. Only shares of sharings that this party holds, too, are kept: there may be no others. */
-  told(peer: PartyName, { anew, shares }: ControlBody<'backed-up'>): void {
+  told(peer: PartyName, { anew, folder, shares }: ControlBody<'backed-up'>): void {
+    this.#folders.set(peer, folder);
     const known = (anew ? undefined : this.#told.get(peer)) ?? new Map<string, Uint8Array>();
     this.#told.set(peer, known);
     for (const { key: keyId, shid } of shares) {

@@ -5,7 +5,6 @@
  *
  * The time of day only says what is due. Pauses run on the clock that nobody sets, and no timer is longer than a minute.
  */
-import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, type MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { lossesOf } from '../../party/backups/losses.js';
@@ -46,6 +45,8 @@ export interface ScheduleOptions {
   readonly underWay: () => ReadonlySet<string>;
   /** Whether `peer` has no share that fits this party's. */
   readonly differs: (peer: PartyName, key: string) => boolean;
+  /** Why a holder could not replace its backup of the key. */
+  readonly whyNoBackups: (key: ListedKey) => string | undefined;
   readonly warn: (reason: string) => void;
 }
 
@@ -67,7 +68,7 @@ interface Retry {
 }
 
 export const NO_BACKUPS =
-  '`refreshEvery` is set without `backup.folder`: each refresh makes all backups void, and this party makes no new ones; add "backup": {"to": "FILE", "folder": "FOLDER"} to the settings';
+  '`refreshEvery` is set without `backup`: each refresh supersedes all backups, and this party creates no new ones; run `ecdsa-mpc backup setup`';
 
 export class RefreshSchedule implements Disposable {
   readonly #options: ScheduleOptions;
@@ -88,7 +89,7 @@ export class RefreshSchedule implements Disposable {
   /** Begins, or goes on with new settings. These may allow what has failed, so the pauses end. */
   start(): void {
     const { context, warn } = this.#options;
-    if (context.settings.refreshEveryMillis !== undefined && context.backups.folder === undefined)
+    if (context.settings.refreshEveryMillis !== undefined && context.backups.auto === undefined)
       warn(NO_BACKUPS);
     this.#retries.clear();
     this.#look();
@@ -112,7 +113,7 @@ export class RefreshSchedule implements Disposable {
       due: due.length,
       next: soonest === Infinity ? undefined : timeIn(soonest),
       problems: [
-        ...(backups.folder === undefined ? [NO_BACKUPS] : []),
+        ...(backups.auto === undefined ? [NO_BACKUPS] : []),
         ...held.map(([why, group]) => `not refreshed, since ${why}: ${namesOf(group)}`),
         ...failed.slice(0, MAX_NAMED).map(([why, group]) => {
           const retry = group.reduce((least, key) => Math.min(least, this.#retryOf(key)!.at), Infinity);
@@ -293,20 +294,17 @@ export class RefreshSchedule implements Disposable {
 
   /** Why a request for this key would fail, or do harm. */
   #whyNot(key: ListedKey): string | undefined {
-    const { context, differs } = this.#options;
-    const { self, store, backups, isUp } = context;
+    const { context, differs, whyNoBackups } = this.#options;
+    const { self, store, isUp } = context;
     const id = printId(key.keyId);
-    const { parties, shid } = inForce(key).sharing;
+    const { parties } = inForce(key).sharing;
     const peers = parties.filter((name) => name !== self);
     const down = peers.find((peer) => !isUp(peer));
     if (down !== undefined) return `${down} is down`;
     const stale = peers.find((peer) => differs(peer, id));
     if (stale !== undefined) return `the shares of ${self} and ${stale} do not fit together`;
-    if (lossesOf(store).isHeld(id)) return 'name and kinds have not come back';
-    const isBackedUp = key.backups.some((backup) => equalBytes(backup.shid, shid));
-    return isBackedUp && backups.folder === undefined
-      ? 'no new backup would replace the valid one'
-      : undefined;
+    if (lossesOf(store).isHeld(id)) return 'the recovery is not complete';
+    return whyNoBackups(key);
   }
 }
 

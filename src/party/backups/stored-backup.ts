@@ -18,6 +18,7 @@ import type { EventSink } from '../events.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
 import type { backupField } from './backup-field.js';
 import { lossesOf } from './losses.js';
+import { manifestsOf } from './manifests.js';
 import { recoveredTerms } from './recovered-terms.js';
 import { BackupMaker, backupText } from './recovery.js';
 
@@ -71,6 +72,7 @@ export async function backUpStored(
   writeNewFile(file, backupText(made), PUBLIC);
   const madeAt = now.toISOString();
   store.recordBackup(keyId, { label, epoch, shid, file, recipient: fingerprint(recipient), madeAt });
+  manifestsOf(store).update(keyId);
   return { label, file, bytes };
 }
 

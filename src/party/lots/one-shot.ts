@@ -47,7 +47,7 @@ export const round = directRound({
 });
 
 export async function refreshAllOnce(order: LotOrder, options: OneShotOptions): Promise<LotOutcome> {
-  const { cluster, self, store, emit, signal } = options;
+  const { cluster, self, store, emit, signal, autoBackup } = options;
   const tally = new Tally(self, emit);
   const backupTarget = backupsOf(order, self)?.backupTarget;
   const { keys, unfinished } = chooseKeys(order, options, clock.now(), tally);
@@ -84,7 +84,14 @@ export async function refreshAllOnce(order: LotOrder, options: OneShotOptions): 
         const timeoutMillis = Math.min(Math.max(1, ...turns) * options.timeoutMillis, MAX_MILLIS);
         try {
           checkLinks(party, self, participants.parties);
-          const context = { name: `${ONE_SHOT} ${key.keyId}`, emit() {}, clock, keys: ring, backupTarget };
+          const context = {
+            name: `${ONE_SHOT} ${key.keyId}`,
+            emit() {},
+            clock,
+            keys: ring,
+            backupTarget,
+            autoBackup,
+          };
           const outcome = await party.during(
             participants,
             (session) => refresh.run({ ...context, session: { ...session, progress() {} } }, request),

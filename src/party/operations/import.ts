@@ -36,6 +36,7 @@ import {
   testNetworkField,
 } from './fields.js';
 import { complete, partiesUnder, setUpKey, termsText } from './keygen.js';
+import { backUpNewShare } from './new-share.js';
 import type { ImportInputs, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
 
@@ -305,6 +306,7 @@ async function share(
       // An earlier attempt may have been made under other terms.
       if (stored !== undefined) store.changeTerms(keyId, terms);
       store.addSharing(pending, 'import', undefined, terms);
+      await backUpNewShare(context, pending);
     });
   });
   keys.confirm(made.sharing, made.confirmation);

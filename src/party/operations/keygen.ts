@@ -30,6 +30,7 @@ import {
   refused,
   testNetworkField,
 } from './fields.js';
+import { backUpNewShare } from './new-share.js';
 import type { KeyContext, KeygenInputs, OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
 
@@ -200,10 +201,11 @@ export async function complete(
 }
 
 async function generate(
-  { keys, session, name, maker }: KeyContext & KeygenInputs,
+  context: KeyContext & KeygenInputs,
   terms: KeyTerms,
   network: TestNetwork | undefined,
 ): Promise<Sharing> {
+  const { keys, session, name, maker } = context;
   const parties = partiesUnder(session.policy);
   const plan = {
     id: `${name} keygen`,
@@ -216,6 +218,7 @@ async function generate(
     dkg(run, { ...session, network }, async (pending) => {
       maker?.begins(pending.sharing.keyId);
       keys.store.addSharing(pending, 'keygen', undefined, terms);
+      await backUpNewShare(context, pending);
     }),
   );
   keys.confirm(share.sharing, share.confirmation);

@@ -18,6 +18,7 @@ import type { KeyShare, Sharing } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { SignatureShare } from '../../protocol/signature-share.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { AutoBackup } from '../backups/auto-backup.js';
 import type { BackupContext, BackupTarget, MadeBackupFile } from '../backups/stored-backup.js';
 import type { PartyEvent } from '../events.js';
 import type { KeyRing, OperationContext } from '../key-ring.js';
@@ -194,17 +195,19 @@ export interface SignInputs {
 }
 
 export interface BackupInputs {
-  /** The place for the backup of a new share. By default no backup is made. */
+  /** Backs up each new share, unless there is a `backupTarget`. */
+  readonly autoBackup?: AutoBackup | undefined;
+  /** The place that the user has chosen for the backup of a new share. */
   readonly backupTarget?: ((share: KeyShare) => BackupTarget) | undefined;
   readonly beforeBackup?: BackupContext['beforeBackup'];
 }
 
-export interface ImportInputs {
+export interface ImportInputs extends BackupInputs {
   /** The key that this party's user wants to import. The caller disposes it. */
   readonly privateKey?: Secret | undefined;
 }
 
-export interface KeygenInputs {
+export interface KeygenInputs extends BackupInputs {
   /** The maker is told of the key that this party's user asks for. */
   readonly maker?: KeyMaker | undefined;
 }

@@ -6,12 +6,13 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { refreshRounds, refresh as refreshSession, type SharingState } from '../../protocol/refresh.js';
 import { backupField } from '../backups/backup-field.js';
-import { backUpStored, type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
+import { type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { agreedEvent, newestOf, toStore } from '../key-ring.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
 import { askedBy, askedFields, keyField, keyIdField, refused } from './fields.js';
+import { backUpNewShare } from './new-share.js';
 import type { BackupInputs, BackupOutcome, KeyContext, OrderedOperation } from './operation.js';
 import { knownOf, outsidersOf } from './reshare.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
@@ -129,23 +130,17 @@ const tooManyCutOff = (party: PartyName): MpcError =>
 
 /** All parties make new shares of the key of `sharing`. */
 async function renewShares(
-  { keys, session, name, emit, clock, backupTarget, beforeBackup }: KeyContext & BackupInputs,
+  context: KeyContext & BackupInputs,
   sharing: Sharing,
 ): Promise<{ readonly refreshed: Sharing; readonly backup?: MadeBackupFile | undefined }> {
+  const { keys, session, name } = context;
   const { keyId, shid, parties } = sharing;
   if (keys.stored(keyId).sharings.length > MAX_CUT_OFF) throw tooManyCutOff(keys.self);
   using old = keys.store.loadShare(keyId, shid);
   let backup: MadeBackupFile | undefined;
   const store = async ({ share, setup }: SharingState): Promise<void> => {
     // Once stored, a share may come into force by any later use of the key: its backup must exist before.
-    if (backupTarget !== undefined)
-      backup = await backUpStored(share, backupTarget(share), {
-        ...session,
-        store: keys.store,
-        emit,
-        clock,
-        beforeBackup,
-      });
+    backup = await backUpNewShare(context, share, { isRequired: true });
     using stored = toStore(session, setup);
     keys.store.addSharing(share, 'refresh', stored);
   };

@@ -22,7 +22,7 @@ import type { KnownSharing } from '../../protocol/succession.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
 import { backupField } from '../backups/backup-field.js';
-import { backUpStored, type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
+import { type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
 import { carryFreezes } from '../freezes/carry.js';
 import { checkResharing } from '../freezes/check.js';
@@ -41,6 +41,7 @@ import {
 } from './fields.js';
 import { checkChanges, checkHeld, holderFields, lostBy, policyAfter } from './holder-changes.js';
 import { setUpKey } from './keygen.js';
+import { backUpNewShare } from './new-share.js';
 import type { BackupInputs, BackupOutcome, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 import { highestNumber, keptState, stateField, textOf } from './terms.js';
@@ -315,7 +316,7 @@ export const expectedAs = (
   ].find((own) => isSameSharing(own, told));
 
 async function change(context: KeyContext & BackupInputs, asked: ReshareRequest): Promise<BackupOutcome> {
-  const { keys, session, name, emit, clock, backupTarget, beforeBackup } = context;
+  const { keys, session, name, emit, clock } = context;
   const { store, self } = keys;
   const { sharing: old, terms, policy, holders, lost, parties, newcomers } = asked;
   const { keyId, shid } = old;
@@ -347,9 +348,7 @@ async function change(context: KeyContext & BackupInputs, asked: ReshareRequest)
         // A party that comes back has missed the changes of the terms since it left.
         if (stored !== undefined && held === undefined) keys.changeTerms(keyId, { ...terms, number });
         store.addSharing(share, 'reshare', undefined, { ...terms, number });
-        if (backupTarget === undefined) return;
-        const target = backupTarget(share);
-        backup = await backUpStored(share, target, { ...session, store, emit, clock, beforeBackup });
+        backup = await backUpNewShare(context, share);
       },
       confirm: (successor, confirmation) => {
         if (store.key(keyId) !== undefined) keys.confirm(successor, confirmation);

@@ -6,7 +6,7 @@ import { asMpcError, invariant, MpcError } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import { broadcastRound, confirmRound, type Run } from '../../protocol/session/run.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { type KeyTerms, nameOf } from '../../storage/keystore/terms.js';
+import { highestNumber, type KeyTerms, nameOf, numberOf } from '../../storage/keystore/terms.js';
 import { lossesOf } from '../backups/losses.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { newestOf } from '../key-ring.js';
@@ -54,19 +54,7 @@ const request = z.strictObject({
 });
 type TermsRequest = z.output<typeof request>;
 
-/**
- * The highest number that a change may have at this time: the seconds since 2020. A peer could use up the numbers otherwise. A
- * limit that counts from a party's own number would not do: a peer could bring one party to the limit of another, and then these two
- * could never agree on a change again.
- */
-export const highestNumber = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
-
-/**
- * The number that the next change must exceed. A number that is more than a day above the limit was stored by a wrong clock, or by an
- * earlier version on the word of a peer. It binds nothing, or no change could follow it.
- */
-export const numberOf = ({ number }: KeyTerms, clock: KeyHolder['clock']): number =>
-  clock !== undefined && number > highestNumber(clock.now()) + 24 * 3_600 ? 0 : number;
+export { highestNumber, numberOf };
 
 /**
  * Without daemons each party proposes a number of its own. A change that was cut off, or a recovery, lets them differ. It

@@ -4,23 +4,18 @@
  */
 
 import { z } from 'zod';
-import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
-import type { BackupFolder } from '../../daemon/keys/backups.js';
+import type { AutoBackup } from '../../party/backups/auto-backup.js';
 import { backupField } from '../../party/backups/backup-field.js';
-import { confirmedOf, type MadeBackupFile } from '../../party/backups/stored-backup.js';
+import { confirmedOf } from '../../party/backups/stored-backup.js';
 import { keyField } from '../../party/operations/fields.js';
-import { parseBackup } from '../../protocol/backup/backup-file.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
-import { printId, type Sharing } from '../../protocol/key-share.js';
-import { exists, readText } from '../../storage/files/files.js';
-import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { describeBackup } from '../describe.js';
 import { parse } from '../parse.js';
 import type { CommandResult } from '../schemas.js';
 import type { Order } from './clients.js';
-import type { ClientView, Run } from './view.js';
+import type { ClientView } from './view.js';
 
 /** `backup` in the order of a client. With `to` a client makes sure of the recovery key. */
 export const clientBackupField = backupField.pick({ to: true }).partial().optional();
@@ -28,8 +23,8 @@ export const clientBackupField = backupField.pick({ to: true }).partial().option
 /** The order of the command `backup`. */
 export const clientBackupOrder = z.strictObject({ key: keyField, backup: clientBackupField });
 
-/** Where the backup goes. Throws `FORBIDDEN` when `backup` chooses anything else, or the settings name no folder. */
-export function checkBackup({ client, service }: ClientView, backup: unknown): BackupFolder {
+/** Where the backup goes. Throws `FORBIDDEN` when `backup` chooses anything else, or the settings name no recovery key. */
+export function checkBackup({ client, service }: ClientView, backup: unknown): AutoBackup {
   const refused = (what: string, hint: string): MpcError =>
     new MpcError('FORBIDDEN', `the client ${client.name} may not ${what}`, { hint });
   if (typeof backup === 'object' && backup !== null && 'file' in backup)
@@ -38,18 +33,18 @@ export function checkBackup({ client, service }: ClientView, backup: unknown): B
       'leave `file` out: the settings of the daemon name a folder',
     );
   const { to } = parse(clientBackupOrder, { backup }).backup ?? {};
-  const { folder } = service.context.backups;
-  if (folder === undefined)
+  const { auto } = service.context.backups;
+  if (auto === undefined)
     throw refused(
-      'have a backup made: the settings name no folder for it',
-      'have the operator write "backup": {"to": "FILE", "folder": "FOLDER"} into settings.json',
+      'have a backup made: the settings name no recovery key',
+      'have the operator run `ecdsa-mpc backup setup`',
     );
-  if (to !== undefined && fingerprintIn(to) !== folder.recipient)
+  if (to !== undefined && fingerprintIn(to) !== auto.fingerprint)
     throw refused(
       'choose the recovery key',
       'leave `to` out: the settings of the daemon name the recovery key',
     );
-  return folder;
+  return auto;
 }
 
 function fingerprintIn(text: string): string | undefined {
@@ -65,28 +60,12 @@ function fingerprintIn(text: string): string | undefined {
 export async function backUpFor(
   view: ClientView,
   { backup, ...asked }: Order,
-  run: Run<'backup'>,
 ): Promise<CommandResult<'backup'>> {
-  const { self, signal } = view.service.context;
-  const folder = checkBackup(view, backup);
-  const wanted = parse(clientBackupOrder, asked).key;
-  using _turn = await folder.turn.enter(signal);
-  const key = view.key(wanted);
-  const sharing = confirmedOf(key);
-  const made = backupIn(folder, key, sharing);
-  if (made !== undefined) return describeBackup(self, sharing, made);
-  return await run({ key: printId(key.keyId), backup: { to: folder.to, file: folder.fileOf(sharing) } });
-}
-
-/** Throws `BACKUP` for a file that is damaged. */
-function backupIn(
-  folder: BackupFolder,
-  { backups }: StoredKey,
-  sharing: Sharing,
-): MadeBackupFile | undefined {
-  const made = backups.findLast(
-    ({ shid, recipient, file }) =>
-      equalBytes(shid, sharing.shid) && recipient === folder.recipient && folder.holds(file) && exists(file),
-  );
-  return made && { label: made.label, file: made.file, bytes: parseBackup(readText(made.file)).bytes };
+  const { context, daemon } = view.service;
+  const auto = checkBackup(view, backup);
+  const sharing = confirmedOf(view.key(parse(clientBackupOrder, asked).key));
+  using share = context.store.loadShare(sharing.keyId, sharing.shid);
+  const made = await auto.backUp(share, { ...context, beforeBackup: context.backups.before });
+  daemon.keyChanged(sharing.keyId);
+  return describeBackup(context.self, sharing, made);
 }

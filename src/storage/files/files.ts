@@ -315,6 +315,9 @@ export const checkWritable = (folder: string): void =>
     fs.accessSync(folder, fs.constants.W_OK | fs.constants.X_OK),
   );
 
+/** Resolves when the file system of `folder` answers, whatever it says. A hanging mount blocks only a worker thread. */
+export const reachFolder = (folder: string): Promise<unknown> => fs.promises.statfs(folder).catch(() => {});
+
 /** Throws `FILE` unless a new file can be written at `path`. For a check before long work. */
 export function checkNewFile(path: string): void {
   if (exists(path))

@@ -1,6 +1,7 @@
 /** The terms of a key: what its party agreed to beside the sharing. A party obeys its own until it approves new ones. */
 import { z } from 'zod';
 import { toHex } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
 import { dateField } from '../../core/time-fields.js';
 
 /** 1 to 40 characters; not all hex digits, which could pass for the id of another key. */
@@ -45,3 +46,17 @@ export const nameOf = ({
 /** Whether the time has come to erase the share of the key. */
 export const isDue = ({ deletedAt }: KeyTerms, now: Date): boolean =>
   deletedAt !== null && Date.parse(deletedAt) <= now.getTime();
+
+/**
+ * The highest number that a change may have at this time: the seconds since 2020. A peer could use up the numbers otherwise. A
+ * limit that counts from a party's own number would not do: a peer could bring one party to the limit of another, and then these two
+ * could never agree on a change again.
+ */
+export const highestNumber = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
+
+/**
+ * The number that the next change must exceed. A number that is more than a day above the limit was stored by a wrong clock, or by an
+ * earlier version on the word of a peer. It binds nothing, or no change could follow it.
+ */
+export const numberOf = ({ number }: KeyTerms, clock: Pick<Clock, 'now'> | undefined): number =>
+  clock !== undefined && number > highestNumber(clock.now()) + 24 * 3_600 ? 0 : number;

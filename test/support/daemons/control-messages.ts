@@ -141,7 +141,7 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
     frozen: [common.key],
     sums: [{ rule: 'small', until: 1, amount: '0.5' }],
   },
-  'backed-up': { anew: true, shares: [{ key: common.key, shid: id }] },
+  'backed-up': { anew: true, folder: 'ready' as const, shares: [{ key: common.key, shid: id }] },
   unconfirmed: { key: common.key, above: 1 },
   certificate: { sharing, certificate: { sid: id, proofs: [randomBytes(65)] } },
   deletion: { id, key: common.key, at: 1_800_000_000_000 },

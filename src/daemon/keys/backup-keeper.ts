@@ -1,0 +1,179 @@
+/**
+ * Keeps the backup folder of a daemon complete: at its start, after a reload, when a key changes, and when a missing folder is back.
+ * What fails is reported by {@link BackupKeeper.problems}, and tried again.
+ */
+import { fromHex } from '../../core/bytes.js';
+import { pause } from '../../core/clock.js';
+import { asMpcError, type MpcError } from '../../core/errors.js';
+import { manifestsOf, revisionOf } from '../../party/backups/manifests.js';
+import { storedName } from '../../party/choose-key.js';
+import { printId } from '../../protocol/key-share.js';
+import type { DaemonContext } from '../context.js';
+import type { FolderState } from './backup-coverage.js';
+
+/** A missing folder costs nothing to look for. A failed backup costs a proof and a record, so its pauses double. */
+const RETRY_MILLIS = { first: 5_000, most: 3_600_000 } as const;
+
+/** The most keys whose problems are named. */
+const MAX_PROBLEMS = 10;
+
+export interface KeeperOptions {
+  readonly context: Pick<DaemonContext, 'store' | 'backups' | 'compute' | 'emit' | 'clock' | 'signal'>;
+  /** Resolves when the file system of the folder answers. Until then nothing touches it, so that a hanging mount stops no signature. */
+  readonly reach?: ((folder: string) => Promise<unknown>) | undefined;
+  readonly backedUp: (keyId: Uint8Array) => void;
+  readonly stateChanged: (state: FolderState) => void;
+  readonly warn: (reason: string) => void;
+}
+
+export class BackupKeeper implements Disposable {
+  readonly #options: KeeperOptions;
+  readonly #end = new AbortController();
+  readonly #signal: AbortSignal;
+  /** Both by key id in hex. */
+  readonly #queue = new Set<string>();
+  readonly #revisions = new Map<string, string>();
+  #folderError: string | undefined;
+  #warned: readonly string[] = [];
+  #isWorking = false;
+  #checking: Promise<void> | undefined;
+  #retry: Disposable | undefined;
+  #retries = 0;
+
+  constructor(options: KeeperOptions) {
+    this.#options = options;
+    this.#signal = AbortSignal.any([options.context.signal, this.#end.signal]);
+  }
+
+  /** Goes through all keys, with the present settings. */
+  start(): void {
+    const { auto } = this.#options.context.backups;
+    if (auto !== undefined) auto.failed = () => void this.checkFolder();
+    this.#folderError = undefined;
+    this.#retries = 0;
+    this.#enqueueAll();
+    this.#report();
+  }
+
+  changed(keyId: Uint8Array): void {
+    const { store, backups } = this.#options.context;
+    const [key] = store.list([keyId]);
+    if (key === undefined || (backups.auto === undefined && key.backups.length === 0)) return;
+    const revision = revisionOf(key);
+    if (this.#revisions.get(printId(keyId)) === revision) return;
+    this.#revisions.set(printId(keyId), revision);
+    this.#enqueue([printId(keyId)]);
+  }
+
+  /** Finds out whether the folder is there. Resolves after a second at the latest, and never rejects. */
+  async checkFolder(): Promise<void> {
+    const { clock } = this.#options.context;
+    let timer: Disposable | undefined;
+    await new Promise<void>((resolve) => {
+      timer = clock.after(1_000, () => {
+        this.#folderError ??= 'it does not answer';
+        this.#report();
+        resolve();
+      });
+      void this.#probe().then(resolve);
+    });
+    timer?.[Symbol.dispose]();
+  }
+
+  /** Why backups or manifests are not current, in sentences. */
+  problems(): string[] {
+    const { store, backups } = this.#options.context;
+    if (this.#folderError !== undefined)
+      return [`the backup folder cannot be used, so backups and refreshes fail: ${this.#folderError}`];
+    const failures = [...(backups.auto?.failures ?? [])]
+      .slice(0, MAX_PROBLEMS)
+      .map(([key, error]) => `the backup of ${storedName(store, key) ?? key} failed: ${textOf(error)}`);
+    return [...failures, ...manifestsOf(store).problems.values()].slice(0, MAX_PROBLEMS);
+  }
+
+  [Symbol.dispose](): void {
+    this.#end.abort();
+    this.#retry?.[Symbol.dispose]();
+  }
+
+  #probe(): Promise<void> {
+    const { context, reach } = this.#options;
+    const probe = async (): Promise<void> => {
+      await (context.backups.auto && reach?.(context.backups.auto.folder));
+      this.#checking = undefined;
+      if (this.#signal.aborted) return;
+      try {
+        context.backups.auto?.prepareFolder();
+        if (this.#folderError !== undefined) this.#enqueueAll();
+        this.#folderError = undefined;
+      } catch (error) {
+        this.#folderError = textOf(asMpcError(error));
+      }
+      this.#report();
+    };
+    this.#checking ??= probe();
+    return this.#checking;
+  }
+
+  #enqueueAll(): void {
+    const { store, backups } = this.#options.context;
+    const keys = store.list().filter((key) => backups.auto !== undefined || key.backups.length > 0);
+    this.#enqueue(keys.map(({ keyId }) => printId(keyId)));
+  }
+
+  #enqueue(keys: readonly string[]): void {
+    for (const key of keys) this.#queue.add(key);
+    if (!this.#isWorking) void this.#work();
+  }
+
+  async #work(): Promise<void> {
+    const { context, backedUp, warn } = this.#options;
+    const { store, compute, emit, clock } = context;
+    const signal = this.#signal;
+    this.#isWorking = true;
+    // The caller may be in the middle of a change.
+    await Promise.resolve();
+    await this.#probe();
+    for (const key of this.#queue) {
+      try {
+        await pause(clock, 1, signal);
+        this.#queue.delete(key);
+        const { auto, before: beforeBackup } = context.backups;
+        const keyId = fromHex(key)!;
+        if (auto === undefined) manifestsOf(store).update(keyId);
+        else if (this.#folderError === undefined) {
+          const made = await auto.backUpKey(keyId, { store, compute, emit, clock, signal, beforeBackup });
+          if (made.length > 0) backedUp(keyId);
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        warn(textOf(asMpcError(error)));
+      }
+    }
+    this.#isWorking = false;
+    this.#report();
+  }
+
+  /** Tells the peers and the operator what is new, and plans the next try. */
+  #report(): void {
+    const { context, stateChanged, warn } = this.#options;
+    if (this.#signal.aborted) return;
+    const isAway = this.#folderError !== undefined;
+    stateChanged(context.backups.auto === undefined ? 'none' : isAway ? 'failing' : 'ready');
+    const problems = this.problems();
+    for (const problem of problems) if (!this.#warned.includes(problem)) warn(problem);
+    this.#warned = problems;
+    if (problems.length === 0 || isAway) this.#retries = 0;
+    if (problems.length === 0) return;
+    const millis = Math.min(RETRY_MILLIS.first * 2 ** this.#retries, RETRY_MILLIS.most);
+    this.#retry ??= context.clock.after(millis, () => {
+      this.#retry = undefined;
+      this.#retries += 1;
+      const failed = context.backups.auto?.failures.keys() ?? [];
+      this.#enqueue([...failed, ...manifestsOf(context.store).problems.keys()]);
+    });
+  }
+}
+
+const textOf = ({ message, hint }: MpcError): string =>
+  hint === undefined ? message : `${message}: ${hint}`;

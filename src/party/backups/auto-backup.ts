@@ -1,0 +1,130 @@
+/** The setting `backup`: each stored share gets a backup in one folder, encrypted to one recovery key. */
+import { dirname, join, resolve } from 'node:path';
+import type { ClusterConfig } from '../../config/cluster.js';
+import type { BackupPlace } from '../../config/settings.js';
+import { equalBytes } from '../../core/bytes.js';
+import { Semaphore } from '../../core/condition.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { parseBackup } from '../../protocol/backup/backup-file.js';
+import { fingerprint, type Recipient } from '../../protocol/backup/recipient.js';
+import { recipientFromText } from '../../protocol/backup/trustees-file.js';
+import { type KeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import { checkWritable, exists, isPlainFile, makeFolder, readText } from '../../storage/files/files.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import { manifestsOf } from './manifests.js';
+import { readRecipientText } from './recipient-text.js';
+import { type BackupContext, backUpStored, type MadeBackupFile } from './stored-backup.js';
+
+/** The folder for backups when the settings name none. */
+export const defaultBackupFolder = (cluster: Pick<ClusterConfig, 'path'>, self: PartyName): string =>
+  resolve(dirname(cluster.path), 'backups', self);
+
+/** The name of a share's backup, without its extension. */
+export const backupStem = (self: PartyName, { keyId, epoch, shid }: Sharing): string =>
+  [self, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');
+
+export class AutoBackup {
+  readonly folder: string;
+  /** The fingerprint of the recovery key. */
+  readonly fingerprint: string;
+  /** By key id in hex: why its last backup failed. */
+  readonly failures = new Map<string, MpcError>();
+  /** Called after each failure. */
+  failed: () => void = () => {};
+  readonly #recipient: Recipient;
+  readonly #isDefault: boolean;
+  readonly #turn = new Semaphore(1);
+
+  /** Throws `FILE` or `BACKUP` if there is no such recovery key. The folder may be missing. */
+  constructor({ to, folder }: BackupPlace, cluster: Pick<ClusterConfig, 'path'>, self: PartyName) {
+    this.#recipient = recipientFromText(readRecipientText(to));
+    this.fingerprint = fingerprint(this.#recipient);
+    this.folder = folder ?? defaultBackupFolder(cluster, self);
+    this.#isDefault = folder === undefined;
+  }
+
+  /** Throws `FILE` unless backups can be written. A configured folder is never created: it may be a missing mount. */
+  prepareFolder(): void {
+    if (this.#isDefault) makeFolder(this.folder);
+    checkWritable(this.folder);
+  }
+
+  /** The backup of `share` in the folder, which is created unless it is there. */
+  async backUp(share: KeyShare, context: BackupContext): Promise<MadeBackupFile> {
+    using _turn = await this.#turn.enter(context.signal);
+    try {
+      this.prepareFolder();
+      return (
+        this.find(context.store, share.sharing) ??
+        (await backUpStored(share, { recipient: this.#recipient, file: this.#freeFile(share) }, context))
+      );
+    } catch (error) {
+      if (isBackupFailure(error)) this.#fail(share.sharing.keyId, error);
+      throw error;
+    }
+  }
+
+  /** The same for an operation that goes on without the backup. {@link failures} has the reason. */
+  async tryBackUp(share: KeyShare, context: BackupContext): Promise<MadeBackupFile | undefined> {
+    try {
+      return await this.backUp(share, context);
+    } catch (error) {
+      if (isBackupFailure(error)) return undefined;
+      throw error;
+    }
+  }
+
+  /** Creates the missing backups of a key, and updates its manifests. Returns the new files, and notes any of the {@link failures}. */
+  async backUpKey(keyId: Uint8Array, context: BackupContext): Promise<MadeBackupFile[]> {
+    const { store } = context;
+    const made: MadeBackupFile[] = [];
+    try {
+      for (const { sharing, origin, confirmed } of store.key(keyId)?.sharings.toReversed() ?? []) {
+        // A recovered share has a backup, and may turn out to be superseded.
+        if ((origin === 'backup' && !confirmed) || this.find(store, sharing)) continue;
+        if (!store.key(keyId)?.sharings.some((each) => equalBytes(each.sharing.shid, sharing.shid))) continue;
+        using share = store.loadShare(keyId, sharing.shid);
+        made.push(await this.backUp(share, context));
+      }
+      manifestsOf(store).update(keyId);
+      this.failures.delete(printId(keyId));
+    } catch (error) {
+      if (!isBackupFailure(error)) throw error;
+      this.#fail(keyId, error);
+    }
+    return made;
+  }
+
+  /** A readable backup of this party's share in the folder, to this recovery key. */
+  find(store: Keystore, { keyId, shid }: Sharing): MadeBackupFile | undefined {
+    for (const { file, label, ...record } of store.key(keyId)?.backups.toReversed() ?? []) {
+      if (!equalBytes(record.shid, shid) || dirname(file) !== this.folder || !isPlainFile(file)) continue;
+      try {
+        const { subject, recipient, bytes } = parseBackup(readText(file));
+        const isOwn = subject.party === store.party && equalBytes(subject.shid, shid);
+        if (isOwn && fingerprint(recipient) === this.fingerprint) return { label, file, bytes };
+      } catch (error) {
+        if (!isBackupFailure(error)) throw error;
+      }
+    }
+    return undefined;
+  }
+
+  #fail(keyId: Uint8Array, error: MpcError): void {
+    this.failures.set(printId(keyId), error);
+    this.failed();
+  }
+
+  /** No backup is ever replaced: the file may be for an earlier recovery key. */
+  #freeFile({ self, sharing }: KeyShare): string {
+    const stem = join(this.folder, backupStem(self, sharing));
+    for (let count = 1; ; count++) {
+      const file = `${stem}${count === 1 ? '' : `-${count}`}.backup`;
+      if (!exists(file)) return file;
+    }
+  }
+}
+
+/** `CONFIG`: a reload has replaced the recovery key in the meantime. */
+const isBackupFailure = (error: unknown): error is MpcError =>
+  error instanceof MpcError && ['FILE', 'BACKUP', 'CONFIG'].includes(error.code);

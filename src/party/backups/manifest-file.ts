@@ -1,0 +1,137 @@
+/**
+ * The backup manifest (docs/protocol.md §10): which sharing of a key is in force, and the key's attributes. The party signs it with its
+ * share, so anybody can check it against the public share, before any backup is opened.
+ */
+import { z } from 'zod';
+import { bytesToBigint, concatBytes, fromHex, randomBytes, toHex } from '../../core/bytes.js';
+import { encode, UndecodableError } from '../../core/codec.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { dateField } from '../../core/time-fields.js';
+import { hash } from '../../core/transcript.js';
+import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
+import { POINT_BYTES } from '../../crypto/curve/curve.js';
+import { proofContext } from '../../crypto/zk/context.js';
+import * as dlog from '../../crypto/zk/dlog.js';
+import { type Confirmation, type KeyShare, printId, type Sharing } from '../../protocol/key-share.js';
+import { verifyConfirmation } from '../../protocol/share-proof.js';
+import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
+import { jsonIn, newerVersion, readText } from '../../storage/files/files.js';
+import { type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
+
+const FORMAT = 'ecdsa-mpc backup manifest';
+const VERSION = 1;
+
+const idField = z.string().regex(/^[0-9a-f]{64}$/);
+const proofField = z.string().regex(/^[0-9a-f]{130}$/);
+
+export const backupManifestSchema = z.strictObject({
+  format: z.literal(FORMAT),
+  version: z.literal(VERSION),
+  party: z.string().refine(isPartyName),
+  written: dateField,
+  attributes: termsSchema.nullable(),
+  pending: z.enum(['keygen', 'import', 'reshare']).nullable(),
+  siblings: z.array(idField),
+  sharing: z.string(),
+  confirmation: z.strictObject({ sid: idField, proofs: z.array(proofField).max(MAX_PARTIES) }).nullable(),
+  signature: proofField.nullable(),
+});
+type Fields = z.output<typeof backupManifestSchema>;
+
+export interface BackupManifest {
+  readonly party: PartyName;
+  /** ISO 8601. */
+  readonly written: string;
+  /** The sharing in force. If `party` is none of its holders, the party has left the key. */
+  readonly sharing: Sharing;
+  readonly confirmation: Confirmation | null;
+  /** Null if the party has left the key, or has not got them back after a recovery. */
+  readonly attributes: KeyTerms | null;
+  /** The unfinished operation that gave the party its first share. */
+  readonly pending: Fields['pending'];
+  /** The shids of later attempts with the same epoch. All other sharings of that epoch are superseded. */
+  readonly siblings: readonly string[];
+}
+
+export const manifestName = (party: PartyName, keyId: Uint8Array): string =>
+  `${party}-${printId(keyId)}.manifest`;
+
+export const isManifestName = (name: string): boolean => /\.manifest$/i.test(name);
+
+export const hasLeft = ({ party, sharing }: BackupManifest): boolean => !sharing.parties.includes(party);
+
+/** The epoch that the manifest proves to be confirmed, or -1. */
+export const confirmedEpoch = ({ sharing, confirmation }: BackupManifest): number =>
+  confirmation === null ? -1 : sharing.epoch;
+
+/** The text of the file. A party that has left has no `share`: the confirmation alone proves its manifest. */
+export function manifestText(manifest: BackupManifest, share?: KeyShare): string {
+  const { party, written, sharing, confirmation, attributes, pending, siblings } = manifest;
+  const fields = backupManifestSchema.parse({
+    format: FORMAT,
+    version: VERSION,
+    party,
+    written,
+    attributes,
+    pending,
+    siblings,
+    sharing: toHex(recordOf(sharing)),
+    confirmation: confirmation && { sid: toHex(confirmation.sid), proofs: confirmation.proofs.map(toHex) },
+    signature: null,
+  });
+  if (share !== undefined) {
+    const statement = { X: sharing.publicShares.get(party)! };
+    const proof = dlog.prove(contextOf(fields, sharing), statement, { x: share.x.toBigint() }, randomBytes);
+    fields.signature = toHex(concatBytes(proof.A.toBytes(), sharing.curve.scalarBytes(proof.z)));
+  }
+  return `${JSON.stringify(fields, null, 2)}\n`;
+}
+
+/** Reads a manifest, and checks its signature and its confirmation. Throws `FILE` or `BACKUP`. */
+export function readManifest(file: string): BackupManifest {
+  const json = jsonIn(readText(file), file);
+  if (z.object({ format: z.literal(FORMAT), version: z.int().gt(VERSION) }).safeParse(json).success)
+    throw newerVersion(file, 'BACKUP');
+  const { data: fields } = backupManifestSchema.safeParse(json);
+  if (fields === undefined) throw invalid('it is damaged, or a file of another type');
+  const { party, written, attributes, pending, siblings } = fields;
+  const sharing = sharingIn(fields);
+  const confirmation = fields.confirmation && {
+    sid: fromHex(fields.confirmation.sid)!,
+    proofs: fields.confirmation.proofs.map((proof) => fromHex(proof)!),
+  };
+  if (confirmation !== null && !verifyConfirmation(sharing, confirmation))
+    throw invalid('its confirmation is wrong');
+  const manifest = { party, written, sharing, confirmation, attributes, pending, siblings };
+  // Without a history, real proofs would fit a record with any epoch and holders.
+  const isProved = hasLeft(manifest)
+    ? confirmation !== null && sharing.history !== undefined && attributes === null
+    : isSigned(fields, sharing);
+  if (!isProved) throw invalid('its signature is wrong');
+  return manifest;
+}
+
+const contextOf = (fields: Fields, { curve, shid }: Sharing): ReturnType<typeof proofContext> => {
+  const sid = hash('backup manifest', [encode({ ...fields, signature: null })]);
+  return proofContext({ sid }, { step: 'manifest', curve }, fields.party, '*', shid);
+};
+
+function isSigned(fields: Fields, sharing: Sharing): boolean {
+  if (fields.signature === null) return false;
+  const bytes = fromHex(fields.signature)!;
+  const A = sharing.curve.point(bytes.subarray(0, POINT_BYTES));
+  const z = bytesToBigint(bytes.subarray(POINT_BYTES));
+  const statement = { X: sharing.publicShares.get(fields.party)! };
+  return A !== undefined && dlog.verify(contextOf(fields, sharing), statement, { A, z });
+}
+
+function sharingIn({ sharing }: Fields): Sharing {
+  try {
+    return sharingOfRecord(fromHex(sharing) ?? new Uint8Array());
+  } catch (error) {
+    throw error instanceof UndecodableError ? invalid('its sharing is damaged') : error;
+  }
+}
+
+const invalid = (why: string): MpcError =>
+  new MpcError('BACKUP', `the manifest is invalid: ${why}`, { hint: 'use an intact copy of the file' });

@@ -1,0 +1,127 @@
+/**
+ * Keeps a current manifest in each folder that holds a backup of a share in force. A manifest that cannot be written stops
+ * nothing, and is reported until it can.
+ */
+import { dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { equalBytes } from '../../core/bytes.js';
+import { MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
+import { printId } from '../../protocol/key-share.js';
+import { displayPath, isPlainFile, PUBLIC, putInPlace } from '../../storage/files/files.js';
+import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import { nameOf, numberOf } from '../../storage/keystore/terms.js';
+import { inForce } from '../sharings.js';
+import { lossesOf } from './losses.js';
+import {
+  type BackupManifest,
+  confirmedEpoch,
+  manifestName,
+  manifestText,
+  readManifest,
+} from './manifest-file.js';
+
+/** A text that changes when the key may need another backup or manifest. Comparing it spares each signature a look at the disk. */
+export const revisionOf = ({ terms, sharings }: ListedKey): string =>
+  JSON.stringify([terms, sharings.map(({ sharing, confirmed }) => [printId(sharing.shid), confirmed])]);
+
+export class Manifests {
+  /** By key id in hex: why a manifest is not current. */
+  readonly problems = new Map<string, string>();
+  readonly #store: Keystore;
+  readonly #revisions = new Map<string, string>();
+
+  constructor(store: Keystore) {
+    this.#store = store;
+  }
+
+  /** Updates the manifests of the key if it has changed since the last call. */
+  changed(keyId: Uint8Array): void {
+    const [key] = this.#store.list([keyId]);
+    if (key?.backups.length === 0) return;
+    if (key === undefined || this.#revisions.get(printId(keyId)) !== revisionOf(key)) this.update(keyId);
+  }
+
+  /** Rewrites those manifests of the key that are missing, damaged or outdated. */
+  update(keyId: Uint8Array): void {
+    const id = printId(keyId);
+    const key = this.#store.key(keyId);
+    this.problems.delete(id);
+    if (key === undefined) return;
+    this.#revisions.set(id, revisionOf(key));
+    const { sharing, confirmed, confirmation, origin } = inForce(key);
+    const attributes = lossesOf(this.#store).lacksTerms(id) ? null : key.terms;
+    if (attributes === null && confirmation === null) return;
+    const siblings = key.sharings
+      .filter((each) => each.sharing !== sharing && each.sharing.epoch === sharing.epoch)
+      .map((each) => printId(each.sharing.shid));
+    const pending = confirmed || origin === 'refresh' || origin === 'backup' ? null : origin;
+    this.#write(key, { sharing, confirmation, attributes, pending, siblings });
+  }
+
+  /** This party has left the key, which was `before`. A recovery must not bring the old share back. */
+  left(before: StoredKey): void {
+    const proved = this.#store.lastConfirmed(before.keyId);
+    if (proved !== undefined)
+      this.#write(before, { ...proved, attributes: null, pending: null, siblings: [] });
+  }
+
+  #write(key: StoredKey, content: Omit<BackupManifest, 'party' | 'written'>): void {
+    const { party, clock } = this.#store;
+    const manifest = { ...content, party, written: clock.now().toISOString() };
+    const { keyId, shid, parties } = manifest.sharing;
+    const backups = key.backups.filter(
+      (backup) => equalBytes(backup.shid, inForce(key).sharing.shid) && isPlainFile(backup.file),
+    );
+    for (const folder of new Set(backups.map(({ file }) => dirname(file)))) {
+      const file = join(folder, manifestName(party, keyId));
+      try {
+        if (!this.#replaces(manifest, key, file)) continue;
+        using share = parties.includes(party) ? this.#store.loadShare(keyId, shid) : undefined;
+        putInPlace(file, manifestText(manifest, share), PUBLIC);
+      } catch (error) {
+        if (!(error instanceof MpcError)) throw error;
+        this.problems.set(
+          printId(keyId),
+          `the backup manifest of ${nameOf(key)} was not updated: ${error.message}: ${error.hint}`,
+        );
+      }
+    }
+  }
+
+  /** Whether `file` is to be written. Throws `BACKUP` if it knows more than this party, whose state may come from an old copy. */
+  #replaces(manifest: BackupManifest, key: StoredKey, file: string): boolean {
+    const present = validManifest(file);
+    if (present?.party !== manifest.party || !equalBytes(present.sharing.keyId, key.keyId)) return true;
+    if (isDeepStrictEqual(contentOf(present), contentOf(manifest))) return false;
+    if (present.confirmation !== null && manifest.confirmation === null) return false;
+    // A key that was deleted and imported again starts with low numbers.
+    const { origin, madeAt = '' } = inForce(key);
+    if (origin !== 'backup' && Date.parse(present.written) < Date.parse(madeAt)) return true;
+    const changesOf = ({ attributes }: BackupManifest): number =>
+      attributes === null ? -1 : numberOf(attributes, this.#store.clock);
+    if ((confirmedEpoch(present) - confirmedEpoch(manifest) || changesOf(present) - changesOf(manifest)) <= 0)
+      return true;
+    throw new MpcError('BACKUP', `${displayPath(file)} is newer than the state folder`, {
+      hint: `stop the daemon, and run \`ecdsa-mpc backup recover ${displayPath(dirname(file))}\``,
+    });
+  }
+}
+
+const contentOf = (manifest: BackupManifest): unknown[] => {
+  const { sharing, attributes, pending, siblings } = manifest;
+  return [printId(sharing.shid), confirmedEpoch(manifest), attributes, pending, siblings];
+};
+
+/** Undefined if the file is missing or invalid. */
+export function validManifest(file: string): BackupManifest | undefined {
+  try {
+    return isPlainFile(file) ? readManifest(file) : undefined;
+  } catch (error) {
+    if (error instanceof MpcError) return undefined;
+    throw error;
+  }
+}
+
+/** The manifests of the party whose store this is. */
+export const manifestsOf = memoized((store: Keystore) => new Manifests(store));
