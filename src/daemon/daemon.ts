@@ -234,7 +234,8 @@ export class Daemon implements Disposable {
   async #handle(from: PartyName, { subject, body }: ControlMessage): Promise<void> {
     switch (subject) {
       case 'greeting':
-        return await this.exchange.greeted(from, body);
+        await this.exchange.greeted(from, body);
+        return this.recovery.greeted(from);
       case 'request':
         return await this.participant.request(from, body);
       case 'lasting':

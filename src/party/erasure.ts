@@ -11,6 +11,7 @@ import type { Confirmation } from '../protocol/key-share.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import type { ConfirmedSharing, Keystore, SharingInfo } from '../storage/keystore/keystore.js';
+import { lossesOf } from './backups/losses.js';
 import type { KeyLog } from './key-log.js';
 
 /** Why shares are erased, and on whose word. */
@@ -31,16 +32,26 @@ export class ShareEraser {
     this.#confirm(sharing, confirmation, { why, by: 'parties' });
   }
 
+  /** The operators of a recovered quorum trust each other, and only this later sharing serves them: erases what it replaces. */
+  overruled(sharing: Sharing): void {
+    this.#confirm(sharing, undefined, { why: 'replaced', by: 'operator' });
+  }
+
   /** The operator gives up a key that is proved to have other holders. */
   forgotten({ sharing, confirmation }: ConfirmedSharing): void {
     this.#store.addSuccessor(sharing);
     this.#confirm(sharing, confirmation, { why: 'left', by: 'operator' });
   }
 
-  /** The days of a deleted key are over, as these peers say, or the operator. */
+  /** The days of a deleted key are over, as these peers say, or the operator, who may also give up a recovered key. */
   deleted(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
     const key = this.#store.key(keyId);
-    invariant(key?.terms.state === 'pending-deletion', 'a key is erased that nobody has deleted');
+    invariant(
+      key !== undefined &&
+        (key.terms.state === 'pending-deletion' ||
+          (by === 'operator' && lossesOf(this.#store).isRecovering(printId(keyId)))),
+      'a key is erased that nobody has deleted',
+    );
     const word: Omit<Cause, 'why'> = by === 'operator' ? { by } : { by: 'parties', parties: [...by] };
     this.#record(key.sharings, true, { why: 'deleted', ...word });
     this.#store.eraseKey(keyId);

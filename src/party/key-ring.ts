@@ -120,7 +120,7 @@ export class KeyRing {
     const before = this.store.key(keyId);
     erase();
     if (before !== undefined && this.store.key(keyId) === undefined) {
-      lossesOf(this.store).settle(printId(keyId));
+      lossesOf(this.store).setStage(printId(keyId), undefined);
       manifestsOf(this.store).left(before);
     }
     this.#changed(keyId);
@@ -148,20 +148,31 @@ export class KeyRing {
     this.#log.sync();
   }
 
-  /** `parties`: the holders on whose word a recovered key gets these terms. */
-  changeTerms(keyId: Uint8Array, terms: KeyTerms, parties?: readonly PartyName[]): void {
+  /** Puts a recovered sharing in force of which no confirmation has survived. Only an earlier confirmed sharing is erased for it. */
+  useUnconfirmed(sharing: Sharing): void {
+    const hasConfirmed = this.stored(sharing.keyId).sharings.some(({ confirmed }) => confirmed);
+    if (hasConfirmed) this.#eraser.overruled(sharing);
+    else this.store.preferSharing(sharing.keyId, sharing.shid);
+    this.#changed(sharing.keyId);
+  }
+
+  /** Stores terms that this party has approved. */
+  changeTerms(keyId: Uint8Array, terms: KeyTerms): void {
+    this.#storeTerms(keyId, terms);
+    lossesOf(this.store).agreed(printId(keyId));
+    this.#changed(keyId);
+  }
+
+  /** Stores the terms of a recovered key, from its manifest or on the word of `parties`. The key is held until they are verified. */
+  recoverTerms(keyId: Uint8Array, terms: KeyTerms, parties?: readonly PartyName[]): void {
     this.#storeTerms(keyId, terms, parties);
-    lossesOf(this.store).settle(printId(keyId));
+    lossesOf(this.store).setStage(printId(keyId), 'unverified');
     this.#changed(keyId);
   }
 
   /** Changes some terms, but neither name nor kinds. A recovered key that lacks these goes on waiting for them. */
-  changeState(
-    keyId: Uint8Array,
-    changed: Partial<Omit<KeyTerms, 'name' | 'kinds'>>,
-    parties?: readonly PartyName[],
-  ): void {
-    this.#storeTerms(keyId, { ...this.stored(keyId).terms, ...changed }, parties);
+  changeState(keyId: Uint8Array, changed: Partial<Omit<KeyTerms, 'name' | 'kinds'>>): void {
+    this.#storeTerms(keyId, { ...this.stored(keyId).terms, ...changed });
     this.#changed(keyId);
   }
 

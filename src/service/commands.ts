@@ -101,7 +101,8 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   },
   async erase({ context: { self, store }, daemon }, { key }, { signal }) {
     const stored = chooseKey(store, key);
-    await daemon.deletions.erase(stored, 'operator', signal);
+    const isAbandoned = daemon.recovery.isAbandoned(stored.keyId);
+    await daemon.deletions.erase(stored, 'operator', signal, isAbandoned);
     return { event: 'erased', party: self, keyId: printId(stored.keyId) };
   },
   console({ context: { self }, consoleLink }) {

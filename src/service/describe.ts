@@ -106,7 +106,11 @@ export function stateOfKey({ keyId, sharings, backups }: ListedKey): KeyState {
   return {
     keyId: printId(keyId),
     epoch: used.sharing.epoch,
-    share: isPending(used) ? 'pending' : used.confirmed ? 'complete' : 'recovered',
+    share: isPending(used)
+      ? 'pending'
+      : used.confirmed && used.origin !== 'backup'
+        ? 'complete'
+        : 'recovered',
     backedUp: backups.findLast(({ shid }) => isOf(shid, used))?.madeAt,
   };
 }
@@ -143,7 +147,7 @@ export function describeWithFreezes(store: Keystore, key: StoredKey): KeyDescrip
   const described = {
     ...describeKey(key),
     sharesSince: sharesSince(store, key).toISOString(),
-    awaitsTerms: lossesOf(store).lacksTerms(printId(key.keyId)) || undefined,
+    awaitsTerms: lossesOf(store).awaitsTerms(printId(key.keyId)) || undefined,
   };
   return frozen === undefined ? described : { ...described, frozen };
 }

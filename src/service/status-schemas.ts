@@ -38,7 +38,7 @@ const keyDescription = z.strictObject({
   parties,
   /** When the shares were made: by the last refresh or resharing, or with the key. */
   sharesSince: time.optional(),
-  /** The key was recovered, and its name and kinds have not come back. */
+  /** The key was recovered, and its attributes are missing or not yet verified by its other holders. */
   awaitsTerms: z.literal(true).optional(),
   /** Whether the private key has existed in one piece: whoever has a copy signs alone. */
   onceWhole: z.boolean(),

@@ -1,8 +1,13 @@
 /** `ecdsa-mpc backup create`: backs up the share of a stored key, or of all keys. */
 import { dirname, join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { BackupPlace } from '../../config/settings.js';
+import { fromHex } from '../../core/bytes.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
+import { defaultBackupFolder } from '../../party/backups/auto-backup.js';
+import { manifestName } from '../../party/backups/manifest-file.js';
+import { validManifest } from '../../party/backups/manifests.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
@@ -53,7 +58,7 @@ export async function create(options: CreateOptions, context: CommandContext): P
         options,
       );
     }
-    const folder = resolve(options.folder ?? out ?? settings()?.folder ?? missing('--out', 'backup.folder'));
+    const folder = resolve(options.folder ?? out ?? configuredFolder(options, self));
     const text = readRecipientText(to);
     const place = { to: text, recipient: fingerprint(recipientFromText(text)), folder };
     makeFolder(folder);
@@ -65,9 +70,14 @@ export async function create(options: CreateOptions, context: CommandContext): P
   });
 }
 
+function configuredFolder(options: SharedOptions, self: PartyName): string {
+  const { cluster, settings } = readFiles(options, self);
+  return (settings.backup ?? missing('--out', 'backup.folder')).folder ?? defaultBackupFolder(cluster, self);
+}
+
 function missing(flag: string, setting: string): never {
   throw new MpcError('USAGE', `${flag} is missing, and the settings have no \`${setting}\``, {
-    hint: 'give --to and --out, or write "backup": {"to": "FILE", "folder": "FOLDER"} into settings.json',
+    hint: 'give --to and --out, or run `ecdsa-mpc backup setup`',
   });
 }
 
@@ -89,7 +99,7 @@ async function backUpAll(
   for (const [at, key] of keys.entries()) {
     const { keyId, name } = key;
     const step = `${at + 1}/${keys.length} ${keyLabel(key)}`;
-    if (hasBackup(key, place)) {
+    if (hasBackup(key, place) && hasManifest(self, key, place)) {
       present.push(keyId);
       say(`✓ ${step}: has its backup already`);
       continue;
@@ -97,6 +107,10 @@ async function backUpAll(
     try {
       const file = freeFile(self, key, place);
       const result = await party.run('backup', { key: keyId, backup: { to: place.to, file } });
+      if (result.epoch === key.epoch && !hasManifest(self, key, place))
+        throw new MpcError('BACKUP', `${displayPath(manifestFile(self, key, place))} could not be updated`, {
+          hint: 'see why: ecdsa-mpc status',
+        });
       made.push(keyId);
       if (json) printJson({ ...result, event: 'key-backed-up', done: at + 1, total: keys.length });
       say(`✓ ${step}: ${displayPath(file)}`);
@@ -149,6 +163,16 @@ const hasBackup = ({ keyId, epoch, backups }: KeyDescription, { recipient, folde
       throw error;
     }
   });
+
+const manifestFile = (self: PartyName, { keyId }: KeyDescription, { folder }: Place): string =>
+  join(folder, manifestName(self, fromHex(keyId)!));
+
+/** Whether the folder has a current manifest of the key, as far as this party knows its attributes. */
+function hasManifest(self: PartyName, key: KeyDescription, place: Place): boolean {
+  const { sharing, attributes } = validManifest(manifestFile(self, key, place)) ?? {};
+  const found = [sharing?.epoch, attributes?.name ?? undefined, attributes?.kinds, attributes?.state];
+  return key.awaitsTerms ?? isDeepStrictEqual(found, [key.epoch, key.name, key.kinds, key.state]);
+}
 
 /** A name like those that a daemon gives. No file is ever replaced. */
 function freeFile(self: PartyName, { keyId, epoch }: KeyDescription, { recipient, folder }: Place): string {

@@ -13,7 +13,7 @@ import { Answers } from '../answers.js';
 import { formOf } from '../exported-key.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
-import { inFile, readBackup, readRecoveryKey } from './backup-files.js';
+import { inFile, readBackup, readRecoveryKey, withoutManifests } from './backup-files.js';
 import { openWithTrustees } from './backup-open.js';
 
 interface ExportOptions extends SharedOptions {
@@ -23,11 +23,12 @@ interface ExportOptions extends SharedOptions {
 }
 
 export async function exportKey(
-  files: readonly string[],
+  paths: readonly string[],
   { recoveryKey, out, json, xprv = false }: ExportOptions,
   signal: AbortSignal,
 ): Promise<void> {
   checkNewFile(out);
+  const files = withoutManifests(paths);
   const backups = await Promise.all(files.map((file) => inFile(file, () => readBackup(file))));
   const keys = recoveryKey.map((key) => readRecoveryKey(key));
   const quorum = quorumOf(backups);

@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { MpcError } from '../../core/errors.js';
+import { isManifestName } from '../../party/backups/manifest-file.js';
 import { type Backup, parseBackup } from '../../protocol/backup/backup-file.js';
 import {
   privateKeyFromPem,
@@ -36,6 +37,10 @@ export function isFolder(path: string): boolean {
     return false;
   }
 }
+
+/** A shell pattern for all files of a folder names its manifests, too. */
+export const withoutManifests = (files: readonly string[]): readonly string[] =>
+  files.every(isManifestName) ? files : files.filter((file) => !isManifestName(file));
 
 /** Reads a backup file. Nothing in it is proved yet. */
 export function readBackup(file: string): Backup {

@@ -1,97 +1,225 @@
-/** Reads a folder of backups as a daemon writes it, and finds the backups of each key that may hold the share in force. */
-import { join } from 'node:path';
+/** Reads a folder of backups, and finds those of each key that may hold the share in force. */
+import { basename, join } from 'node:path';
+import { equalBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import type { Backup } from '../../protocol/backup/backup-file.js';
-import { printId } from '../../protocol/key-share.js';
+import { isPartyName } from '../../crypto/access/policy.js';
+import {
+  type BackupManifest,
+  confirmedEpoch,
+  hasLeft,
+  isManifestName,
+  readManifest,
+} from '../../party/backups/manifest-file.js';
+import type { BackupFile } from '../../party/backups/restore.js';
+import { printId, type Sharing } from '../../protocol/key-share.js';
+import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { displayPath, isPlainFile, listFolder } from '../../storage/files/files.js';
-import { readBackup } from './backup-files.js';
+import { isFolder, readBackup } from './backup-files.js';
 
 /** Most files in a folder: monthly backups of a thousand keys for eight years. */
 const MAX_FILES = 100_000;
 
-/** Party, first digits of the key id, and epoch in the name that a daemon gives a backup. */
-const DAEMON_NAME = /^(.+)-([0-9a-f]{8})-epoch-(\d+)-.*\.backup$/;
+/** Most backups of a key that are taken beside that of its manifest: the newest. A party allows 200 failed refreshes in a row. */
+const MAX_TAKEN = 256;
 
-export interface BackupFile {
-  readonly file: string;
-  readonly backup: Backup;
-}
+/** Party, first digits of the key id, and epoch in the name that a daemon gives a file. */
+const DAEMON_NAME = /^(.+)-([0-9a-f]{8})(?:-epoch-(\d+)-.*\.backup|[0-9a-f]{24}\.manifest)$/;
 
 export interface KeyBackups {
   readonly keyId: string;
-  /** The backups of the highest epoch. */
+  readonly manifest: BackupManifest | undefined;
+  /** The backups of the manifest's sharing, and then of all later ones. Without a manifest: those of the highest epoch. */
   readonly newest: readonly BackupFile[];
-  /** Those of the epoch before. A daemon backs up a share before it comes into force, so the newest may be of a refresh that failed. */
+  /** Without a manifest: all others. A share is backed up before it comes into force, so any of them may be the valid one. */
   readonly earlier: readonly BackupFile[];
+}
+
+/** A file that is of no use, and why. */
+export interface FileProblem {
+  readonly file: string;
+  readonly keyId?: string | undefined;
+  readonly reason: string;
 }
 
 export interface BackupFolder {
   /** Sorted by key id. */
   readonly keys: readonly KeyBackups[];
-  /** Files that cannot be read, and may hold a newest backup. */
-  readonly damaged: readonly { readonly file: string; readonly error: MpcError }[];
+  /** The newest manifest of each key, also if the party has left the key, or its backup is missing. */
+  readonly manifests: readonly BackupManifest[];
+  /** Files that cannot be used, and may be needed. */
+  readonly damaged: readonly FileProblem[];
+  /** Files that are not needed, and that the user may not expect: superseded damaged ones, and one of each other party. */
+  readonly skipped: readonly FileProblem[];
   /** The other parties that have backups here. */
   readonly others: readonly PartyName[];
-  /** How many files are of no use: older backups, those of other parties, and files that are no backups. */
+  /** How many files are of no use: superseded backups, those of other parties, and files that are no backups. */
   readonly ignored: number;
 }
 
-/** The backups of `party` in `folder`, without its subfolders. Throws `FILE` when the folder cannot be listed. */
+/** The entries of `folder`, and of its subfolder `party`. For the party `''`, of all subfolders that could be a party's. */
+function filesIn(folder: string, party: PartyName): string[] {
+  const files = listFolder(folder).flatMap((name) => {
+    const path = join(folder, name);
+    const isRead = (party === '' ? isPartyName(name) : name === party) && isFolder(path);
+    return isRead ? listFolder(path).map((each) => join(path, each)) : [path];
+  });
+  if (files.length <= MAX_FILES) return files.toSorted();
+  throw new MpcError('FILE', `${displayPath(folder)} has more than ${MAX_FILES} files`, {
+    hint: 'move superseded backups out of the folder',
+  });
+}
+
+/** The backups of `party` in `folder`. Throws `FILE` when the folder cannot be listed. */
 export function readBackupFolder(folder: string, party: PartyName): BackupFolder {
-  const names = listFolder(folder).toSorted();
-  if (names.length > MAX_FILES)
-    throw new MpcError('FILE', `${displayPath(folder)} has more than ${MAX_FILES} files`, {
-      hint: 'move old backups out of the folder',
-    });
-  const byKey = new Map<string, BackupFile[]>();
-  const others = new Set<PartyName>();
-  const unread: { name: string; file: string; error: MpcError }[] = [];
-  for (const name of names) {
-    const file = join(folder, name);
-    // Reading a pipe would never end.
-    if (!isPlainFile(file)) continue;
+  const entries = filesIn(folder, party);
+  // Reading a pipe would never end.
+  const files = entries.filter((file) => isPlainFile(file));
+  const unread: FileProblem[] = [];
+  const read = <T>(file: string, reader: (file: string) => T): T | undefined => {
     try {
-      const backup = readBackup(file);
-      const keyId = printId(backup.subject.keyId);
-      if (backup.subject.party !== party) others.add(backup.subject.party);
-      else byKey.set(keyId, ofLastEpochs([...(byKey.get(keyId) ?? []), { file, backup }]));
+      return reader(file);
     } catch (error) {
       if (!(error instanceof MpcError)) throw error;
-      if (/^[^.].*\.(backup|hex)$/i.test(name)) unread.push({ name, file, error });
+      if (/^[^.].*\.(backup|hex|manifest)$/i.test(basename(file)))
+        unread.push({ file, reason: error.message });
+      return undefined;
+    }
+  };
+
+  const manifests = new Map<string, BackupManifest & { readonly file: string }>();
+  const others = new Map<PartyName, string>();
+  for (const file of files.filter(isManifestName)) {
+    const manifest = read(file, readManifest);
+    if (manifest === undefined) continue;
+    const keyId = printId(manifest.sharing.keyId);
+    if (manifest.party === party) {
+      if (isNewer(manifest, manifests.get(keyId))) manifests.set(keyId, { ...manifest, file });
+    } else if (ownerInName(file) === party)
+      unread.push({ file, reason: `it is the manifest of ${manifest.party}` });
+    else others.set(manifest.party, file);
+  }
+  const byKey = new Map<string, BackupFile[]>();
+  for (const file of files.filter((each) => !isManifestName(each))) {
+    const backup = read(file, readBackup);
+    if (backup === undefined) continue;
+    const { subject } = backup;
+    const keyId = printId(subject.keyId);
+    if (subject.party !== party) {
+      if (ownerInName(file) === party) unread.push({ file, reason: `it is a backup of ${subject.party}` });
+      else others.set(subject.party, file);
+    } else if (!isSuperseded(subject, manifests.get(keyId))) {
+      if (!byKey.has(keyId)) byKey.set(keyId, []);
+      byKey.get(keyId)!.push({ file, backup });
     }
   }
-  const keys = [...byKey.keys()].toSorted().map((keyId): KeyBackups => {
-    const all = byKey.get(keyId)!;
-    const newest = all.filter((each) => epochOf(each) === epochOf(all[0]!));
-    return { keyId, newest, earlier: all.slice(newest.length) };
-  });
-  const epochs = new Map(keys.map(({ keyId, newest }) => [keyId.slice(0, 8), epochOf(newest[0]!)]));
-  const damaged = unread.filter(({ name }) => {
-    const [, owner = party, key = '', epoch = ''] = DAEMON_NAME.exec(name) ?? [];
-    return owner === party && Number(epoch) >= (epochs.get(key) ?? 0);
-  });
-  const used = [...byKey.values()].flat().length + damaged.length;
-  return { keys, damaged, others: [...others].toSorted(), ignored: names.length - used };
+
+  const keys = [...byKey.keys()].toSorted().map((id) => keyBackups(id, byKey.get(id)!, manifests.get(id)));
+  const confirmed = new Map(Array.from(manifests, ([id, each]) => [id.slice(0, 8), confirmedEpoch(each)]));
+  const mayBeNeeded = ({ file }: FileProblem): boolean => {
+    const [, owner = party, key = '', epoch = Infinity] = DAEMON_NAME.exec(basename(file)) ?? [];
+    return owner === party && Number(epoch) >= (confirmed.get(key) ?? 0);
+  };
+  const damaged = unread.filter(mayBeNeeded);
+  const skipped = [
+    ...unread.filter((each) => !mayBeNeeded(each)),
+    ...Array.from(others, ([other, file]) => ({
+      file,
+      reason: `it belongs to ${other}, whose files are not read`,
+    })),
+  ];
+  const used = keys.flatMap(allOf).length + manifests.size + damaged.length;
+  for (const [keyId, manifest] of manifests) {
+    const { file, sharing } = manifest;
+    if (hasLeft(manifest)) skipped.push({ file, keyId, reason: `${party} no longer holds this key` });
+    else if (!byKey.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing)))
+      damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
+  }
+  return {
+    keys,
+    manifests: [...manifests.values()],
+    damaged,
+    skipped,
+    others: [...others.keys()].toSorted(),
+    ignored: entries.length - used,
+  };
 }
 
 export const epochOf = ({ backup }: BackupFile): number => backup.subject.epoch;
 
-/** The files of the two highest epochs, the highest first. */
-function ofLastEpochs(files: readonly BackupFile[]): BackupFile[] {
-  const sorted = files.toSorted((a, b) => epochOf(b) - epochOf(a));
-  const epochs = [...new Set(sorted.map(epochOf))].slice(0, 2);
-  return sorted.filter((each) => epochs.includes(epochOf(each)));
+export const allOf = ({ newest, earlier }: KeyBackups): BackupFile[] => [...newest, ...earlier];
+
+const ownerInName = (file: string): string | undefined => DAEMON_NAME.exec(basename(file))?.[1];
+
+export function isNewer(one: BackupManifest, other: BackupManifest | undefined): boolean {
+  if (other === undefined) return true;
+  const numberIn = ({ attributes }: BackupManifest): number => attributes?.number ?? -1;
+  return (confirmedEpoch(one) - confirmedEpoch(other) || numberIn(one) - numberIn(other)) > 0;
 }
 
-/** The error for a folder without a sound backup of `party`. */
-export function noBackups(folder: string, party: PartyName, { others, damaged }: BackupFolder): MpcError {
-  const [first] = damaged;
+/** Whether the manifest proves that `sharing` can never be in force again. Another chain code is that of an earlier import. */
+export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefined): boolean {
+  if (!manifest?.confirmation || isSameSharing(sharing, manifest.sharing)) return false;
+  const { epoch, history } = manifest.sharing;
+  if (history && !(sharing.history && equalBytes(history.chainCode, sharing.history.chainCode))) return true;
+  return sharing.epoch === epoch ? !manifest.siblings.includes(printId(sharing.shid)) : sharing.epoch < epoch;
+}
+
+/**
+ * The manifest, if it counts for these backups. Anybody can make up a sharing with one known share, but not its confirmation. So a
+ * manifest without one says nothing about the shares of other sharings.
+ */
+export const manifestFor = (
+  files: readonly BackupFile[],
+  manifest: BackupManifest | undefined,
+): BackupManifest | undefined =>
+  manifest &&
+  !hasLeft(manifest) &&
+  (manifest.confirmation !== null ||
+    files.every(({ backup }) => isSameSharing(backup.subject, manifest.sharing)))
+    ? manifest
+    : undefined;
+
+function keyBackups(
+  keyId: string,
+  files: readonly BackupFile[],
+  found: BackupManifest | undefined,
+): KeyBackups {
+  const manifest = manifestFor(files, found);
+  const own = files.filter(({ backup }) => manifest && isSameSharing(backup.subject, manifest.sharing));
+  const rest = files
+    .filter((each) => !own.includes(each))
+    .toSorted((a, b) => epochOf(b) - epochOf(a))
+    .slice(0, MAX_TAKEN);
+  if (manifest !== undefined) return { keyId, manifest, newest: [...own, ...rest.toReversed()], earlier: [] };
+  const newest = rest.filter((each) => epochOf(each) === epochOf(rest[0]!));
+  return { keyId, manifest, newest, earlier: rest.slice(newest.length) };
+}
+
+/** The date and the attributes of a manifest, for people. */
+export function describeManifest({ written, attributes, pending }: BackupManifest): string {
+  const unfinished = pending === null ? '' : `; its ${pending} was not finished`;
+  if (attributes === null) return `manifest of ${written}, without attributes`;
+  const { name, kinds, state } = attributes;
+  return `manifest of ${written}: ${name ?? 'no name'}, signs ${kinds.join(' ')}, ${state}${unfinished}`;
+}
+
+/** The same in JSON. */
+export const manifestFacts = (manifest: BackupManifest | undefined): object | undefined =>
+  manifest && { written: manifest.written, epoch: manifest.sharing.epoch, ...manifest.attributes };
+
+/** The error for a folder without a valid backup of `party`. */
+export function noBackups(folder: string, party: PartyName, found: BackupFolder): MpcError {
+  const { others, damaged, manifests } = found;
   const what = `${displayPath(folder)} holds no backup of ${party}`;
-  if (first !== undefined)
-    return new MpcError('BACKUP', `${what} that can be read: ${first.file}: ${first.error.message}`, {
-      hint: first.error.hint,
+  if (damaged[0] !== undefined)
+    return new MpcError('BACKUP', `${what} that can be read: ${damaged[0].file}: ${damaged[0].reason}`, {
+      hint: 'put an intact copy into the folder, and repeat the command',
+    });
+  if (manifests.length > 0)
+    return new MpcError('BACKUP', `${what} that is still valid: ${party} was removed from all of its keys`, {
+      hint: 'set the party up with `ecdsa-mpc init`',
     });
   return new MpcError('BACKUP', others.length === 0 ? what : `${what}, only those of ${others.join(', ')}`, {
-    hint: `name the folder with the backups of ${party}; subfolders are not read`,
+    hint: `name the folder with the backups of ${party}`,
   });
 }

@@ -5,7 +5,10 @@ import { equalBytes, type Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { lossesOf } from '../../party/backups/losses.js';
-import { storeRecovered } from '../../party/backups/stored-backup.js';
+import type { BackupManifest } from '../../party/backups/manifest-file.js';
+import { type BackupFile, type Opened, restoreManifest, restoreShare } from '../../party/backups/restore.js';
+import { CommandLog, type KeyLog, NO_LOG } from '../../party/key-log.js';
+import { KeyRing } from '../../party/key-ring.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { isTrusteeBackup } from '../../protocol/backup/opening.js';
@@ -19,29 +22,27 @@ import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
+import { programVersion } from '../version.js';
 import { type RecoverOptions, readRecoveryKey } from './backup-files.js';
 import {
-  type BackupFile,
+  allOf,
   type BackupFolder,
+  describeManifest,
   epochOf,
+  type FileProblem,
   type KeyBackups,
+  manifestFacts,
   noBackups,
   readBackupFolder,
 } from './backup-folder.js';
 import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 
-/** A file that has not been recovered, and why. */
-interface Left {
-  readonly file: string;
-  readonly keyId?: string;
-  readonly reason: string;
-}
-
 /** Where the shares go. */
 interface Destination {
   /** Whether this share, or one that has replaced it, is there. */
   readonly has: (backup: Backup) => boolean;
-  readonly store: (backup: Backup, share: Secret) => void;
+  readonly store: (opened: Opened) => void;
+  readonly restore: (manifest: BackupManifest) => void;
 }
 
 interface Job {
@@ -50,13 +51,14 @@ interface Job {
   /** Missing where trustees open the backups. */
   readonly key: RecipientPrivateKey | undefined;
   readonly signal: AbortSignal;
-  readonly tell: (keyId: string, epoch: number, file: string, count: number, total: number) => void;
+  readonly tell: (key: KeyBackups, opened: BackupFile, count: number, total: number) => void;
 }
 
 interface Outcome {
   readonly recovered: readonly string[];
   readonly present: readonly string[];
-  readonly left: readonly Left[];
+  readonly left: readonly FileProblem[];
+  readonly skipped: readonly FileProblem[];
 }
 
 export async function recoverFolder(
@@ -74,29 +76,52 @@ export async function recoverFolder(
   if (found.keys.length === 0) throw noBackups(folder, party, found);
   const key = recoveryKey === undefined ? undefined : readRecoveryKey(recoveryKey, decryptWith);
   // Before a passphrase is asked for, and a state folder is made.
-  const reasons = found.keys.flatMap(({ newest }) => newest.map(({ backup }) => whyClosed(backup, key)));
+  const reasons = found.keys.flatMap(allOf).map(({ backup }) => whyClosed(backup, key));
   if (!reasons.includes(undefined))
     throw new MpcError(
       key === undefined ? 'USAGE' : 'BACKUP',
-      `no newest backup of ${party} opens: ${reasons[0]}`,
+      `no backup of ${party} opens: ${found.keys[0]!.newest[0]!.file}: ${reasons[0]}`,
       {
         hint: '`ecdsa-mpc backup inspect FILE` shows the recovery key or the trustees of a backup',
       },
     );
-  const tell: Job['tell'] = (keyId, epoch, file, count, total) =>
-    json
-      ? printJson({ event: 'backup-opened', party, keyId, epoch, file, done: count, total })
-      : printLine(`✓ ${count}/${total} key ${keyId.slice(0, 8)}${options.verbose ? `, epoch ${epoch}` : ''}`);
+  const tell: Job['tell'] = ({ keyId, manifest }, opened, done, total) => {
+    const [epoch, { file }] = [epochOf(opened), opened];
+    if (json)
+      return printJson({
+        event: 'backup-opened',
+        party,
+        keyId,
+        epoch,
+        file,
+        done,
+        total,
+        manifest: manifestFacts(manifest),
+      });
+    const about = manifest
+      ? describeManifest(manifest)
+      : 'no manifest: its attributes must come from its other holders';
+    printLine(
+      `✓ ${done}/${total} key ${keyId.slice(0, 8)}${options.verbose ? `, epoch ${epoch}` : ''}, ${about}`,
+    );
+  };
   const job = { folder, found, key, signal: context.signal, tell };
   if (check)
-    return finish(party, await recoverAll(job, { has: () => false, store() {} }), found, options, {});
+    return finish(
+      party,
+      await recoverAll(job, { has: () => false, store() {}, restore() {} }),
+      found,
+      options,
+      {},
+    );
   checkTrusted(loadCluster(options.config, options), party, options.trust);
   if ((await findDaemon(options, party)) !== undefined)
     throw new MpcError('FILE', `the daemon of ${party} is up, and holds the state folder`, {
       hint: 'stop the daemon, recover, and start it again',
     });
   await withStore(options, { self: party, create: true, ...context }, async (store, cluster) => {
-    const outcome = await recoverInto(store, cluster, job, options.trust);
+    using log = new CommandLog(store, programVersion(), () => {});
+    const outcome = await recoverInto(store, cluster, job, options.trust, log);
     const request = await requestCertificate(cluster, party);
     finish(party, outcome, found, options, { state: displayPath(store.folder), request });
   });
@@ -108,14 +133,15 @@ export async function recoverInto(
   cluster: ClusterConfig,
   job: Job,
   trust?: readonly PartyName[],
+  log: KeyLog = NO_LOG,
 ): Promise<Outcome> {
-  const outcome = await recoverAll(job, destinationOf(store, cluster));
+  const outcome = await recoverAll(job, destinationOf(store, cluster, log));
   if (trust !== undefined) lossesOf(store).trust(trust);
   return outcome;
 }
 
 /** Throws `USAGE` unless `trust` names other parties of the cluster. */
-function checkTrusted(cluster: ClusterConfig, self: PartyName, trust: readonly string[] = []): void {
+export function checkTrusted(cluster: ClusterConfig, self: PartyName, trust: readonly string[] = []): void {
   const peers = partiesOf(cluster).filter((name) => name !== self);
   const stranger = trust.find((name) => !peers.includes(name));
   if (stranger !== undefined)
@@ -124,12 +150,13 @@ function checkTrusted(cluster: ClusterConfig, self: PartyName, trust: readonly s
     });
 }
 
-const destinationOf = (store: Keystore, cluster: ClusterConfig): Destination => ({
+const destinationOf = (store: Keystore, cluster: ClusterConfig, log: KeyLog): Destination => ({
   has: ({ subject: { keyId, shid, epoch } }) =>
     (store.key(keyId)?.sharings ?? []).some(
       ({ sharing, confirmed }) => equalBytes(sharing.shid, shid) || (confirmed && sharing.epoch >= epoch),
     ),
-  store: ({ subject }, share) => storeRecovered(store, cluster, subject, share, true),
+  store: (opened) => restoreShare(store, cluster, opened),
+  restore: (manifest) => restoreManifest(new KeyRing(store, log), manifest),
 });
 
 /** Why the backup does not open with this key, or without one by its trustees. */
@@ -147,45 +174,43 @@ async function recoverAll(
   { folder, found, key, signal, tell }: Job,
   destination: Destination,
 ): Promise<Outcome> {
-  const reasons = new Map<Backup, string>();
+  const errors = new Map<Backup, MpcError>();
   /** Runs `act`. Its error is the reason why this backup is left. */
   const attempt = <T>(backup: Backup, act: () => T): T | undefined => {
     try {
       return act();
     } catch (error) {
       if (!(error instanceof MpcError)) throw error;
-      reasons.set(backup, error.hint === undefined ? error.message : `${error.message}: ${error.hint}`);
+      errors.set(backup, error);
       return undefined;
     }
   };
+  // Several files may hold the same share.
+  const opened = new Set<string>();
   const isThere = ({ backup }: BackupFile): boolean =>
-    attempt(backup, () => destination.has(backup)) === true;
-  const present = found.keys.filter(({ newest }) => newest.every(isThere));
-  const wanted = new Map(
-    found.keys.filter((each) => !present.includes(each)).map((each) => [each.keyId, each]),
+    opened.has(printId(backup.subject.shid)) || attempt(backup, () => destination.has(backup)) === true;
+  const wanted = found.keys.filter((each) => !allOf(each).every(isThere));
+  const openable = new Map(
+    wanted.flatMap((backups) =>
+      allOf(backups)
+        .filter((each) => !isThere(each) && whyClosed(each.backup, key) === undefined)
+        .map((each) => [each.backup, { backups, each }] as const),
+    ),
   );
   const recovered = new Set<string>();
   const take = (backup: Backup, share: Secret): void => {
-    const { keyId, newest } = wanted.get(printId(backup.subject.keyId))!;
-    const own = newest.find((each) => each.backup === backup);
-    // An earlier share alone would pass for a recovery. Several files may hold the same share.
-    if ((own === undefined && !recovered.has(keyId)) || destination.has(backup)) return;
-    destination.store(backup, share);
-    if (own === undefined || recovered.has(keyId)) return;
-    recovered.add(keyId);
-    tell(keyId, epochOf(own), own.file, recovered.size, wanted.size);
+    const { backups, each } = openable.get(backup)!;
+    if (!isThere(each)) destination.store({ ...each, share, manifest: backups.manifest });
+    opened.add(printId(backup.subject.shid));
+    // A key counts only with the share that is most likely in force.
+    const { epoch } = backups.manifest?.sharing ?? backups.newest[0]!.backup.subject;
+    const hasThatShare = backups.newest.some((file) => epochOf(file) === epoch && isThere(file));
+    if (!hasThatShare || recovered.has(backups.keyId)) return;
+    recovered.add(backups.keyId);
+    tell(backups, each, recovered.size, wanted.length);
   };
-  const openable = [...wanted.values()].flatMap(({ newest, earlier }: KeyBackups) => {
-    for (const { backup } of newest) {
-      const why = whyClosed(backup, key);
-      if (why !== undefined) reasons.set(backup, why);
-    }
-    if (newest.every(({ backup }) => reasons.has(backup))) return [];
-    const files = [...newest, ...earlier].filter((each) => !isThere(each));
-    return files.map(({ backup }) => backup).filter((backup) => whyClosed(backup, key) === undefined);
-  });
   if (key !== undefined)
-    for (const backup of openable) {
+    for (const backup of openable.keys()) {
       await setImmediate();
       throwIfAborted(signal);
       attempt(backup, () => {
@@ -193,26 +218,42 @@ async function recoverAll(
         take(backup, share);
       });
     }
-  else if (openable.length > 0) {
+  else if (openable.size > 0) {
     using answers = new Answers(signal);
-    await openAllWithTrustees(folder, openable.filter(isTrusteeBackup), answers, (backup, share) =>
-      attempt(backup, () => take(backup, share)),
+    await openAllWithTrustees(
+      folder,
+      [...openable.keys()].filter(isTrusteeBackup),
+      answers,
+      (backup, share) => attempt(backup, () => take(backup, share)),
     );
   }
-  const left = [...wanted.values()].flatMap(({ keyId, newest }) =>
-    newest
-      .filter((each) => !isThere(each) && !(recovered.has(keyId) && !reasons.has(each.backup)))
-      .map(({ file, backup }) => ({
-        file,
+
+  const [left, skipped] = [[...found.damaged], [...found.skipped]];
+  const present: string[] = [];
+  for (const backups of found.keys.toSorted(byClaimToName)) {
+    const { keyId, manifest, newest, earlier } = backups;
+    if (manifest !== undefined && newest.some(isThere)) destination.restore(manifest);
+    if (!recovered.has(keyId) && newest.every(isThere)) present.push(keyId);
+    for (const each of allOf(backups).filter((file) => !isThere(file))) {
+      const [closed, error] = [whyClosed(each.backup, key), errors.get(each.backup)];
+      const reason = error ? `${error.message}${error.hint ? `: ${error.hint}` : ''}` : closed;
+      // An old folder has backups for earlier recovery keys, and with parties that have left the cluster.
+      const isOld = earlier.includes(each) && (closed !== undefined || error?.code === 'CONFIG');
+      (isOld ? skipped : left).push({
+        file: each.file,
         keyId,
-        reason: reasons.get(backup) ?? 'too few trustees have answered',
-      })),
-  );
-  return {
-    recovered: [...recovered],
-    present: present.map(({ keyId }) => keyId),
-    left: [...left, ...found.damaged.map(({ file, error }) => ({ file, reason: error.message }))],
-  };
+        reason: reason ?? 'too few trustees have answered',
+      });
+    }
+  }
+  return { recovered: [...recovered], present: present.toSorted(), left, skipped };
+}
+
+/** Of two keys with the same name, the first gets it: a key in use, and then the one with the newer manifest. */
+function byClaimToName({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups): number {
+  const isUnused = (manifest: BackupManifest | undefined): number =>
+    Number(Boolean(manifest?.pending ?? manifest?.attributes?.deletedAt));
+  return isUnused(a) - isUnused(b) || (b?.written ?? '').localeCompare(a?.written ?? '');
 }
 
 /** A new machine needs a TLS key, and a request for its certificate. Returns the file of the request. */
@@ -222,16 +263,20 @@ async function requestCertificate(cluster: ClusterConfig, self: PartyName): Prom
   return displayPath((await makeRequest(cluster, self)).request);
 }
 
+/** The most skipped files that are printed. */
+const MAX_SKIPPED = 20;
+
 /** Prints the count, and throws `BACKUP` if files are left. */
 function finish(
   party: PartyName,
-  { recovered, present, left }: Outcome,
+  { recovered, present, left, skipped }: Outcome,
   { keys, ignored }: BackupFolder,
   { json }: RecoverOptions,
   { state, request }: { readonly state?: string; readonly request?: string | undefined },
 ): void {
   const count = `${recovered.length} of ${keys.length} ${keys.length === 1 ? 'key' : 'keys'}`;
   const lines = [
+    ...skipped.slice(0, MAX_SKIPPED).map(({ file, reason }) => `- ${file} is skipped: ${reason}`),
     ...left.map(({ file, reason }) => `✗ ${file}: ${reason}`),
     (state === undefined
       ? `Opened ${count} of ${party}, and wrote nothing`
@@ -244,7 +289,7 @@ function finish(
     ...(state === undefined || recovered.length === 0
       ? []
       : [
-          'next: start the daemon, which gets names and kinds from its peers; then run `ecdsa-mpc refresh --all`',
+          'next: start the daemon, and see `ecdsa-mpc status`; when all holders have shares, run `ecdsa-mpc refresh --all`',
         ]),
   ];
   if (json)
@@ -255,6 +300,7 @@ function finish(
       recovered,
       present,
       left,
+      skipped,
       ignored,
       state,
       request,
@@ -269,7 +315,7 @@ function finish(
     'BACKUP',
     `${left.length === 1 ? '1 file is' : `${left.length} files are`} left: ${files}${left.length > 10 ? ', and more' : ''}`,
     {
-      hint: 'put sound copies into the folder, and repeat the command; `ecdsa-mpc reshare --lost` gives a new share without a backup',
+      hint: 'put intact copies into the folder, and repeat the command; `ecdsa-mpc reshare --lost` gives a new share without a backup',
     },
   );
 }

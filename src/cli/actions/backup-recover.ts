@@ -1,37 +1,54 @@
 /** `ecdsa-mpc backup recover`: opens a backup, and stores the share. */
 
-import type { Secret } from '../../core/bytes.js';
+import { dirname, join } from 'node:path';
+import { loadCluster } from '../../config/cluster.js';
+import { equalBytes, type Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { checkOwner, storeRecovered } from '../../party/backups/stored-backup.js';
+import { lossesOf } from '../../party/backups/losses.js';
+import { type BackupManifest, manifestName, readManifest } from '../../party/backups/manifest-file.js';
+import { type BackupFile, restoreManifest, restoreShare } from '../../party/backups/restore.js';
+import { checkOwner } from '../../party/backups/stored-backup.js';
+import { CommandLog } from '../../party/key-log.js';
+import { KeyRing } from '../../party/key-ring.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { isTrusteeBackup } from '../../protocol/backup/opening.js';
 import { printId } from '../../protocol/key-share.js';
-import { displayPath, SECRET, writeNewFile } from '../../storage/files/files.js';
+import { isSameSharing } from '../../protocol/stored-sharing.js';
+import { displayPath, isPlainFile, SECRET, writeNewFile } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { withStore } from '../store.js';
-import { isFolder, printOutcome, type RecoverOptions, readBackup, readRecoveryKey } from './backup-files.js';
+import { printLine } from '../ui.js';
+import { programVersion } from '../version.js';
+import {
+  inFile,
+  isFolder,
+  printOutcome,
+  type RecoverOptions,
+  readBackup,
+  readRecoveryKey,
+} from './backup-files.js';
+import { describeManifest, isSuperseded, manifestFacts, manifestFor } from './backup-folder.js';
 import { openWithTrustees } from './backup-open.js';
-import { recoverFolder } from './backup-recover-all.js';
+import { checkTrusted, recoverFolder } from './backup-recover-all.js';
 
 export async function recover(file: string, options: RecoverOptions, context: CommandContext): Promise<void> {
   if (isFolder(file)) return await recoverFolder(file, options, context);
   const { check, out } = options;
-  if (options.trust !== undefined)
-    throw new MpcError('USAGE', '--trust is for a folder of backups', {
-      hint: 'name the folder of this file',
-    });
   if (check && out !== undefined)
     throw new MpcError('USAGE', '--check writes nothing, and --out does', {
       hint: 'leave out one of the two options',
     });
   const self = check || out !== undefined ? undefined : requireSelf(options, RECOVER_ELSEWHERE);
   const backup = readBackup(file);
-  if (self !== undefined) checkOwner(backup.subject, self);
+  if (self !== undefined) {
+    checkOwner(backup.subject, self);
+    checkTrusted(loadCluster(options.config, options), self, options.trust);
+  }
   using share = await openBackup(file, backup, options, context);
-  if (self !== undefined) await recoverIntoStore(self, backup, share, options, context);
+  if (self !== undefined) await recoverIntoStore(self, { file, backup }, share, options, context);
   else if (out !== undefined) {
     writeShare(out, share);
     printOutcome(backup, options, { recovered: true, out }, `written to ${out}`);
@@ -62,18 +79,46 @@ const RECOVER_ELSEWHERE = '; or --check to write nothing, or --out FILE to write
 
 async function recoverIntoStore(
   self: PartyName,
-  backup: Backup,
+  { file, backup }: BackupFile,
   share: Secret,
   options: RecoverOptions,
   context: CommandContext,
 ): Promise<void> {
+  const manifest = await manifestBeside({ file, backup });
   await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
-    storeRecovered(keystore, cluster, backup.subject, share);
+    using log = new CommandLog(keystore, programVersion(), () => {});
+    const { trust } = options;
+    // The command may be repeated only to name trusted peers.
+    const isRepeated = keystore
+      .key(backup.subject.keyId)
+      ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
+    if (!(trust && isRepeated))
+      restoreShare(keystore, cluster, { file, backup, share, manifest, isSingle: true });
+    if (manifest !== undefined) restoreManifest(new KeyRing(keystore, log), manifest);
+    if (trust !== undefined) lossesOf(keystore).trust(trust);
     const keyId = printId(backup.subject.keyId);
     const state = displayPath(keystore.folder);
     const next = `stored in ${state}; next, refresh the key: ecdsa-mpc refresh --key ${keyId.slice(0, 8)} --self ${self}`;
-    printOutcome(backup, options, { recovered: true, keyId, state }, next);
+    printOutcome(backup, options, { recovered: true, keyId, state, manifest: manifestFacts(manifest) }, next);
+    if (manifest !== undefined && !options.json) printLine(`  ${describeManifest(manifest)}`);
   });
+}
+
+/** The manifest in the folder of the backup, if there is one that counts for it. Throws `BACKUP` if it is damaged. */
+async function manifestBeside({ file, backup }: BackupFile): Promise<BackupManifest | undefined> {
+  const { party, keyId } = backup.subject;
+  const path = join(dirname(file), manifestName(party, keyId));
+  if (!isPlainFile(path)) return undefined;
+  const manifest = await inFile(path, () => {
+    const read = readManifest(path);
+    if (read.party === party && equalBytes(read.sharing.keyId, keyId)) return read;
+    throw new MpcError('BACKUP', 'the manifest is of another party or key', { hint: 'move the file away' });
+  });
+  if (isSuperseded(backup.subject, manifest))
+    process.stderr.write(
+      `warning: this backup is superseded: its manifest names epoch ${manifest.sharing.epoch}\n`,
+    );
+  return manifestFor([{ file, backup }], manifest);
 }
 
 function writeShare(file: string, share: Secret): void {

@@ -21,7 +21,7 @@ import { fingerprint } from '../../protocol/backup/recipient.js';
 import { Answers } from '../answers.js';
 import { printJson, printLine } from '../ui.js';
 import { type OpenOptions, readRecoveryKey } from './backup-files.js';
-import { noBackups, readBackupFolder } from './backup-folder.js';
+import { allOf, noBackups, readBackupFolder } from './backup-folder.js';
 
 const say = (text: string): boolean => process.stderr.write(`${terminalSafe(text)}\n`);
 
@@ -36,7 +36,8 @@ export async function answerFolder(folder: string, options: OpenOptions, signal:
   const key = readRecoveryKey(options.recoveryKey, options.decryptWith);
   const own = fingerprint(key.recipient);
   const backups = found.keys
-    .flatMap(({ newest, earlier }) => [...newest, ...earlier].map(({ backup }) => backup))
+    .flatMap(allOf)
+    .map(({ backup }) => backup)
     .filter(isTrusteeBackup)
     .filter(({ recipient }) => [...recipient.keys.values()].some((each) => fingerprint(each) === own));
   const [first] = backups;

@@ -9,10 +9,12 @@ import { compressed } from '../../crypto/curve/public-key.js';
 import { type Expected, type VerifiedAgainst, verifyBackup } from '../../protocol/backup/backup.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
-import { readPem } from '../../storage/files/files.js';
+import type { Sharing } from '../../protocol/key-share.js';
+import { isPlainFile, readPem } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
-import { inFile, printOutcome, readBackup } from './backup-files.js';
+import { verifyFolders } from './backup-drill.js';
+import { inFile, isFolder, printOutcome, readBackup, withoutManifests } from './backup-files.js';
 
 interface VerifyOptions extends SharedOptions {
   readonly publicKey?: string;
@@ -20,12 +22,26 @@ interface VerifyOptions extends SharedOptions {
   readonly publicShare?: string;
 }
 
-export async function verify(files: readonly string[], options: VerifyOptions): Promise<void> {
+export async function verify(paths: readonly string[], options: VerifyOptions): Promise<void> {
+  const files = withoutManifests(paths);
   const several = files.length > 1;
-  if (several && (options.shareOf ?? options.publicShare) !== undefined)
+  const hasFolders = files.some(isFolder);
+  if ((several || hasFolders) && (options.shareOf ?? options.publicShare) !== undefined)
     throw new MpcError('USAGE', '--share-of and --public-share are for one backup', {
       hint: 'compare several with --public-key',
     });
+  if (hasFolders) {
+    const file = files.find(isPlainFile);
+    if (file !== undefined)
+      throw new MpcError('USAGE', `${file} is a file, and other arguments are folders`, {
+        hint: 'name only folders, or only backup files',
+      });
+    const { json, publicKey: wanted } = options;
+    return await verifyFolders(files, {
+      json,
+      isWanted: wanted === undefined ? undefined : (sharing) => isKey(sharing, wanted),
+    });
+  }
   const verifyFile = async (file: string) => {
     const backup = readBackup(file);
     const expected = expectation(backup.subject.curve, options);
@@ -59,6 +75,17 @@ function expectation(curve: Curve, { publicKey, shareOf, publicShare }: VerifyOp
     shareOf,
     publicShare: publicShare === undefined ? undefined : (pointOfHex(curve, publicShare) ?? notAPoint(curve)),
   };
+}
+
+/** Folders may hold keys on several curves. */
+function isKey({ curve, publicKey }: Sharing, fileOrHex: string): boolean {
+  try {
+    const point = readPublicKey(curve, fileOrHex);
+    return point.curve === curve && point.equals(publicKey);
+  } catch (error) {
+    if (error instanceof MpcError && error.code === 'USAGE') return false;
+    throw error;
+  }
 }
 
 function readPublicKey(curve: Curve, fileOrHex: string): Point {

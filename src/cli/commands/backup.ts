@@ -111,9 +111,10 @@ function verifyCommand(): Command {
         'it claims. Compare the backup with what you know from elsewhere: the public key of the cluster, the ' +
         "party, and the party's public share, which `backup inspect` shows in every other party's backup of " +
         'the same epoch. With several files, the command also says whether they suffice to rebuild the whole ' +
-        'key, or what is missing. The command does not rebuild the key.',
+        'key, or what is missing. With the backup folders of a quorum it is a restore drill: it says for each key whether ' +
+        'the folders rebuild it, and fails if one does not. The command never rebuilds a key.',
     )
-    .argument('<files...>', 'backup files')
+    .argument('<files...>', 'backup files, or backup folders')
     .option('--public-key <key>', "the cluster's public key: a PEM file, or hex as the parties print it")
     .option('--share-of <name>', 'the party whose share the backup must hold')
     .option('--public-share <hex>', 'the public share of that party')
@@ -122,7 +123,10 @@ function verifyCommand(): Command {
     );
   return addExamples(
     command,
-    `  $ ecdsa-mpc backup verify backup-alice.hex --public-key 04abc123… --share-of alice
+    `  $ ecdsa-mpc backup verify backups/alice backups/bob
+  ✓ treasury (1f6c7d0a): the backups of alice, bob rebuild it (epoch 1)
+  These folders rebuild 1 of 1 key
+  $ ecdsa-mpc backup verify backup-alice.hex --public-key 04abc123… --share-of alice
   ✓ The backup opens to alice's share of the key 04abc123… (epoch 1)
     checked against: public key
   $ ecdsa-mpc backup verify alice.backup bob.backup charlie.backup --public-key 04abc123…
@@ -147,7 +151,7 @@ function recoverCommand(context: CommandContext): Command {
     .addOption(decryptWithOption())
     .option(
       '--trust <parties>',
-      'with a folder: take names, kinds and sums on the word of these peers alone',
+      'rely on these peers alone for key attributes, freezes and spend totals',
       namesOption,
     )
     .option('--check', 'only say whether the backup opens')

@@ -26,7 +26,7 @@ const ANSWER_MILLIS = 10_000;
 
 /** Whether something of the key waits for its confirmation. */
 const isOpen = ({ sharings, successors }: ListedKey): boolean =>
-  successors.length > 0 || sharings.some(({ confirmed, origin }) => !confirmed && origin !== 'backup');
+  successors.length > 0 || sharings.some(({ confirmed }) => !confirmed);
 
 /**
  * Whether `told` gives the key to others, after all that this party has seen confirmed. The party has no record of its own to
@@ -169,7 +169,7 @@ export class Confirmations {
     const { keyId } = key;
     const { confirmed, sharing } = inForce(key);
     // What waits for its confirmation may have the same epoch as the sharing in force.
-    const above = sharing.epoch + (confirmed && !isOpen(key) ? 1 : 0);
+    const above = confirmed ? sharing.epoch + (isOpen(key) ? 0 : 1) : key.sharings.at(-1)!.sharing.epoch;
     this.#asked.add(questionOf(peer, keyId));
     this.#context.post(peer, 'unconfirmed', { key: keyId, above });
   }

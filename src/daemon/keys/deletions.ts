@@ -7,6 +7,7 @@ import { equalBytes } from '../../core/bytes.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
+import { lossesOf } from '../../party/backups/losses.js';
 import { checkDue } from '../../party/choose-key.js';
 import { inForce } from '../../party/key-ring.js';
 import { printId } from '../../protocol/key-share.js';
@@ -85,11 +86,12 @@ export class Deletions implements Disposable {
     if (this.#context.store.list([keyId]).some(isDeleted)) this.#lookLater();
   }
 
-  /** Erases the shares of a key, on the word of `by`. Throws `USAGE` unless its days are over by this party's clock. */
+  /** Erases the shares of a key, on the word of `by`. Throws `USAGE` unless its days are over by this party's clock, or the key `isAbandoned`. */
   async erase(
     { keyId, terms }: ListedKey,
     by: readonly PartyName[] | 'operator',
     signal: AbortSignal,
+    isAbandoned = false,
   ): Promise<void> {
     const { self, store, keys, locks, emit, clock } = this.#context;
     const key = printId(keyId);
@@ -100,7 +102,7 @@ export class Deletions implements Disposable {
       const stored = store.key(keyId);
       if (stored === undefined) return;
       // The deletion may have been cancelled in the meantime.
-      checkDue(stored, clock.now());
+      if (!isAbandoned) checkDue(stored, clock.now());
       keys.erase(keyId, by);
       emit({ event: 'key-erased', party: self, keyId: key, name: terms.name ?? undefined });
     } finally {
@@ -128,9 +130,9 @@ export class Deletions implements Disposable {
     });
   }
 
-  /** Erases the shares if no holder objects, and those that agree are all others, or satisfy the policy: then one is honest. */
+  /** Erases the shares if no holder objects, and those that agree satisfy the policy. For a deletion approved here, all others suffice. */
   async #eraseIfAgreed(key: ListedKey): Promise<void> {
-    const { self, keys, random, signal } = this.#context;
+    const { self, store, keys, random, signal } = this.#context;
     const { keyId, terms } = key;
     try {
       const { parties, policy } = inForce(keys.stored(keyId)).sharing;
@@ -146,8 +148,13 @@ export class Deletions implements Disposable {
       for (const [peer, answer] of question.answers)
         if (answer !== 'agreed') throw objection(key, peer, answer);
       const agreed = [...question.answers.keys()].toSorted();
-      if (agreed.length < question.peers.length && !isSatisfied(policy, new Set(agreed)))
+      const losses = lossesOf(store);
+      const id = printId(keyId);
+      const areQuorum = isSatisfied(policy, new Set(agreed));
+      if (!areQuorum && agreed.length < question.peers.length)
         throw waits(key, 'too few of its parties can be asked');
+      if (losses.lacksTerms(id) || (!areQuorum && losses.stageOf(id) !== undefined))
+        throw waits(key, `${self} knows of the deletion only from a recovery`);
       await this.erase(key, agreed, signal);
     } catch (error) {
       if (!signal.aborted && !(error instanceof BusyError)) this.#failed(asMpcError(error));

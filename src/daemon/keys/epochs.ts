@@ -189,7 +189,9 @@ const isInUse = (key: ListedKey): boolean => !isPending(inForce(key)) && key.ter
 function heldOf(key: ListedKey | undefined): Held {
   if (key === undefined) return null;
   const epochs = key.sharings.map(({ sharing }) => sharing.epoch);
-  return { oldest: Math.min(...epochs), newest: Math.max(...epochs) };
+  // A recovered share without a confirmation may be of a failed refresh, and proves nobody stale.
+  const { confirmed, origin } = inForce(key);
+  return { oldest: origin === 'backup' && !confirmed ? 0 : Math.min(...epochs), newest: Math.max(...epochs) };
 }
 
 function toldOf(key: ListedKey): Told {

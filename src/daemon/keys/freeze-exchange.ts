@@ -19,6 +19,7 @@ import { judge } from '../../approvals/rules.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { lossesOf } from '../../party/backups/losses.js';
 import {
   type Freezes,
   freezesOf,
@@ -158,7 +159,8 @@ export class FreezeExchange {
 
   /**
    * Takes a freeze that a peer has told of, if its person may freeze here. That person may have been removed or suspended since.
-   * Then most holders must have the freeze: with a single peer, a stolen passkey could go on freezing for ever.
+   * Then most holders must have the freeze: with a single peer, a stolen passkey could go on freezing for ever. During a
+   * recovery one holder is enough, since another may have made the suspension up.
    */
   #reviewFreeze(freeze: PersonalFreeze): void {
     const { keys, clock } = this.#context;
@@ -173,7 +175,9 @@ export class FreezeExchange {
     const isThis = (each: PersonalFreeze): boolean => textOfName(each) === textOfName(freeze);
     const tellers = holders.filter((name) => freezes.told.get(name)?.get(freeze.key)?.freezes.some(isThis));
     const enough = Math.min(holders.length - 1, Math.floor(holders.length / 2) + 1);
-    if (tellers.length >= Math.max(1, enough)) keys.freezer.take(freeze, clock.now(), tellers);
+    const losses = lossesOf(this.#context.store);
+    const isRecovered = tellers.some((peer) => losses.isHeld(freeze.key) || losses.isUnheard(peer));
+    if (isRecovered || tellers.length >= Math.max(1, enough)) keys.freezer.take(freeze, clock.now(), tellers);
   }
 
   #mayFreeze(freeze: PersonalFreeze): boolean {

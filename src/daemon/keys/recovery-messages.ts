@@ -5,10 +5,14 @@ import { entrySchema } from '../../approvals/spending.js';
 import { bytesField } from '../../core/codec.js';
 import { dateField, timeField } from '../../core/time-fields.js';
 import { keyIdField } from '../../party/operations/fields.js';
+import { epochField } from '../../protocol/stored-sharing.js';
 import { termsSchema } from '../../storage/keystore/terms.js';
 
 /** Most keys that one question or answer names. */
 export const MAX_ASKED = 200;
+
+/** Most sharings of a key in a report. */
+export const MAX_REPORTED = 512;
 
 /** Most entries of sums, and most frozen keys, in an answer. */
 export const MAX_SUMS = 1_000;
@@ -23,19 +27,26 @@ const toldEntry = entrySchema.extend({
 });
 
 export const RECOVERY_SCHEMAS = {
-  /** The sender has recovered its shares of these keys, and lacks their terms. `folder`: it has lost its whole state folder. */
+  /** The sender has recovered its shares of these keys. `folder`: it has a new state folder. */
   recovering: z.strictObject({ keys: z.array(keyIdField).max(MAX_ASKED), folder: z.boolean() }),
-  /** The terms of keys at the sender. `none`: it has no share of the key. `lost`: it lacks the terms, too. */
+  /** What the sender has of keys that the receiver has recovered. */
   'terms-held': z.strictObject({
     keys: z
       .array(
         z.strictObject({
           key: keyIdField,
           held: z.union([
-            z.enum(['none', 'lost']),
+            /** The sender has no share; the receiver is no holder; the sender lacks the attributes. */
+            z.enum(['none', 'removed', 'lost']),
             /** With the sharing in force, and when it was made. */
             z.strictObject({ terms: termsSchema, shid: bytesField(32), since: dateField }),
           ]),
+          /** The shids of the sharings that the sender would use with the receiver. */
+          sharings: z.array(bytesField(32)).max(MAX_REPORTED).exactOptional(),
+          /** The highest epoch of which the sender has a confirmation. */
+          confirmed: epochField.nullable().exactOptional(),
+          /** Whether the sender's own attributes are from a recovery that is not complete. */
+          unverified: z.boolean().exactOptional(),
         }),
       )
       .max(MAX_ASKED),

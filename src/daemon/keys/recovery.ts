@@ -1,45 +1,52 @@
 /**
- * Gets back from the peers what a party has lost beside its shares (docs/protocol.md §12): the terms of its keys, its sums, and its own
- * suspensions and freezes. Terms can allow something, so holders must agree on them. The rest only forbids, so one peer's word counts.
+ * Completes a recovery with the help of the peers, and helps them with theirs (docs/protocol.md §12).
+ *
+ * - A recovered key is held until recovery-step.ts releases it. A peer's report counts only after its greeting, which follows its freezes.
+ * - Every new state folder asks for the spend totals, suspensions and freezes of an earlier one. These only forbid, so one peer's word
+ *   counts.
  */
 import { equalBytes, fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { formatPolicy } from '../../crypto/access/policy.js';
 import { type Losses, lossesOf } from '../../party/backups/losses.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
-import { inForce, newestOf } from '../../party/key-ring.js';
-import { highestNumber } from '../../party/operations/terms.js';
-import { sharesSince } from '../../party/share-age.js';
+import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
-import type { StoredKey } from '../../storage/keystore/keystore.js';
+import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
-import { type Agreement, agreementOf, type Held } from './agreed-terms.js';
 import { lostSumsOf, SUMS_MILLIS } from './lost-sums.js';
 import { MAX_ASKED, MAX_FROZEN_KEYS, MAX_SUMS } from './recovery-messages.js';
+import { reportFor } from './recovery-report.js';
+import { type Evidence, isAbandoned, nextStep, type Report, type Step } from './recovery-step.js';
 
 type RecoveryContext = Pick<
   DaemonContext,
   'self' | 'store' | 'keys' | 'policyApprovals' | 'isUp' | 'post' | 'clock'
 >;
 
-/** A key that its other holders have erased is erased here after the usual days of waiting, if they still say so then. */
-const DELETION_MILLIS = 30 * 86_400_000;
-
 export class Recovery {
   readonly #context: RecoveryContext;
   readonly #losses: Losses;
-  /** By key id in hex: what the other holders have told. */
-  readonly #told = new Map<string, Map<PartyName, Held>>();
-  /** By key id in hex: the holders that have asked for the terms. They are told of each change. */
-  readonly #askers = new Map<string, Set<PartyName>>();
+  /** By key id in hex: what the other holders have reported, and the sharing that was in force here when they were asked. */
+  readonly #reports = new Map<string, Map<PartyName, Report>>();
+  readonly #askedUnder = new Map<string, string>();
+  /** By key id in hex: the peers that have asked about it, and the last report to each. They are told of each change. */
+  readonly #askers = new Map<string, Map<PartyName, string>>();
   /** The peers that have not answered yet what they remember. */
   readonly #asked = new Map<PartyName, () => void>();
+  readonly #greeted = new Set<PartyName>();
+  /** By key id in hex: the recovered key that waits for its name. */
+  readonly #awaitingName = new Map<string, Uint8Array>();
+  /** The signing policies for which the spend totals were computed. */
+  #policies: ReadonlySet<string> = new Set();
   #awaitedSums: readonly PartyName[] = [];
 
-  /** Throws `FILE` when the file of losses cannot be read. */
+  /** Throws `FILE` when the file of losses cannot be used. */
   constructor(context: RecoveryContext) {
     this.#context = context;
     this.#losses = lossesOf(context.store);
+    this.#losses.noteIfEmpty(context.clock.now());
     this.#useSums();
   }
 
@@ -48,113 +55,120 @@ export class Recovery {
    * `greet` waits until the peer has told them.
    */
   linkUp(peer: PartyName, greet: () => void): void {
-    const { store, post } = this.#context;
-    const { folder } = this.#losses;
-    const isUnheard = folder !== null && !Object.hasOwn(folder.sums, peer);
-    if (isUnheard) this.#asked.set(peer, greet);
-    else greet();
-    const keys = store
-      .list(this.#losses.keys.map((key) => fromHex(key)!))
-      .filter((key) => newestOf(key).sharing.parties.includes(peer))
+    const { post } = this.#context;
+    for (const key of Object.values(this.#losses.folder?.frozen ?? {}).flat()) this.#restoreFreeze(key);
+    if (this.#losses.isUnheard(peer)) {
+      this.#asked.set(peer, greet);
+      post(peer, 'recovering', { keys: [], folder: true });
+    } else greet();
+    const keys = this.#recovering()
+      .filter((key) => isSharedWith(key, peer))
       .map(({ keyId }) => keyId);
-    if (isUnheard) post(peer, 'recovering', { keys: [], folder: true });
     for (let at = 0; at < keys.length; at += MAX_ASKED)
       post(peer, 'recovering', { keys: keys.slice(at, at + MAX_ASKED), folder: false });
   }
 
-  /** `peer` has recovered shares. */
+  /** `peer` has recovered shares, or has a new state folder. */
   asked(peer: PartyName, { keys, folder }: ControlBody<'recovering'>): void {
     const { store, policyApprovals, post, clock } = this.#context;
     if (folder) {
       const frozen = [...(freezesOf(store).told.get(peer) ?? [])].filter(([, { operator }]) => operator);
+      const isKnown = store.list().some((key) => isSharedWith(key, peer));
       post(peer, 'remembered', {
         suspended: policyApprovals.people.suspensions
           .filter(({ by }) => by === peer)
           .map((each) => each.person),
         frozen: frozen.slice(0, MAX_FROZEN_KEYS).map(([key]) => fromHex(key)!),
-        sums: [...policyApprovals.spending.recent(clock.now(), MAX_SUMS)],
+        sums: isKnown ? [...policyApprovals.spending.recent(clock.now(), MAX_SUMS)] : [],
       });
     }
     for (const { keyId } of store.list(keys))
-      this.#askers.set(printId(keyId), (this.#askers.get(printId(keyId)) ?? new Set<PartyName>()).add(peer));
-    if (keys.length > 0) this.#tell(peer, keys);
+      this.#askers.set(printId(keyId), (this.#askers.get(printId(keyId)) ?? new Map()).set(peer, ''));
+    this.#tell(peer, keys);
   }
 
-  /** The key may have other terms. */
+  /** The key may have other attributes or sharings. */
   changed(keyId: Uint8Array): void {
-    for (const peer of this.#askers.get(printId(keyId)) ?? [])
-      if (this.#context.isUp(peer)) this.#tell(peer, [keyId]);
+    const { self, isUp, post } = this.#context;
+    const key = printId(keyId);
+    this.#restoreFreeze(key);
+    this.#advance(keyId);
+    const waiting = this.#awaitingName.get(key);
+    if (this.#awaitingName.delete(key)) this.#advance(waiting!);
+    for (const peer of this.#askers.get(key)?.keys() ?? []) if (isUp(peer)) this.#tell(peer, [keyId]);
+    const stored = this.#stored(keyId);
+    if (stored === undefined) return;
+    const { shid, parties, policy } = inForce(stored).sharing;
+    if (this.#countsLostSums() && !this.#policies.has(formatPolicy(policy))) this.#useSums();
+    if (!this.#losses.isRecovering(key) || this.#askedUnder.get(key) === printId(shid)) return;
+    this.#askedUnder.set(key, printId(shid));
+    for (const peer of parties)
+      if (peer !== self && isUp(peer)) post(peer, 'recovering', { keys: [keyId], folder: false });
   }
 
-  /** `peer` tells its terms. */
+  /** `peer` has sent its freezes and suspensions. */
+  greeted(peer: PartyName): void {
+    if (this.#greeted.has(peer)) return;
+    this.#greeted.add(peer);
+    for (const { keyId } of this.#recovering()) this.#advance(keyId);
+  }
+
+  /** `peer` reports on recovered keys. */
   told(peer: PartyName, { keys }: ControlBody<'terms-held'>): void {
-    for (const { key: keyId, held } of keys) {
+    for (const { key: keyId, ...report } of keys) {
       const key = printId(keyId);
-      if (!this.#losses.lacksTerms(key)) continue;
-      this.#told.set(key, (this.#told.get(key) ?? new Map<PartyName, Held>()).set(peer, held));
-      const stored = this.#stored(keyId);
-      const agreement = stored && this.#agreementOn(stored);
-      if (stored && agreement) this.#take(stored, agreement);
+      if (!this.#losses.isRecovering(key)) continue;
+      this.#reports.set(key, (this.#reports.get(key) ?? new Map()).set(peer, report));
+      this.#advance(keyId);
     }
   }
 
   /** `peer` tells what it remembers of this party. Its word is taken once. */
   remembered(peer: PartyName, { suspended, frozen, sums }: ControlBody<'remembered'>): void {
-    const { store, keys, policyApprovals, clock } = this.#context;
+    const { policyApprovals, clock } = this.#context;
     const greet = this.#asked.get(peer);
-    const { folder } = this.#losses;
-    if (greet === undefined || folder === null) return;
+    if (greet === undefined) return;
     this.#asked.delete(peer);
-    for (const key of store.list(frozen))
-      if (newestOf(key).sharing.parties.includes(peer)) keys.freezer.freeze(printId(key.keyId), clock.now());
     policyApprovals.suspendAgain(suspended);
     // No peer can make an amount count for more than a day.
-    const latest = folder.at + SUMS_MILLIS - 86_400_000;
+    const latest = this.#losses.folder!.at + SUMS_MILLIS - 86_400_000;
     const earlier = sums.filter(({ until }) => until <= clock.now().getTime() + SUMS_MILLIS);
-    this.#losses.heard(
-      peer,
-      earlier.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) })),
-    );
+    const entries = earlier.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
+    this.#losses.heard(peer, entries, frozen.map(printId));
+    for (const keyId of frozen) this.#restoreFreeze(printId(keyId));
     this.#useSums();
     greet();
   }
 
+  /** Whether the key was recovered, and all of its other holders deny that they share it with this party. */
+  isAbandoned(keyId: Uint8Array): boolean {
+    const evidence = this.#evidenceOn(keyId);
+    return evidence !== undefined && isAbandoned(evidence);
+  }
+
   /** What has not come back, and what to do, in sentences. */
   problems(): string[] {
-    const { self, store, clock } = this.#context;
     const byReason = new Map<string, string[]>();
-    for (const { keyId } of store.list(this.#losses.keys.map((key) => fromHex(key)!))) {
-      const stored = this.#stored(keyId);
-      const reason = stored && this.#whyLacking(stored);
-      if (reason) byReason.set(reason, [...(byReason.get(reason) ?? []), printId(keyId).slice(0, 8)]);
+    for (const { keyId, terms } of this.#recovering()) {
+      const evidence = this.#evidenceOn(keyId);
+      const step = evidence && this.#stepOf(evidence);
+      if (step?.do !== 'wait') continue;
+      if (!byReason.has(step.reason)) byReason.set(step.reason, []);
+      byReason.get(step.reason)!.push(terms.name ?? printId(keyId).slice(0, 8));
     }
-    const problems = Array.from(byReason, ([reason, ids]) => {
-      const named = `${ids.slice(0, 10).join(', ')}${ids.length > 10 ? `, and ${ids.length - 10} more` : ''}`;
-      return `${self} lacks name and kinds of ${ids.length === 1 ? '1 key' : `${ids.length} keys`} (${named}): ${reason}`;
-    });
-    const isHeld = clock.now().getTime() < (this.#losses.folder?.at ?? 0) + SUMS_MILLIS;
-    if (isHeld && this.#awaitedSums.length > 0)
+    const problems = Array.from(byReason, ([reason, names]) => {
+      const named = `${names.slice(0, 10).join(', ')}${names.length > 10 ? `, and ${names.length - 10} more` : ''}`;
+      return `${names.length === 1 ? '1 key is' : `${names.length} keys are`} not fully recovered (${named}): ${reason}`;
+    }).slice(0, MAX_PROBLEMS);
+    if (this.#countsLostSums() && this.#awaitedSums.length > 0)
       problems.push(
-        `limits per day count as used up for a day, or until more of ${this.#awaitedSums.join(', ')} have told their sums`,
+        `daily limits count as used up for a day, or until more of ${this.#awaitedSums.join(', ')} have sent their spend totals`,
       );
     return problems;
   }
 
-  #whyLacking(stored: StoredKey): string {
-    const { self } = this.#context;
-    const agreed = this.#agreementOn(stored)?.told[0];
-    if (agreed === 'none')
-      return 'the other holders have erased their shares, so the share here is to be deleted, too';
-    if (agreed === 'lost') return 'all holders have lost them; give them with `ecdsa-mpc keys terms`';
-    if (typeof agreed === 'object')
-      return `another key has the name ${agreed.terms.name} here; rename that key, and restart the daemon`;
-    const told = this.#told.get(printId(stored.keyId));
-    const silent = newestOf(stored).sharing.parties.filter((name) => name !== self && !told?.has(name));
-    const why =
-      silent.length > 0
-        ? `no answer from ${silent.join(', ')}; start their daemons`
-        : 'too few holders tell the same; run `ecdsa-mpc keys terms` at another party';
-    return `${why}, or repeat \`ecdsa-mpc backup recover\` with --trust and the holders that you believe`;
+  #recovering(): readonly ListedKey[] {
+    return this.#context.store.list(this.#losses.keys.map((key) => fromHex(key)!));
   }
 
   /** A damaged key has errors of its own, and must not let a message of a peer end the daemon. */
@@ -167,71 +181,111 @@ export class Recovery {
     }
   }
 
-  #agreementOn(stored: StoredKey): Agreement | undefined {
-    const told = this.#told.get(printId(stored.keyId)) ?? new Map();
-    return agreementOf(newestOf(stored).sharing, this.#context.self, told, this.#losses.trusted);
+  #evidenceOn(keyId: Uint8Array): Evidence | undefined {
+    const { self, clock } = this.#context;
+    const id = printId(keyId);
+    const key = this.#losses.isRecovering(id) ? this.#stored(keyId) : undefined;
+    if (key === undefined) return undefined;
+    const reports = new Map([...(this.#reports.get(id) ?? [])].filter(([peer]) => this.#greeted.has(peer)));
+    return { self, key, stage: this.#losses.stageOf(id)!, reports, trusted: this.#losses.trusted, clock };
   }
 
-  #take(stored: StoredKey, { parties, told }: Agreement): void {
-    const { store, keys, clock } = this.#context;
-    const { keyId } = stored;
-    const now = clock.now();
-    if (told[0] === 'lost') return void this.#takeDefaults(stored, parties);
-    const held = told.filter((each) => typeof each === 'object');
-    if (held[0] === undefined) {
-      if (stored.terms.deletedAt !== null) return;
-      const deletedAt = new Date(now.getTime() + DELETION_MILLIS).toISOString();
-      // The holders may be about to recover their own shares, so the key goes on waiting for its terms.
-      this.#losses.hold(printId(keyId), stored.terms.state === 'enabled');
-      return void keys.changeState(keyId, { state: 'pending-deletion', deletedAt }, parties);
+  /** A name that only an old manifest gives to another key is free. */
+  #stepOf(evidence: Evidence): Step {
+    const step = nextStep(evidence);
+    const namesake = step.do === 'take' ? this.#namesake(evidence.key, step.terms.name) : undefined;
+    if (namesake === undefined || this.#isOutdated(namesake)) return step;
+    this.#awaitingName.set(printId(namesake.keyId), evidence.key.keyId);
+    return {
+      do: 'wait',
+      reason: `another key has the name ${namesake.terms.name} here; rename or erase that key`,
+    };
+  }
+
+  #namesake({ keyId }: StoredKey, name: string | null): ListedKey | undefined {
+    return name === null
+      ? undefined
+      : this.#context.store
+          .find(name)
+          .find((each) => each.terms.name === name && !equalBytes(each.keyId, keyId));
+  }
+
+  /** Whether the key has its name from a manifest, and its holders have given that name up. */
+  #isOutdated({ keyId, terms }: ListedKey): boolean {
+    const evidence = this.#evidenceOn(keyId);
+    const step = evidence && nextStep(evidence);
+    return step?.do === 'take' && step.terms.name !== terms.name;
+  }
+
+  /** Takes the next step. The key ring reports each step to {@link changed}, which takes the one after it. */
+  #advance(keyId: Uint8Array): void {
+    const { store, keys } = this.#context;
+    const evidence = this.#evidenceOn(keyId);
+    if (evidence === undefined) return;
+    const { key, stage, reports } = evidence;
+    const step = this.#stepOf(evidence);
+    if (step.do === 'use') keys.useUnconfirmed(step.sharing);
+    if (step.do === 'take') {
+      const namesake = this.#namesake(key, step.terms.name);
+      if (namesake !== undefined) store.changeTerms(namesake.keyId, { ...namesake.terms, name: null });
+      keys.recoverTerms(keyId, step.terms, step.parties);
     }
-    const { name } = held[0].terms;
-    const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
-    if (namesake !== undefined && !equalBytes(namesake.keyId, keyId)) return;
-    // Of numbers and times that differ, those count that do least harm.
-    const number = Math.max(0, Math.min(highestNumber(now), ...held.map(({ terms }) => terms.number)));
-    const latest = held.toSorted(
-      (a, b) => Date.parse(b.terms.deletedAt ?? '') - Date.parse(a.terms.deletedAt ?? ''),
-    );
-    for (const { shid, since } of held) store.backdateSharing(keyId, shid, since);
-    keys.changeTerms(keyId, { ...latest[0]!.terms, number }, parties);
-    this.#told.delete(printId(keyId));
+    if (step.do !== 'release') return;
+    for (const { held } of reports.values())
+      if (typeof held === 'object') store.backdateSharing(keyId, held.shid, held.since);
+    if (stage !== 'single') this.#reports.delete(printId(keyId));
+    const deleted = key.terms.deletedAt === null ? undefined : 'deleted';
+    this.#losses.setStage(printId(keyId), stage === 'single' ? 'usable' : deleted);
+    this.changed(keyId);
   }
 
-  /** All holders have lost the terms. On Ed25519 the kind `bytes` can pay, so such a key goes on waiting for `keys terms`. */
-  #takeDefaults({ keyId, terms, curve }: StoredKey, parties: readonly PartyName[]): void {
-    const { keys } = this.#context;
-    const key = printId(keyId);
-    // Holders that had not recovered their shares yet have looked as if they had erased them.
-    const revived = this.#losses.seemsErased(key) && ({ state: 'enabled', deletedAt: null } as const);
-    if (curve.name !== 'Ed25519') return void keys.changeTerms(keyId, { ...terms, ...revived }, parties);
-    if (revived) keys.changeState(keyId, revived, parties);
-    if (this.#losses.isHeld(key)) this.#losses.release(key);
+  /** Freezes the key again if this party has a share by now, and another holder remembers the operator's freeze. */
+  #restoreFreeze(key: string): void {
+    const { store, keys, clock } = this.#context;
+    const [listed] = store.list([fromHex(key)!]);
+    if (listed === undefined || isPending(inForce(listed))) return;
+    if (!this.#losses.freezeWitnesses(key).some((peer) => isSharedWith(listed, peer))) return;
+    if (freezesOf(store).byOperator(key) === undefined) keys.freezer.freeze(key, clock.now());
+    else this.#losses.freezeRestored(key);
   }
 
   #tell(peer: PartyName, keyIds: readonly Uint8Array[]): void {
     const { store, post } = this.#context;
-    const keys = keyIds.flatMap((key): ControlBody<'terms-held'>['keys'] => {
-      const [listed] = store.list([key]);
-      // A key that cannot be read is on no list, and may be this one.
-      if (listed === undefined) return store.faults.length > 0 ? [] : [{ key, held: 'none' }];
-      const { shid, parties } = inForce(listed).sharing;
-      if (!parties.includes(peer)) return [{ key, held: 'none' }];
-      if (this.#losses.lacksTerms(printId(key))) return [{ key, held: 'lost' }];
-      return [{ key, held: { terms: listed.terms, shid, since: sharesSince(store, listed).toISOString() } }];
+    const keys = keyIds.flatMap((key) => {
+      const stored = this.#stored(key);
+      // A key that cannot be read may be this one.
+      if (stored === undefined && store.faults.length > 0) return [];
+      const report = reportFor(peer, store, stored);
+      const askers = this.#askers.get(printId(key));
+      const text = JSON.stringify(report);
+      if (stored !== undefined && askers?.get(peer) === text) return [];
+      askers?.set(peer, text);
+      return [{ key, ...report }];
     });
-    post(peer, 'terms-held', { keys });
+    for (let at = 0; at < keys.length; at += REPORTS_PER_MESSAGE)
+      post(peer, 'terms-held', { keys: keys.slice(at, at + REPORTS_PER_MESSAGE) });
+  }
+
+  #countsLostSums(): boolean {
+    return this.#context.clock.now().getTime() < (this.#losses.folder?.at ?? 0) + SUMS_MILLIS;
   }
 
   #useSums(): void {
-    const { store, policyApprovals, clock } = this.#context;
-    const end = (this.#losses.folder?.at ?? 0) + SUMS_MILLIS;
-    if (clock.now().getTime() >= end) return;
-    const { entries, awaited } = lostSumsOf(
-      store,
-      store.list().flatMap(({ keyId }) => this.#stored(keyId) ?? []),
-    );
+    const { store, policyApprovals } = this.#context;
+    const { folder } = this.#losses;
+    if (folder === null || !this.#countsLostSums()) return;
+    const keys = store.list().flatMap(({ keyId }) => this.#stored(keyId) ?? []);
+    const { entries, awaited } = lostSumsOf(store, keys);
+    this.#policies = new Set(keys.map((key) => formatPolicy(inForce(key).sharing.policy)));
     this.#awaitedSums = awaited;
-    policyApprovals.spending.inherit(entries, awaited.length > 0 ? end : 0);
+    policyApprovals.spending.inherit(entries, awaited.length > 0 ? folder.at + SUMS_MILLIS : 0);
   }
 }
+
+/** A report may list hundreds of sharings. */
+const REPORTS_PER_MESSAGE = 25;
+
+const MAX_PROBLEMS = 20;
+
+const isSharedWith = ({ sharings }: ListedKey, peer: PartyName): boolean =>
+  sharings.some(({ sharing }) => sharing.parties.includes(peer));

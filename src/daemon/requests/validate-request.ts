@@ -2,7 +2,7 @@
 import { toHex } from '../../core/bytes.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
-import { checkTermsBack } from '../../party/backups/losses.js';
+import { checkReleased } from '../../party/backups/losses.js';
 import type { PartyEvent } from '../../party/events.js';
 import type { LotEntry } from '../../party/lots/entry.js';
 import { hashFields } from '../../party/one-message.js';
@@ -99,9 +99,12 @@ export async function validateRequest(
   isToAll = false,
 ): Promise<ValidRequest> {
   const { id, from, made, content, operation, facts, bytes } = request;
+  // A resharing without newcomers is allowed: a holder must not prevent its removal by delaying a recovery.
   const usesShare =
-    content.operation === 'reshare' ? content.holders.includes(party.store.party) : facts.quorum;
-  if (usesShare && facts.key !== undefined) checkTermsBack(party.store, facts.key);
+    content.operation === 'reshare'
+      ? content.holders.includes(party.store.party) && content.newcomers.length > 0
+      : facts.quorum;
+  if (usesShare && facts.key !== undefined) checkReleased(party.store, facts.key);
   const participants = operation.participants(content, party);
   const { parties } = participants;
   const shownAt = isToAll ? holdersOf({ operation, participants }, party) : parties;

@@ -1,6 +1,6 @@
 /**
- * What a party has lost beside the shares that it has recovered: the sealed file `losses` in its state folder. `backup recover` notes
- * the losses, and the daemon asks its peers for what they know of them (daemon/keys/recovery.ts).
+ * How far the recovery of a party has come: the sealed file `losses` in its state folder. `backup recover` notes what is missing, and the
+ * daemon asks its peers for it (daemon/keys/recovery.ts).
  */
 import { z } from 'zod';
 import { entrySchema } from '../../approvals/spending.js';
@@ -10,28 +10,65 @@ import { memoized } from '../../core/memoized.js';
 import { displayPath, jsonIn } from '../../storage/files/files.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 
+/** The stages of a recovered key. A daemon does not sign with a key that `isHeld`. */
+const STAGES = {
+  /** From a folder without a manifest. */
+  unknown: { lacksTerms: true, isHeld: true },
+  /** From a single backup without a manifest. The key becomes `usable` if the other holders allow its default attributes. */
+  single: { lacksTerms: true, isHeld: true },
+  usable: { lacksTerms: true, isHeld: false },
+  /** The attributes may be outdated. */
+  unverified: { lacksTerms: false, isHeld: true },
+  /** This party has approved the attributes since. The freezes and suspensions of its peers are still to come. */
+  agreed: { lacksTerms: false, isHeld: true },
+  /** The key is to be deleted, and only a manifest or peers say so. */
+  deleted: { lacksTerms: false, isHeld: false },
+} as const;
+export type Stage = keyof typeof STAGES;
+
+export const lacksTermsAt = (stage: Stage): boolean => STAGES[stage].lacksTerms;
+
+const folderFields = {
+  /** When the state folder was found empty, milliseconds since 1970. */
+  at: z.int(),
+  /** The peers that have answered, with their spend totals. */
+  sums: z.record(z.string(), z.array(entrySchema)),
+};
+
 export const lossesSchema = z.strictObject({
-  version: z.literal(1),
-  /**
-   * The keys whose terms have not come back, by id in hex. Until they have, only a `usable` key signs at the daemon. An `erased` key was
-   * enabled here, and is to be deleted only since its other holders have no shares.
-   */
-  terms: z.record(z.string(), z.enum(['held', 'usable', 'erased'])),
+  version: z.literal(2),
+  /** By key id in hex. */
+  keys: z.record(z.string(), z.enum(Object.keys(STAGES) as Stage[])),
   /** The peers whose common word is enough, as the operator has said for the last recovery. */
   trusted: z.array(z.string()),
-  /** Set when the whole state folder was lost. */
+  /** Set for a new state folder, which may replace a lost one. */
   folder: z
     .strictObject({
-      /** When the first share was recovered, milliseconds since 1970. */
-      at: z.int(),
-      /** Whether the limits per day count as used up while too few peers have told their sums. */
-      isHeld: z.boolean(),
-      /** The peers that have answered, with their sums. */
-      sums: z.record(z.string(), z.array(entrySchema)),
+      ...folderFields,
+      /** By peer: keys that the operator had frozen, as the peer says, and of which this party has no share yet. */
+      frozen: z.record(z.string(), z.array(z.string())),
     })
     .nullable(),
 });
 type LossesFile = Readonly<z.output<typeof lossesSchema>>;
+
+const version1 = z
+  .strictObject({
+    version: z.literal(1),
+    terms: z.record(z.string(), z.enum(['held', 'usable', 'erased'])),
+    trusted: z.array(z.string()),
+    folder: z.strictObject({ ...folderFields, isHeld: z.boolean() }).nullable(),
+  })
+  .transform(
+    ({ terms, trusted, folder }): LossesFile => ({
+      version: 2,
+      keys: Object.fromEntries(
+        Object.entries(terms).map(([key, state]) => [key, state === 'usable' ? state : 'unknown']),
+      ),
+      trusted,
+      folder: folder && { at: folder.at, sums: folder.sums, frozen: {} },
+    }),
+  );
 
 export class Losses {
   readonly #store: Keystore;
@@ -41,16 +78,19 @@ export class Losses {
   constructor(store: Keystore) {
     this.#store = store;
     using content = store.readOwn('losses');
-    const read = content && lossesSchema.safeParse(jsonIn(new TextDecoder().decode(content.bytes), 'losses'));
+    const read =
+      content &&
+      lossesSchema.or(version1).safeParse(jsonIn(new TextDecoder().decode(content.bytes), 'losses'));
     if (read?.success === false)
       throw new MpcError('FILE', `the file losses in ${displayPath(store.folder)} is of a newer version`, {
         hint: 'install the newest version of ecdsa-mpc',
       });
-    this.#file = read?.data ?? { version: 1, terms: {}, trusted: [], folder: null };
+    this.#file = read?.data ?? { version: 2, keys: {}, trusted: [], folder: null };
   }
 
+  /** The keys that {@link isRecovering}. All keys here are ids in hex. */
   get keys(): readonly string[] {
-    return Object.keys(this.#file.terms);
+    return Object.keys(this.#file.keys).filter((key) => this.isRecovering(key));
   }
 
   get trusted(): readonly PartyName[] {
@@ -61,59 +101,85 @@ export class Losses {
     return this.#file.folder;
   }
 
-  /** Whether the terms of the key with this id in hex have not come back. */
+  stageOf(key: string): Stage | undefined {
+    return this.#file.keys[key];
+  }
+
   lacksTerms(key: string): boolean {
-    return this.#file.terms[key] !== undefined;
+    return STAGES[this.stageOf(key) ?? 'deleted'].lacksTerms;
   }
 
   isHeld(key: string): boolean {
-    return this.lacksTerms(key) && this.#file.terms[key] !== 'usable';
+    return STAGES[this.stageOf(key) ?? 'deleted'].isHeld;
   }
 
-  seemsErased(key: string): boolean {
-    return this.#file.terms[key] === 'erased';
+  /** Whether the key waits for anything from its other holders. */
+  isRecovering(key: string): boolean {
+    return this.lacksTerms(key) || this.isHeld(key);
   }
 
-  /** The other holders of the key have no shares. */
-  hold(key: string, wasEnabled: boolean): void {
-    this.#change({ terms: { ...this.#file.terms, [key]: wasEnabled ? 'erased' : 'held' } });
+  /** Whether the attributes of the key are missing, or may be outdated. */
+  awaitsTerms(key: string): boolean {
+    return this.lacksTerms(key) || this.stageOf(key) === 'unverified';
   }
 
-  /** The key may sign, though its terms have not come back. */
-  release(key: string): void {
-    this.#change({ terms: { ...this.#file.terms, [key]: 'usable' } });
+  /** Whether `peer` has still to tell what it knows of an earlier state folder of this party. */
+  isUnheard(peer: PartyName): boolean {
+    const { folder } = this.#file;
+    return folder !== null && !Object.hasOwn(folder.sums, peer);
   }
 
-  /** A share of the key is about to be recovered. The first share in a state folder shows that the folder was lost. */
-  note(key: string, isHeld: boolean, now: Date): void {
-    const { terms, folder } = this.#file;
-    const isFirst = this.#store.list().length + this.#store.faults.length === 0;
-    this.#change({
-      terms: { ...terms, [key]: this.isHeld(key) ? terms[key]! : isHeld ? 'held' : 'usable' },
-      trusted: [],
-      folder: isFirst ? { at: now.getTime(), isHeld, sums: {} } : folder,
-    });
+  /** `undefined` ends the recovery of the key. */
+  setStage(key: string, stage: Stage | undefined): void {
+    const { [key]: present, ...keys } = this.#file.keys;
+    if (stage !== present) this.#change({ keys: stage === undefined ? keys : { ...keys, [key]: stage } });
+  }
+
+  /** This party has approved all attributes of the key. */
+  agreed(key: string): void {
+    this.setStage(key, this.isHeld(key) ? 'agreed' : undefined);
+  }
+
+  /** A state folder without keys may be that of a known party on a new machine. */
+  noteIfEmpty(now: Date): void {
+    if (this.#file.folder === null && this.#store.list().length + this.#store.faults.length === 0)
+      this.#change({ folder: { at: now.getTime(), sums: {}, frozen: {} } });
   }
 
   trust(peers: readonly PartyName[]): void {
-    this.#change({ trusted: [...peers] });
+    if (peers.join() !== this.trusted.join()) this.#change({ trusted: [...peers] });
   }
 
-  /** The key has terms again. */
-  settle(key: string): void {
-    const { [key]: lacking, ...terms } = this.#file.terms;
-    if (lacking !== undefined) this.#change({ terms });
-  }
-
-  /** `peer` has told what it knows of the lost state folder. */
-  heard(peer: PartyName, entries: readonly z.output<typeof entrySchema>[]): void {
+  /** `peer` has told what it knows of the earlier state folder. */
+  heard(
+    peer: PartyName,
+    entries: readonly z.output<typeof entrySchema>[],
+    keys: readonly string[] = [],
+  ): void {
     const { folder } = this.#file;
-    if (folder !== null)
-      this.#change({ folder: { ...folder, sums: { ...folder.sums, [peer]: [...entries] } } });
+    if (folder === null) return;
+    const sums = { ...folder.sums, [peer]: [...entries] };
+    this.#change({ folder: { ...folder, sums, frozen: { ...folder.frozen, [peer]: [...keys] } } });
+  }
+
+  /** The peers that remember a freeze of the key which is not restored yet. */
+  freezeWitnesses(key: string): PartyName[] {
+    return Object.entries(this.#file.folder?.frozen ?? {}).flatMap(([peer, keys]) =>
+      keys.includes(key) ? [peer] : [],
+    );
+  }
+
+  freezeRestored(key: string): void {
+    const folder = this.#file.folder!;
+    const rest = Object.entries(folder.frozen).map(([peer, keys]) => [
+      peer,
+      keys.filter((each) => each !== key),
+    ]);
+    this.#change({ folder: { ...folder, frozen: Object.fromEntries(rest) } });
   }
 
   #change(fields: Partial<LossesFile>): void {
-    const file = { ...this.#file, ...fields };
+    const file = lossesSchema.parse({ ...this.#file, ...fields });
     using content = Secret.own(new TextEncoder().encode(JSON.stringify(file)));
     this.#store.writeOwn('losses', content);
     this.#file = file;
@@ -123,12 +189,12 @@ export class Losses {
 /** The losses of the party whose store this is. */
 export const lossesOf = memoized((store: Keystore) => new Losses(store));
 
-/** Throws `DISAGREEMENT` if the key must not be used before its terms have come back. `key` is the id in hex. */
-export function checkTermsBack(store: Keystore, key: string): void {
+/** Throws `DISAGREEMENT` if the key was recovered, and must not be used yet. `key` is the id in hex. */
+export function checkReleased(store: Keystore, key: string): void {
   if (!lossesOf(store).isHeld(key)) return;
   throw new MpcError(
     'DISAGREEMENT',
-    `${store.party} has recovered the key ${key}, and waits until its other holders agree on its name and kinds`,
+    `${store.party} has recovered the key ${key}, and waits until its other holders agree on its attributes`,
     { hint: `see what is missing: ecdsa-mpc status --self ${store.party}` },
   );
 }

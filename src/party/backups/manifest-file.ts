@@ -134,4 +134,6 @@ function sharingIn({ sharing }: Fields): Sharing {
 }
 
 const invalid = (why: string): MpcError =>
-  new MpcError('BACKUP', `the manifest is invalid: ${why}`, { hint: 'use an intact copy of the file' });
+  new MpcError('BACKUP', `the manifest is invalid: ${why}`, {
+    hint: 'use an intact copy of the file, or move it away to recover without it',
+  });

@@ -100,8 +100,8 @@ export class Manifests {
     if (origin !== 'backup' && Date.parse(present.written) < Date.parse(madeAt)) return true;
     const changesOf = ({ attributes }: BackupManifest): number =>
       attributes === null ? -1 : numberOf(attributes, this.#store.clock);
-    if ((confirmedEpoch(present) - confirmedEpoch(manifest) || changesOf(present) - changesOf(manifest)) <= 0)
-      return true;
+    const ahead = confirmedEpoch(present) - confirmedEpoch(manifest) || changesOf(present) - changesOf(manifest);
+    if (ahead <= 0) return ahead < 0 || !lossesOf(this.#store).awaitsTerms(printId(key.keyId));
     throw new MpcError('BACKUP', `${displayPath(file)} is newer than the state folder`, {
       hint: `stop the daemon, and run \`ecdsa-mpc backup recover ${displayPath(dirname(file))}\``,
     });

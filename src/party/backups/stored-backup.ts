@@ -12,7 +12,7 @@ import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { checkNewFile, displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
-import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
+import type { Keystore, SharingInfo, StoredKey } from '../../storage/keystore/keystore.js';
 import { checkComplete, checkParties } from '../choose-key.js';
 import type { EventSink } from '../events.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
@@ -88,7 +88,7 @@ export function confirmedOf(key: StoredKey): Sharing {
 
 /**
  * Stores the share `x` that the backup of `subject` was opened to, for use with the parties of the cluster.
- * With `isHeld` a daemon signs nothing with the key before its terms have come back.
+ * With `needsTerms` a daemon never signs under the default terms.
  * Throws `BACKUP` when the backup is another party's or of no use any more, `CONFIG` when it is of other parties.
  */
 export function storeRecovered(
@@ -96,19 +96,31 @@ export function storeRecovered(
   cluster: ClusterConfig,
   subject: BackupSubject,
   x: Secret,
-  isHeld = false,
+  needsTerms = false,
+  origin: SharingInfo['origin'] = 'backup',
 ): void {
   checkOwner(subject, keystore.party);
   const sharing = sharingOf(subject, cluster);
   checkUseful(keystore, sharing);
   checkSameNetwork(keystore, sharing);
   using share = makeKeyShare(sharing, keystore.party, x.clone());
-  lossesOf(keystore).note(printId(sharing.keyId), isHeld, keystore.clock.now());
-  keystore.addSharing(share, 'backup', undefined, recoveredTerms(sharing.curve.name));
-  // The label tells when the backup was made, and the share is no younger.
-  const seconds = /^backup-.+-(\d{10})$/.exec(subject.label)?.[1];
-  if (seconds !== undefined)
-    keystore.backdateSharing(sharing.keyId, sharing.shid, new Date(1000 * Number(seconds)).toISOString());
+  const { keyId, shid, curve } = sharing;
+  const [losses, id] = [lossesOf(keystore), printId(keyId)];
+  const hasTerms = keystore.key(keyId) !== undefined && !losses.lacksTerms(id);
+  const withoutTerms = needsTerms || losses.stageOf(id) === 'unknown' ? 'unknown' : 'single';
+  losses.noteIfEmpty(keystore.clock.now());
+  losses.trust([]);
+  losses.setStage(id, hasTerms ? 'unverified' : withoutTerms);
+  keystore.addSharing(share, origin, undefined, recoveredTerms(curve.name));
+  // The share is no younger than its backup.
+  const madeAt = dateInLabel(subject.label);
+  if (madeAt !== undefined) keystore.backdateSharing(keyId, shid, madeAt);
+}
+
+/** When the backup with this label was made, ISO 8601. */
+export function dateInLabel(label: string): string | undefined {
+  const seconds = /^backup-.+-(\d{10})$/.exec(label)?.[1];
+  return seconds === undefined ? undefined : new Date(1000 * Number(seconds)).toISOString();
 }
 
 /** Throws `BACKUP` when the backup is of the share of somebody else. */
@@ -143,7 +155,7 @@ function checkUseful(keystore: Keystore, { keyId, epoch, shid }: Sharing): void 
   throw new MpcError(
     'BACKUP',
     `the backup is of epoch ${epoch}, which a refresh has made void: ${folder} holds a share of epoch ${inForce.sharing.epoch}`,
-    { hint: 'nothing has to be recovered, and nothing was changed; destroy the old backup' },
+    { hint: 'nothing has to be recovered, and nothing was changed' },
   );
 }
 

@@ -265,10 +265,10 @@ const fieldsOf = (rows: readonly (readonly [string, readonly string[]])[]): read
 
 /** The sharings of a key that its party knows of. */
 export const knownOf = ({ sharings, successors }: StoredKey): readonly KnownSharing[] => [
-  // What a backup holds had been in force when the backup was made.
+  // Until a recovered key has a confirmation, its usable sharings stand in for the confirmed one.
   ...sharings.map(({ sharing, confirmed, origin }) => ({
     sharing,
-    confirmed: confirmed || origin === 'backup',
+    confirmed: confirmed || (origin === 'backup' && !inForce({ sharings }).confirmed),
   })),
   ...successors.map((record) => ({ sharing: sharingOfRecord(record), confirmed: false })),
 ];

@@ -2,8 +2,9 @@
 import { z } from 'zod';
 import { checkKinds } from '../../content/content.js';
 import { equalBytes } from '../../core/bytes.js';
-import { asMpcError, invariant, MpcError } from '../../core/errors.js';
-import { printId } from '../../protocol/key-share.js';
+import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
+import { isSatisfied } from '../../crypto/access/policy.js';
+import { printId, type Sharing } from '../../protocol/key-share.js';
 import { broadcastRound, confirmRound, type Run } from '../../protocol/session/run.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { highestNumber, type KeyTerms, nameOf, numberOf } from '../../storage/keystore/terms.js';
@@ -126,7 +127,7 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
     if (namesake !== undefined && !equalBytes(namesake.keyId, change.key))
       throw nameTaken(`${store.party} has another key named ${name}`);
-    return participants;
+    return { ...participants, parties: settersOf(store, participants.sharing!) };
   },
 
   nameAfter: ({ name }) => name,
@@ -142,7 +143,7 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
 
 /** Throws `USAGE` for a recovered key that waits for its terms: the default terms would replace those of all holders. */
 function checkTermsKnown(store: KeyHolder['store'], { keyId }: StoredKey): void {
-  if (!lossesOf(store).isHeld(printId(keyId))) return;
+  if (lossesOf(store).stageOf(printId(keyId)) !== 'unknown') return;
   throw new MpcError(
     'USAGE',
     `${store.party} has recovered the key ${printId(keyId)}, and does not know its name and kinds yet`,
@@ -150,6 +151,13 @@ function checkTermsKnown(store: KeyHolder['store'], { keyId }: StoredKey): void 
       hint: 'run the command at another party, or give both to `ecdsa-mpc keys terms`: --name and --kinds',
     },
   );
+}
+
+/** The parties that set the terms: all holders, or a quorum that trusts each other and has recovered the key without them. */
+function settersOf(store: KeyHolder['store'], { keyId, parties, policy }: Sharing): readonly PartyName[] {
+  const losses = lossesOf(store);
+  const quorum = parties.filter((name) => name === store.party || losses.trusted.includes(name));
+  return losses.lacksTerms(printId(keyId)) && isSatisfied(policy, new Set(quorum)) ? quorum : parties;
 }
 
 /** The state of a key whose name or kinds change. Throws `USAGE` for one that is to be deleted. */
@@ -197,7 +205,10 @@ export async function changeTerms(
   const plan = {
     id,
     operation: 'terms',
-    parties: newestOf(stored).sharing.parties,
+    parties:
+      changed.kinds === undefined
+        ? newestOf(stored).sharing.parties
+        : settersOf(keys.store, newestOf(stored).sharing),
     keyId: key,
     // After a refresh that was cut off, not all participants hold the newest one.
     sharings,

@@ -19,7 +19,7 @@
 import { concatBytes, equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { type Clock, systemClock } from '../../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
-import { MAX_PARTIES } from '../../crypto/access/policy.js';
+import { formatPolicy, MAX_PARTIES } from '../../crypto/access/policy.js';
 import type { Confirmation } from '../../protocol/key-share.js';
 import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import type { PeerMap } from '../../protocol/session/run.js';
@@ -215,6 +215,16 @@ export class Keystore implements Disposable {
     this.#files.write({ ...manifest, sharings });
   }
 
+  /** Makes one of the unconfirmed sharings of a recovered key the newest usable one. Later ones wait for their confirmation. */
+  preferSharing(keyId: Uint8Array, shid: Uint8Array): void {
+    const { manifest, info } = this.#sharing(keyId, shid);
+    const sharings = manifest.sharings.map((each): SharingInfo => {
+      if (each === info) return { ...info, origin: 'backup' };
+      return each.sharing.epoch < info.sharing.epoch ? each : asPending(each);
+    });
+    this.#files.write({ ...manifest, sharings });
+  }
+
   /** The share of a stored sharing, which the caller disposes. */
   loadShare(keyId: Uint8Array, shid: Uint8Array): KeyShare {
     const { sharing } = this.#sharing(keyId, shid).info;
@@ -257,7 +267,14 @@ export class Keystore implements Disposable {
     const successors = manifest.successors.filter((_, at) => mayFollow(known[at]!, sharing, known));
     const isNew =
       info !== undefined && (!info.confirmed || (confirmation !== null && info.confirmation === null));
-    if (!isNew && obsolete.length === 0 && successors.length === known.length) {
+    // A backup does not say how its sharing was made. Only a resharing changes the policy, and its shares wait for their confirmation.
+    const reshared = manifest.sharings.filter(
+      (each) =>
+        each.origin === 'backup' &&
+        !each.confirmed &&
+        formatPolicy(each.sharing.policy) !== formatPolicy(sharing.policy),
+    );
+    if (!isNew && obsolete.length + reshared.length === 0 && successors.length === known.length) {
       this.#files.eraseCondemned(manifest);
       return;
     }
@@ -268,6 +285,7 @@ export class Keystore implements Disposable {
     }
     const sharings = manifest.sharings
       .filter((each) => !obsolete.includes(each))
+      .map((each) => (reshared.includes(each) ? asPending(each) : each))
       .map((each) =>
         each === info ? { ...info, confirmed: true, confirmation: confirmation ?? info.confirmation } : each,
       );
@@ -446,6 +464,8 @@ export class Keystore implements Disposable {
     return Secret.own(concatBytes(...peers.map((peer) => seeds.get(peer)!.bytes), state.bytes));
   }
 }
+
+const asPending = (info: SharingInfo): SharingInfo => ({ ...info, origin: 'reshare' });
 
 /** A key as callers see it, or `undefined` when it has no sharing: a crash can leave such a manifest. */
 function inOrder<S extends ListedSharing>(

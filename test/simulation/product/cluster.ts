@@ -16,7 +16,7 @@ import { Site } from './site.js';
 export interface Snapshot {
   /** By the first name of the key. */
   readonly keyIds: ReadonlyMap<string, string>;
-  readonly sites: ReadonlyMap<string, { readonly disk: Disk; readonly backups: ReadonlyMap<string, Buffer> }>;
+  readonly disks: ReadonlyMap<string, Disk>;
 }
 
 export class Cluster implements Disposable {
@@ -52,10 +52,7 @@ export class Cluster implements Disposable {
     };
     this.#keyIds = snapshot?.keyIds ?? new Map();
     writeFileSync(join(this.folder, 'recovery.pem'), RECOVERY_KEY.publicPem);
-    this.sites = parties.map((name) => new Site(name, this, snapshot?.sites.get(name)?.disk));
-    for (const { name, backupFolder } of this.sites)
-      for (const [file, contents] of snapshot?.sites.get(name)?.backups ?? [])
-        writeFileSync(join(backupFolder, file), contents);
+    this.sites = parties.map((name) => new Site(name, this, snapshot?.disks.get(name)));
   }
 
   at(party: string): Site {

@@ -111,21 +111,10 @@ async function createKeys(cluster: Cluster): Promise<Snapshot | undefined> {
   const { publicKey } = keys.find(({ terms }) => terms.name === 'treasury')!.sharings[0]!.sharing;
   if (!secp256k1.utils.isValidPublicKey(publicKey.toBytes())) return undefined;
   for (const site of sites) {
-    await backUpAll(cluster, site);
     await site.command('add-client', { name: 'shop', keys: ['treasury'], may: ['sign'] });
   }
   return {
     keyIds: new Map(keys.map(({ keyId, terms }) => [terms.name!, Buffer.from(keyId).toString('hex')])),
-    sites: new Map(
-      sites.map(({ name, machine, backupFolder }) => [
-        name,
-        {
-          disk: { files: machine.disk.files, log: [], journal: new Map() },
-          backups: new Map(
-            fs.readdirSync(backupFolder).map((file) => [file, fs.readFileSync(join(backupFolder, file))]),
-          ),
-        },
-      ]),
-    ),
+    disks: new Map(sites.map(({ name, machine }) => [name, { files: machine.disk.files, log: [], journal: new Map() }])),
   };
 }

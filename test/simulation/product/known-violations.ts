@@ -22,7 +22,6 @@ export interface KnownViolation {
 const RESTORE: readonly Cause[] = ['loss with backups'];
 const REPLACE: readonly Cause[] = ['loss without backups'];
 const RESHARE: readonly Cause[] = ['reshare', 'reshare-all'];
-const NEW_SHARES: readonly Cause[] = [...RESHARE, 'refresh', 'refresh-all', 'schedule', 'lose-and-reshare'];
 const DISTURBANCE: readonly Cause[] = [...FAULTS, ...RESTORE, ...REPLACE];
 
 const suspendsFalsely = ({ steps }: Plan): boolean =>
@@ -30,66 +29,6 @@ const suspendsFalsely = ({ steps }: Plan): boolean =>
 
 /** The first entry that fits a violation names it. */
 export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
-  // Backups and recovery
-
-  /** Recovery takes only the two newest epochs of a folder, and both may be of failed attempts. */
-  'recover-after-failed-refreshes': {
-    symptoms: { 'G2 recovery': /no sharing is held by every party|reports epoch/ },
-    after: [NEW_SHARES, RESTORE],
-    seed: 17,
-  },
-  /** A recovered party takes the holders of a resharing that has failed. */
-  'recovered-failed-resharing': {
-    symptoms: {
-      'G2 recovery':
-        /the request is not for|takes no part in it|disagree: policy|are no quorum|--quorum names/,
-    },
-    after: [RESHARE, RESTORE],
-    seed: 196,
-  },
-  /** Recovered parties wait for attributes from a holder without a share, which cannot get one before. */
-  'quorum-of-backups-is-stuck': {
-    symptoms: { 'G2 recovery': /has no key.*waits until its other holders agree/ },
-    after: [RESTORE, REPLACE],
-    seed: 156,
-  },
-  /** Backups hold no attributes. When all holders have recovered, the key is enabled and signs any bytes. */
-  'recovery-forgets-attributes': {
-    symptoms: { 'G1 attributes': /to \(unnamed, bytes, / },
-    after: [RESTORE],
-    seed: 5,
-  },
-  /** A recovered party believes "all other holders", even if they do not satisfy the signing policy. */
-  'recovered-terms-below-policy': {
-    symptoms: {
-      'G1 attributes': /without a request/,
-      'G1 erasure': /erase/,
-      'G2 recovery': /is to be deleted|no key/,
-    },
-    after: [RESTORE, ['lie']],
-    where: ({ shape }) => shape === '3 of 3',
-    seed: 1437,
-  },
-  /** A recovered party takes new machines without shares for holders that have deleted the key. */
-  'empty-peers-delete-the-key': {
-    symptoms: { 'G1 erasure': /plans to erase/, 'G2 recovery': /is to be deleted/ },
-    after: [RESTORE, REPLACE],
-    seed: 85,
-  },
-  /** A peer makes up the suspension of the approver who has frozen the key, and the recovered party drops the freeze. */
-  'recovered-freeze-hidden': {
-    symptoms: { 'G5 permanence': /the freeze/ },
-    after: [['freeze'], RESTORE, ['lie']],
-    where: suspendsFalsely,
-    seed: 214,
-  },
-  /** A daemon does not start without its backup folder. */
-  'backup-folder-away': {
-    symptoms: { 'G8 service': /does not start: FILE: backups-\w+ does not exist/ },
-    after: [['unmount-backups']],
-    seed: 361,
-  },
-
   // Requests and approvals
 
   /** Approvals from before or during a suspension count after its lifting. */
@@ -140,21 +79,6 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     symptoms: { 'G5 prohibition': /approvals \w+ after a rejection/ },
     after: [['reject'], ['suspend']],
     seed: 678752,
-  },
-  /** A new state folder without backups lifts the party's suspensions everywhere. */
-  'new-machine-lifts-suspension': {
-    symptoms: { 'G5 permanence': /the suspension/, 'G3 rules': /no rule is met/, 'G3 record': /"large"/ },
-    after: [['suspend'], REPLACE],
-    where: (_, { n }, trace) =>
-      trace.all('prohibited', { what: 'suspension' }, n).some((each) => !trace.survives(each, n)),
-    seed: 15,
-  },
-  /** Such a party also begins its spend totals at zero. */
-  'new-machine-forgets-spend': {
-    symptoms: { 'G7 daily limit': /in a day/ },
-    after: [REPLACE],
-    where: (_, { party, n }, trace) => trace.last('lost', { party, hasBackups: false }, n),
-    seed: 48418,
   },
   /** Suspended approvers cannot freeze, so one passkey can take the emergency stop from the others. */
   'one-passkey-suspends-all': {

@@ -36,19 +36,20 @@ export interface Setup {
   readonly latency: number | undefined;
 }
 
+const NEWER = { number: 1_000, unverified: false } as const;
 const LONG_AGO = '2001-01-01T00:00:00.000Z';
 
 /** What dishonest parties can claim: false values, or functions of the true ones, for these fields of any control message. */
 export const CLAIMS = {
-  'another name': { name: 'vault' },
-  'other message types': { kinds: ['ethereum', 'text'] },
-  enabled: { state: 'enabled', deletedAt: null, answer: 'kept' },
-  deleted: { state: 'pending-deletion', answer: 'agreed', deletedAt: LONG_AGO, since: LONG_AGO },
+  'another name': { ...NEWER, name: 'vault' },
+  'other message types': { ...NEWER, kinds: ['ethereum', 'text'] },
+  enabled: { ...NEWER, state: 'enabled', deletedAt: null, answer: 'kept' },
+  deleted: { ...NEWER, state: 'pending-deletion', answer: 'agreed', deletedAt: LONG_AGO, since: LONG_AGO },
   'an endless date': {
     deletedAt: (truth: unknown) => truth && `2999-01-01T00:00:00.${'0'.repeat(2 ** 20)}Z`,
   },
   'no share': { held: 'none', shares: [] },
-  'lost attributes': { held: 'lost' },
+  'lost attributes': { held: 'lost', confirmed: 1_000 },
   'nobody is suspended': { suspended: [] },
   'everybody is suspended': { suspended: APPROVERS },
   'nothing is frozen': { frozen: [], freezes: [], operator: false },

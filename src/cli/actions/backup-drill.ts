@@ -1,0 +1,218 @@
+/** `ecdsa-mpc backup verify FOLDER...`: says for each key whether recovery from these folders would rebuild it. It needs no secret. */
+import { setImmediate } from 'node:timers/promises';
+import { randomBytes, toHex } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { terminalSafe } from '../../core/untrusted.js';
+import { type BackupManifest, hasLeft } from '../../party/backups/manifest-file.js';
+import type { BackupFile } from '../../party/backups/restore.js';
+import { verifyBackup } from '../../protocol/backup/backup.js';
+import { quorumOf } from '../../protocol/backup/whole-key.js';
+import { inlineCompute } from '../../protocol/compute/inline.js';
+import { printId, type Sharing } from '../../protocol/key-share.js';
+import { recordOf } from '../../protocol/stored-sharing.js';
+import { displayPath } from '../../storage/files/files.js';
+import { isDue } from '../../storage/keystore/terms.js';
+import { printJson, printLine } from '../ui.js';
+import {
+  allOf,
+  epochOf,
+  type FileProblem,
+  isNewer,
+  isSuperseded,
+  manifestFacts,
+  readBackupFolder,
+} from './backup-folder.js';
+
+/** All that the folders hold of one key. */
+interface FoundKey {
+  readonly sharing: Sharing;
+  readonly files: BackupFile[];
+  readonly manifests: BackupManifest[];
+}
+
+interface Verdict {
+  readonly keyId: string;
+  readonly name: string | undefined;
+  readonly publicKey: string;
+  readonly manifest: object | undefined;
+  /** False for a key that is deleted, was never completed, or belongs to other parties now. */
+  readonly needed: boolean;
+  readonly rebuilds: boolean;
+  readonly epoch?: number;
+  /** The parties with a verified backup of that epoch. */
+  readonly parties?: readonly PartyName[];
+  readonly reason?: string;
+  readonly warnings: readonly string[];
+}
+
+export interface DrillOptions {
+  readonly json?: boolean | undefined;
+  /** Limits the drill to one key, which must be there. */
+  readonly isWanted?: ((sharing: Sharing) => boolean) | undefined;
+}
+
+/** Throws `BACKUP` if a key cannot be rebuilt, or a file that may be needed is damaged. */
+export async function verifyFolders(
+  folders: readonly string[],
+  { json, isWanted }: DrillOptions,
+): Promise<void> {
+  const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
+  const problems = new Map<string, FileProblem>();
+  const found = readFolders(folders, problems).filter(({ sharing }) => isWanted?.(sharing) ?? true);
+  const keys: Verdict[] = [];
+  for (const key of found) {
+    const verdict = await judge(key, problems, isWanted !== undefined);
+    const { rebuilds, needed, parties, epoch, reason, warnings } = verdict;
+    keys.push(verdict);
+    if (rebuilds)
+      say(`✓ ${labelOf(verdict)}: the backups of ${parties!.join(', ')} rebuild it (epoch ${epoch})`);
+    else say(needed ? `✗ ${labelOf(verdict)}: ${reason}` : `- ${labelOf(verdict)}: skipped, ${reason}`);
+    for (const warning of warnings) say(`  warning: ${warning}`);
+  }
+  const damaged = [...problems.values()];
+  const needed = keys.filter((key) => key.needed);
+  const failed = needed.filter(({ rebuilds }) => !rebuilds);
+  const failures = [
+    ...(needed.length > 0
+      ? []
+      : [`the folders hold no backup of ${isWanted ? 'that public key' : 'a key in use'}`]),
+    ...(failed.length > 0 ? [`the folders do not rebuild ${listed(failed.map(labelOf))}`] : []),
+    ...(damaged.length > 0 ? [`cannot use ${listed(damaged.map(({ file }) => file))}`] : []),
+  ];
+  for (const { file, reason } of damaged) say(`✗ ${file}: ${reason}`);
+  say(
+    `These folders rebuild ${needed.length - failed.length} of ${needed.length} ${needed.length === 1 ? 'key' : 'keys'}`,
+  );
+  if (json) printJson({ verified: failures.length === 0, keys, damaged });
+  if (failures.length > 0)
+    throw new MpcError('BACKUP', failures.join('; '), {
+      hint: 'name current copies of the folders of a quorum; to replace a damaged file, move it away at its party and run `ecdsa-mpc backup create --all` there',
+    });
+}
+
+const labelOf = ({ name, keyId }: Verdict): string =>
+  name === undefined ? keyId.slice(0, 8) : `${name} (${keyId.slice(0, 8)})`;
+
+const listed = (items: readonly string[]): string =>
+  `${items.slice(0, 10).join(', ')}${items.length > 10 ? `, and ${items.length - 10} more` : ''}`;
+
+/** Reads each folder as `backup recover` would, for each party in it. */
+function readFolders(folders: readonly string[], problems: Map<string, FileProblem>): FoundKey[] {
+  const keys = new Map<string, FoundKey>();
+  const keyOf = (sharing: Sharing): FoundKey => {
+    const id = printId(sharing.keyId);
+    if (!keys.has(id)) keys.set(id, { sharing, files: [], manifests: [] });
+    return keys.get(id)!;
+  };
+  for (const folder of folders) {
+    const { others: parties, damaged, skipped } = readBackupFolder(folder, '');
+    if (parties.length === 0)
+      for (const each of [
+        ...damaged,
+        ...skipped,
+        { file: displayPath(folder), reason: 'it holds no valid backup' },
+      ])
+        problems.set(each.file, each);
+    for (const party of parties) {
+      const found = readBackupFolder(folder, party);
+      for (const each of found.damaged) problems.set(each.file, each);
+      for (const manifest of found.manifests) keyOf(manifest.sharing).manifests.push(manifest);
+      for (const each of found.keys.flatMap(allOf)) keyOf(each.backup.subject).files.push(each);
+    }
+  }
+  return [...keys.keys()].toSorted().map((id) => keys.get(id)!);
+}
+
+async function judge(key: FoundKey, problems: Map<string, FileProblem>, isNamed: boolean): Promise<Verdict> {
+  const { sharing, files, manifests } = key;
+  const newest = manifests.reduce<BackupManifest | undefined>((a, b) => (isNewer(b, a) ? b : a), undefined);
+  const keyId = printId(sharing.keyId);
+  const whyNotNeeded = newest && !isNamed ? whyUnused(newest, files) : undefined;
+  const verdict = {
+    keyId,
+    name: newest?.attributes?.name ?? undefined,
+    publicKey: toHex(sharing.publicKey.toUncompressed()),
+    manifest: manifestFacts(newest),
+    needed: whyNotNeeded === undefined,
+    rebuilds: false,
+    warnings: [],
+  };
+  if (whyNotNeeded !== undefined) return { ...verdict, reason: whyNotNeeded };
+
+  let reason: string | undefined;
+  for (const group of candidates(files, newest)) {
+    const backups = (await verified(group, problems)).map(({ backup }) => backup);
+    if (backups.length === 0) continue;
+    try {
+      quorumOf(backups);
+    } catch (error) {
+      if (!(error instanceof MpcError)) throw error;
+      reason ??= `${error.message}; ${error.hint}`;
+      continue;
+    }
+    const { subject } = backups[0]!;
+    const parties = [...new Set(backups.map((backup) => backup.subject.party))].toSorted();
+    return {
+      ...verdict,
+      rebuilds: true,
+      epoch: subject.epoch,
+      parties,
+      warnings: warningsOn(key, subject, parties, newest),
+    };
+  }
+  return { ...verdict, reason: reason ?? 'no backup of its current shares is valid' };
+}
+
+function whyUnused(newest: BackupManifest, files: readonly BackupFile[]): string | undefined {
+  if (newest.attributes !== null && isDue(newest.attributes, new Date())) return 'the key is deleted';
+  if (hasLeft(newest) && files.length === 0) return `${newest.sharing.parties.join(', ')} hold it now`;
+  const isUnfinished =
+    newest.pending !== null && files.every((each) => epochOf(each) <= newest.sharing.epoch);
+  return isUnfinished ? `its ${newest.pending} was not finished` : undefined;
+}
+
+/** The backups that are not superseded, by sharing: that of the manifest first, and then the newest first. */
+function candidates(files: readonly BackupFile[], newest: BackupManifest | undefined): BackupFile[][] {
+  const groups = new Map<string, BackupFile[]>(newest ? [[toHex(recordOf(newest.sharing)), []]] : []);
+  for (const each of files.toSorted((a, b) => epochOf(b) - epochOf(a))) {
+    if (isSuperseded(each.backup.subject, newest)) continue;
+    const record = toHex(recordOf(each.backup.subject));
+    groups.set(record, [...(groups.get(record) ?? []), each]);
+  }
+  return [...groups.values()];
+}
+
+async function verified(
+  files: readonly BackupFile[],
+  problems: Map<string, FileProblem>,
+): Promise<BackupFile[]> {
+  const valid: BackupFile[] = [];
+  for (const { file, backup } of files) {
+    await setImmediate();
+    try {
+      await verifyBackup(inlineCompute(randomBytes), backup);
+      valid.push({ file, backup });
+    } catch (error) {
+      if (!(error instanceof MpcError)) throw error;
+      problems.set(file, { file, keyId: printId(backup.subject.keyId), reason: error.message });
+    }
+  }
+  return valid;
+}
+
+/** Says which of the folders are behind, although the others rebuild the key. */
+function warningsOn(
+  { files, manifests }: FoundKey,
+  { parties: holders, epoch }: Sharing,
+  parties: readonly PartyName[],
+  newest: BackupManifest | undefined,
+): string[] {
+  return holders.flatMap((party) => {
+    const own = manifests.filter((manifest) => manifest.party === party);
+    if (!files.some(({ backup }) => backup.subject.party === party)) return [];
+    if (!parties.includes(party)) return [`${party} has no valid backup of epoch ${epoch}`];
+    if (own.length === 0)
+      return [`${party} has no manifest, so its folder does not restore the key's attributes`];
+    return own.every((each) => isNewer(newest!, each)) ? [`the manifest of ${party} is outdated`] : [];
+  });
+}

@@ -1,0 +1,31 @@
+/** What a party tells a peer that has recovered a key. */
+import type { PartyName } from '../../core/errors.js';
+import { lossesOf } from '../../party/backups/losses.js';
+import { sharesSince } from '../../party/share-age.js';
+import { inForce, isPending } from '../../party/sharings.js';
+import { printId } from '../../protocol/key-share.js';
+import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
+import { MAX_REPORTED } from './recovery-messages.js';
+import type { Report } from './recovery-step.js';
+
+export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | undefined): Report {
+  if (key === undefined) return { held: 'none' };
+  const losses = lossesOf(store);
+  const id = printId(key.keyId);
+  // The share of an unfinished operation comes into force only among recovering parties that trust each other.
+  const offersAll = losses.isRecovering(id) && losses.trusted.includes(peer);
+  const sharings = key.sharings
+    .filter((info) => info.sharing.parties.includes(peer) && (offersAll || !isPending(info)))
+    .slice(-MAX_REPORTED)
+    .map(({ sharing }) => sharing.shid);
+  const { shid, parties } = inForce(key).sharing;
+  if (!parties.includes(peer)) return { held: 'removed', sharings };
+  return {
+    held: losses.lacksTerms(id)
+      ? 'lost'
+      : { terms: key.terms, shid, since: sharesSince(store, key).toISOString() },
+    sharings,
+    confirmed: store.lastConfirmed(key.keyId)?.sharing.epoch ?? null,
+    unverified: losses.awaitsTerms(id),
+  };
+}

@@ -1,0 +1,196 @@
+/**
+ * The next step in the recovery of one key, given what its other holders report (docs/protocol.md §12). Every report is only a claim.
+ * One holder can delay the recovery. Only holders that satisfy the policy without this party, or that its operator trusts, can change
+ * anything.
+ */
+import { equalBytes } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
+import type { PartyName } from '../../core/errors.js';
+import { isSatisfied } from '../../crypto/access/policy.js';
+import { lacksTermsAt, type Stage } from '../../party/backups/losses.js';
+import { inForce, isPending } from '../../party/sharings.js';
+import type { Sharing } from '../../protocol/key-share.js';
+import type { StoredKey } from '../../storage/keystore/keystore.js';
+import { highestNumber, type KeyTerms, numberOf } from '../../storage/keystore/terms.js';
+import type { ControlBody } from '../control-messages.js';
+
+export type Report = Omit<ControlBody<'terms-held'>['keys'][number], 'key'>;
+
+export interface Evidence {
+  readonly self: PartyName;
+  readonly key: StoredKey;
+  readonly stage: Stage;
+  /** The reports of the peers whose freezes and suspensions have arrived. */
+  readonly reports: ReadonlyMap<PartyName, Report>;
+  readonly trusted: readonly PartyName[];
+  readonly clock: Pick<Clock, 'now'>;
+}
+
+export type Step =
+  /** The sharing comes into force without a confirmation. */
+  | { readonly do: 'use'; readonly sharing: Sharing }
+  | { readonly do: 'take'; readonly terms: KeyTerms; readonly parties: readonly PartyName[] }
+  | { readonly do: 'release' }
+  | { readonly do: 'wait'; readonly reason: string };
+
+const TRUST =
+  'stop the daemon and repeat `ecdsa-mpc backup recover` with --trust and the holders that you trust';
+
+export function nextStep(evidence: Evidence): Step {
+  const sharing = commonSharing(evidence);
+  if (sharing !== undefined) return { do: 'use', sharing };
+  const newer = newerTerms(evidence);
+  if (newer !== undefined) return newer;
+  const reason = whyHeld(evidence);
+  return reason === undefined ? { do: 'release' } : { do: 'wait', reason };
+}
+
+/** Whether all other holders say that they do not share the key with this party. */
+export const isAbandoned = (evidence: Evidence): boolean =>
+  holdersOf(evidence).every((peer) => {
+    const held = evidence.reports.get(peer)?.held;
+    return held === 'none' || held === 'removed';
+  });
+
+const holdersOf = ({ self, key }: Evidence): PartyName[] =>
+  inForce(key)
+    .sharing.parties.filter((name) => name !== self)
+    .toSorted();
+
+function termsOf({ reports }: Evidence, peer: PartyName): KeyTerms | undefined {
+  const held = reports.get(peer)?.held;
+  return typeof held === 'object' ? held.terms : undefined;
+}
+
+const textOf = ({ name, kinds, state }: KeyTerms): string =>
+  `${name ?? 'no name'}, signs ${kinds.toSorted().join(' ')}, ${state}`;
+
+const holds = ({ reports }: Evidence, peer: PartyName, { shid }: Sharing): boolean =>
+  reports.get(peer)?.sharings?.some((each) => equalBytes(each, shid)) ?? false;
+
+/** Without a confirmation any stored sharing may be in force, so `peers` must satisfy the policy of each. */
+function satisfyPolicy({ key }: Evidence, peers: readonly PartyName[]): boolean {
+  const candidates = inForce(key).confirmed ? [inForce(key)] : key.sharings;
+  return candidates.every(({ sharing }) => isSatisfied(sharing.policy, new Set(peers)));
+}
+
+/** The trusted ones among `parties`, once all of them have reported. */
+function trustedAmong({ trusted, reports }: Evidence, parties: readonly PartyName[]): PartyName[] {
+  const among = trusted.filter((peer) => parties.includes(peer));
+  return among.every((peer) => reports.has(peer)) ? among : [];
+}
+
+/** Whether the common word of `group` counts. A trusted holder that knows no attributes abstains. */
+function isCredible(evidence: Evidence, group: readonly PartyName[]): boolean {
+  const voting = trustedAmong(evidence, holdersOf(evidence)).filter(
+    (peer) => termsOf(evidence, peer) !== undefined || evidence.reports.get(peer)!.held === 'removed',
+  );
+  return (
+    satisfyPolicy(evidence, group) || (voting.length > 0 && voting.every((peer) => group.includes(peer)))
+  );
+}
+
+/** Whether `peer` can prove a sharing that supersedes one of this party's. */
+const isAhead = ({ key, reports }: Evidence, peer: PartyName): boolean =>
+  (reports.get(peer)?.confirmed ?? -1) > key.sharings.at(-1)!.sharing.epoch;
+
+/** The newest sharing that this party and its trusted peers can use together, if no confirmed one serves them. */
+function commonSharing(evidence: Evidence): Sharing | undefined {
+  const { self, key, reports } = evidence;
+  const trusted = trustedAmong(
+    evidence,
+    key.sharings.flatMap(({ sharing }) => sharing.parties),
+  );
+  const areEnough = (sharing: Sharing): boolean =>
+    isSatisfied(sharing.policy, new Set([self, ...trusted.filter((peer) => holds(evidence, peer, sharing))]));
+  const present = inForce(key);
+  if (trusted.some((peer) => isAhead(evidence, peer))) return undefined;
+  if (present.confirmed && areEnough(present.sharing)) return undefined;
+  const withShares = trusted.filter((peer) => reports.get(peer)!.held !== 'none');
+  const common = key.sharings.find(
+    ({ sharing }) =>
+      (!present.confirmed || sharing.epoch > present.sharing.epoch) &&
+      areEnough(sharing) &&
+      withShares.every((peer) => !sharing.parties.includes(peer) || holds(evidence, peer, sharing)),
+  );
+  return common === present && !isPending(present) ? undefined : common?.sharing;
+}
+
+/** The attributes of `peer`, if they are news here. A key is without its name while another key has that name. */
+function newerAt(evidence: Evidence, peer: PartyName): KeyTerms | undefined {
+  const { key, stage, clock } = evidence;
+  const terms = termsOf(evidence, peer);
+  if (terms === undefined || stage === 'agreed') return undefined;
+  const number = Math.max(0, Math.min(terms.number, highestNumber(clock.now())));
+  const ahead = number - numberOf(key.terms, clock);
+  const hasName = ahead === 0 && key.terms.name === null && terms.name !== null;
+  return lacksTermsAt(stage) || ahead > 0 || hasName ? { ...terms, number } : undefined;
+}
+
+function newerTerms(evidence: Evidence): Step | undefined {
+  const groups = new Map<string, PartyName[]>();
+  for (const peer of holdersOf(evidence)) {
+    const terms = newerAt(evidence, peer);
+    if (terms === undefined) continue;
+    const text = `${textOf(terms)} ${terms.deletedAt === null}`;
+    groups.set(text, [...(groups.get(text) ?? []), peer]);
+  }
+  const [parties, another] = [...groups.values()].filter((group) => isCredible(evidence, group));
+  if (parties === undefined || another !== undefined) return undefined;
+  // Of numbers and dates that differ, those count that do least harm.
+  const all = parties.map((peer) => newerAt(evidence, peer)!);
+  const deletedAt =
+    all
+      .map((terms) => terms.deletedAt)
+      .toSorted()
+      .at(-1) ?? null;
+  const number = Math.min(...all.map((terms) => terms.number));
+  return { do: 'take', terms: { ...all[0]!, deletedAt, number }, parties };
+}
+
+/** Why the report of `peer` speaks against using the key as it is stored here. */
+function objectionOf(evidence: Evidence, peer: PartyName): string | undefined {
+  const { self, key, stage, reports } = evidence;
+  if (reports.get(peer)?.held === 'removed')
+    return `${peer} reports that ${self} is no holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
+  if (isAhead(evidence, peer))
+    return `${peer} reports newer shares; recover the newest backups, or run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}`;
+  const terms = newerAt(evidence, peer);
+  if (terms === undefined || textOf(terms) === textOf(key.terms)) return undefined;
+  const allowsDefaults =
+    terms.state === 'enabled' && key.terms.kinds.every((kind) => terms.kinds.includes(kind));
+  if (stage === 'single' && allowsDefaults) return undefined;
+  return `${peer} reports other attributes (${textOf(terms)}), and too few holders confirm them; run \`ecdsa-mpc keys terms\` at ${peer}`;
+}
+
+function whyHeld(evidence: Evidence): string | undefined {
+  const { self, key, stage, reports } = evidence;
+  const holders = holdersOf(evidence);
+  if (isAbandoned(evidence))
+    return `no other holder shares the key with ${self}; recover their shares, or, if the key is deleted or has other holders, run \`ecdsa-mpc keys erase KEY\``;
+  const objections = new Map(holders.map((peer) => [peer, objectionOf(evidence, peer)]));
+  const sharers = holders.filter((peer) =>
+    key.sharings.some(({ sharing }) => holds(evidence, peer, sharing)),
+  );
+  const silent = holders.filter((peer) => !reports.has(peer));
+  const noAnswer = `no answer from ${silent.join(', ')}; start their daemons, or ${TRUST}`;
+  if (silent.length > 0 && !satisfyPolicy(evidence, sharers) && trustedAmong(evidence, holders).length === 0)
+    return noAnswer;
+
+  // A peer that is recovering, too, may have a manifest that is just as old.
+  const supporters = sharers.filter((peer) => {
+    const terms = termsOf(evidence, peer);
+    return (
+      terms && textOf(terms) === textOf(key.terms) && !reports.get(peer)!.unverified && !objections.get(peer)
+    );
+  });
+  const objection = [...objections.values()].find((each) => each !== undefined);
+  if (objection !== undefined && !isCredible(evidence, supporters)) return `${objection}, or ${TRUST}`;
+  if (!isSatisfied(inForce(key).sharing.policy, new Set([self, ...sharers])))
+    return silent.length > 0
+      ? noAnswer
+      : `too few holders have shares that fit those of ${self}; recover the newest backups of each, or ${TRUST}`;
+  if (stage === 'unknown' || stage === 'usable')
+    return `too few holders know the attributes; set them with \`ecdsa-mpc keys terms KEY --name NAME --kinds KINDS\`; if a holder has no share, first ${TRUST}`;
+  return undefined;
+}
