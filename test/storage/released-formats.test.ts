@@ -11,6 +11,7 @@ import { bundleSchema } from '#src/certificates/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { storedChange } from '#src/daemon/approvals/policy-file.js';
 import { lossesSchema } from '#src/party/backups/losses.js';
+import { backupManifestSchema } from '#src/party/backups/manifest-file.js';
 import { freezesSchema } from '#src/party/freezes/freezes.js';
 import { noteSchema } from '#src/party/lots/unfinished.js';
 import { requestSchema } from '#src/party/operations/table.js';
@@ -33,6 +34,7 @@ for (const [name, version, schema] of [
   ['keystore-manifest', FILE_VERSION, manifestSchema],
   ['audit-record', AUDIT_VERSION, recordSchema],
   ['backup', BACKUP_VERSION, backupSchema(curveByName('P-256'), 'hpke-p256')],
+  ['backup-manifest', backupManifestSchema.shape.version.value, backupManifestSchema],
   ['bundle', bundleSchema.shape.version.value, bundleSchema],
   ['clients', clientsSchema.shape.version.value, clientsSchema],
   // Its files say version 1: it has only gained fields that can be left out.

@@ -1,4 +1,4 @@
-// What a recovering party takes from its peers, and what it tells them, one message at a time. Only key store and losses are real.
+// What a recovering party takes from its peers, and what it tells them, one message at a time. The peers are stand-ins.
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
@@ -6,12 +6,15 @@ import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import type { CurveName } from '#src/crypto/curve/names.js';
 import type { DaemonContext } from '#src/daemon/context.js';
-import { agreementOf, type Held } from '#src/daemon/keys/agreed-terms.js';
 import { lostSumsOf, SUMS_MILLIS } from '#src/daemon/keys/lost-sums.js';
 import { Recovery } from '#src/daemon/keys/recovery.js';
+import { reportFor } from '#src/daemon/keys/recovery-report.js';
+import type { Report } from '#src/daemon/keys/recovery-step.js';
 import { Losses, lossesOf } from '#src/party/backups/losses.js';
 import { checkNoPayment } from '#src/party/backups/recovered-terms.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
+import { NO_LOG } from '#src/party/key-log.js';
+import { KeyRing } from '#src/party/key-ring.js';
 import { printId } from '#src/protocol/key-share.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
@@ -20,6 +23,8 @@ import { testKey } from '../../support/storage/stored-keys.js';
 const THREE = ['alice', 'bob', 'charlie'];
 const POLICY = parsePolicy({ threshold: 2, of: THREE }, THREE);
 const LOST_AT = new Date('2030-01-01');
+
+type Held = Report['held'];
 
 const heldWith = (terms: Partial<KeyTerms>): Held => ({
   terms: { ...DEFAULT_TERMS, ...terms },
@@ -33,60 +38,35 @@ function recovered(curve: CurveName = 'P-256', millis = 0) {
   using share = testKey(curve, POLICY).share(1);
   const { sharing } = share;
   const { keyId } = sharing;
-  lossesOf(store).note(printId(keyId), true, LOST_AT);
+  lossesOf(store).noteIfEmpty(LOST_AT);
+  lossesOf(store).setStage(printId(keyId), 'unknown');
   store.addSharing(share, 'backup');
   const posted: unknown[] = [];
-  const keys = { changeTerms: mock.fn(), changeState: mock.fn(), freezer: { freeze: mock.fn() } };
-  const spending = { inherit: mock.fn(), recent: () => [] };
+  const keys = new KeyRing(store, NO_LOG, (changed) => recovery.changed(changed));
+  const spending = { inherit: mock.fn(), recent: () => ['a total'] };
   const people = {
     suspensions: [
       { by: 'bob', person: 'ann' },
       { by: 'charlie', person: 'ben' },
     ],
   };
-  const recovery = new Recovery({
+  const recovery: Recovery = new Recovery({
     self: 'alice',
     store,
     keys,
     policyApprovals: { spending, people, suspendAgain: () => {} },
+    isUp: () => true,
     post: (_peer: string, _subject: string, body: unknown) => posted.push(body),
     clock: { now: () => new Date(LOST_AT.getTime() + millis) },
   } as unknown as DaemonContext);
-  const bothTell = (held: Held): void => {
-    for (const peer of ['bob', 'charlie']) recovery.told(peer, { keys: [{ key: keyId, held }] });
+  const bothTell = (held: Held, { keyId: key, shid } = sharing, greet = true): void => {
+    for (const peer of ['bob', 'charlie']) {
+      if (greet) recovery.greeted(peer);
+      recovery.told(peer, { keys: [{ key, held, sharings: [shid] }] });
+    }
   };
   return { store, sharing, keyId, recovery, posted, keys, spending, bothTell };
 }
-
-test('peers cannot replace the attributes of a key that has them', () => {
-  const { store, keyId, keys, bothTell } = recovered();
-  bothTell(heldWith({ name: 'treasury' }));
-  lossesOf(store).settle(printId(keyId));
-  bothTell(heldWith({ name: 'other' }));
-  assert.equal(keys.changeTerms.mock.callCount(), 1);
-});
-
-test('a key without a name gets its attributes', () => {
-  const { keys, bothTell } = recovered();
-  bothTell(heldWith({ state: 'disabled' }));
-  assert.equal(keys.changeTerms.mock.calls[0]?.arguments[1].state, 'disabled');
-});
-
-test('a key does not get the name of another key', () => {
-  const { store, recovery, keys, bothTell } = recovered();
-  store.addSharing(testKey().share(0), 'keygen', undefined, { ...DEFAULT_TERMS, name: 'treasury' });
-  bothTell(heldWith({ name: 'treasury' }));
-  assert.equal(keys.changeTerms.mock.callCount(), 0);
-  assert.match(recovery.problems()[0]!, /another key has the name treasury/);
-});
-
-test('peers that repeat that they have no share do not move the date of the deletion', () => {
-  const { store, keyId, keys, bothTell } = recovered();
-  bothTell('none');
-  store.changeTerms(keyId, { ...DEFAULT_TERMS, ...keys.changeState.mock.calls[0]!.arguments[1] });
-  bothTell('none');
-  assert.equal(keys.changeState.mock.callCount(), 1);
-});
 
 test('a damaged key is skipped, and no other error is hidden', (t) => {
   const { store, bothTell } = recovered();
@@ -97,20 +77,13 @@ test('a damaged key is skipped, and no other error is hidden', (t) => {
     assert.throws(() => bothTell('none'), /a bug/);
 });
 
-test('a peer that does not hold a key hears nothing of it, and cannot freeze it', () => {
-  const { recovery, keyId, posted, keys } = recovered();
-  recovery.linkUp('dave', () => {});
-  recovery.asked('dave', { keys: [keyId], folder: false });
-  recovery.remembered('dave', { suspended: [], frozen: [keyId], sums: [] });
-  assert.deepEqual(posted, [{ keys: [], folder: true }, { keys: [{ key: keyId, held: 'none' }] }]);
-  assert.equal(keys.freezer.freeze.mock.callCount(), 0);
-});
-
 test('a peer gets back only its own suspensions, and the freezes of its operator', () => {
   const { store, recovery, posted } = recovered();
   freezesOf(store).told.set('bob', new Map().set('01', { operator: true }).set('02', { operator: false }));
   recovery.asked('bob', { keys: [], folder: true });
-  assert.deepEqual(posted, [{ suspended: ['ann'], frozen: [Uint8Array.of(1)], sums: [] }]);
+  assert.deepEqual(posted, [{ suspended: ['ann'], frozen: [Uint8Array.of(1)], sums: ['a total'] }]);
+  recovery.asked('dave', { keys: [], folder: true });
+  assert.deepEqual(posted[1], { suspended: [], frozen: [], sums: [] }, 'a new party has spent nothing');
 });
 
 test('the spend totals of a peer are taken once, when asked for, and without entries of the far future', () => {
@@ -141,26 +114,6 @@ test('only `bytes` that name a key on Ed25519 could be a payment', () => {
   check('P-256', 'bytes');
 });
 
-test('a file of losses of another version is refused', () => {
-  const store = Keystore.inMemory('alice');
-  store.writeOwn('losses', Secret.own(new TextEncoder().encode('{"version":2}')));
-  assert.throws(() => new Losses(store), /of a newer version/);
-});
-
-test('the attributes count as lost only if a holder says so, and all others have none or the default ones', () => {
-  const { sharing } = recovered();
-  const [plain, named] = [heldWith({ number: 3 }), heldWith({ name: 'treasury' })];
-  const agreed = (told: Record<string, Held>, trusted: string[] = [], parties = THREE) =>
-    agreementOf({ ...sharing, parties }, 'alice', new Map(Object.entries(told)), trusted)?.told;
-  assert.deepEqual(agreed({ bob: plain, charlie: plain }), [plain, plain]);
-  assert.deepEqual(agreed({ bob: 'lost', charlie: plain }), ['lost']);
-  assert.equal(agreed({ bob: 'lost', charlie: named }), undefined);
-  assert.equal(agreed({ bob: 'lost' }, ['bob']), undefined);
-  assert.equal(agreed({ bob: 'lost' }, [], ['alice', 'bob']), undefined);
-  assert.deepEqual(agreed({ bob: 'lost' }, ['bob'], ['alice', 'bob']), ['lost']);
-  assert.equal(agreed({ bob: named }, ['charlie']), undefined);
-});
-
 test('a peer that has told its spend totals is greeted at once, and not asked again', () => {
   const { store, recovery, posted } = recovered();
   lossesOf(store).heard('dave', []);
@@ -182,4 +135,75 @@ test('a peer that asks about an unknown key hears that there is no share', () =>
   const key = new Uint8Array(16);
   recovery.asked('bob', { keys: [key], folder: false });
   assert.deepEqual(posted, [{ keys: [{ key, held: 'none' }] }]);
+});
+
+test('a report counts only after the greeting of its sender, and only until the key is released', () => {
+  const { store, sharing, keyId, recovery, bothTell } = recovered();
+  bothTell(heldWith({ name: 'treasury' }), sharing, false);
+  recovery.greeted('bob');
+  assert.equal(store.key(keyId)!.terms.name, null);
+  recovery.greeted('charlie');
+  bothTell(heldWith({ name: 'other', number: 9 }));
+  assert.deepEqual([store.key(keyId)!.terms.name, recovery.problems()], ['treasury', []]);
+});
+
+test('a key waits for a name that another key has, and two keys can swap the names of old manifests', () => {
+  const { store, keyId, keys, recovery, bothTell } = recovered();
+  using other = testKey('P-256', POLICY).share(0);
+  store.addSharing(other, 'backup');
+  keys.recoverTerms(keyId, { ...DEFAULT_TERMS, name: 'one' });
+  keys.recoverTerms(other.sharing.keyId, { ...DEFAULT_TERMS, name: 'two' });
+  bothTell(heldWith({ name: 'two', number: 2 }));
+  assert.match(recovery.problems().join(), /\(one\): another key has the name two/);
+  bothTell(heldWith({ name: 'one', number: 2 }), other.sharing);
+  assert.deepEqual(
+    [keyId, other.sharing.keyId].map((id) => store.key(id)!.terms.name),
+    ['two', 'one'],
+  );
+  assert.deepEqual(lossesOf(store).keys, []);
+});
+
+test('a peer that does not hold a key hears nothing of it, and cannot freeze it', () => {
+  const { store, recovery, keyId, posted } = recovered();
+  recovery.linkUp('dave', () => {});
+  recovery.asked('dave', { keys: [keyId], folder: false });
+  recovery.remembered('dave', { suspended: [], frozen: [keyId], sums: [] });
+  assert.deepEqual(posted, [
+    { keys: [], folder: true },
+    { keys: [{ key: keyId, held: 'removed', sharings: [] }] },
+  ]);
+  assert.deepEqual(freezesOf(store).keys, []);
+});
+
+test('the share of an unfinished operation is offered only to a trusted peer, and only during a recovery', () => {
+  const store = Keystore.inMemory('alice');
+  using share = testKey('P-256', POLICY).share(0);
+  const { keyId } = share.sharing;
+  store.addSharing(share, 'keygen');
+  const offered = () =>
+    ['bob', 'charlie'].map((peer) => reportFor(peer, store, store.key(keyId)).sharings!.length);
+  lossesOf(store).trust(['bob']);
+  assert.deepEqual(offered(), [0, 0]);
+  lossesOf(store).setStage(printId(keyId), 'unverified');
+  assert.deepEqual(offered(), [1, 0]);
+  assert.equal(reportFor('bob', store, store.key(keyId)).unverified, true);
+});
+
+test('a file of losses of version 1 opens whole, one of a later version is refused, and none is written that would be', () => {
+  const store = Keystore.inMemory('alice');
+  const open = (file: object): Losses => {
+    store.writeOwn('losses', Secret.own(new TextEncoder().encode(JSON.stringify(file))));
+    return new Losses(store);
+  };
+  assert.throws(() => open({ version: 3 }), /of a newer version/);
+  const sums = { bob: [{ rule: 'pay', amount: '1', until: 5 }] };
+  const terms = { a: 'held', b: 'usable', c: 'erased' };
+  const losses = open({ version: 1, terms, trusted: ['bob'], folder: { at: 7, isHeld: true, sums } });
+  assert.deepEqual(
+    losses.keys.map((key) => losses.stageOf(key)),
+    ['unknown', 'usable', 'unknown'],
+  );
+  assert.throws(() => losses.heard('charlie', [{ rule: 'pay', amount: '1', until: Number.NaN }]));
+  const again = new Losses(store);
+  assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, sums, frozen: {} }]);
 });

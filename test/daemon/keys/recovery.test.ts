@@ -1,21 +1,20 @@
 // A party that has lost its machine gets terms, sums, suspensions and freezes back, and nothing on the word of one peer that allows more.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { rmSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { hexToBytes, parseEther, serializeTransaction } from 'viem';
 import { MAX_SUSPENDED } from '#src/approvals/people.js';
-import type { ClusterConfig } from '#src/config/cluster.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { agreementOf, type Held } from '#src/daemon/keys/agreed-terms.js';
 import { lossesOf } from '#src/party/backups/losses.js';
 import { storeRecovered } from '#src/party/backups/stored-backup.js';
-import { type OrderOf, operationOf } from '#src/party/operations/table.js';
+import { type OperationName, type OrderOf, operationOf } from '#src/party/operations/table.js';
 import { sharesSince } from '#src/party/share-age.js';
 import { keyAt } from '#src/party/signing/scheme.js';
-import { printId } from '#src/protocol/key-share.js';
+import { makeSharing, printId } from '#src/protocol/key-share.js';
+import { runCommand } from '#src/service/commands.js';
+import type { ServiceParts } from '#src/service/parts.js';
 import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
 import { PAYEE } from '../../support/approvals/approvals.js';
 import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
@@ -33,6 +32,7 @@ import {
   settled,
   signContent,
 } from '../../support/daemons/daemons.js';
+import { type Replacement, replaceMachine } from '../../support/daemons/recovering.js';
 import { solanaTransfer } from '../../support/input/solana.js';
 import { until } from '../../support/until.js';
 
@@ -47,22 +47,16 @@ async function start(terms: KeyTerms = TREASURY, settings: DaemonSettings = {}, 
   const { keyId } = sharing;
   await daemons.startAll(settings);
   for (const self of PARTIES) daemons.at(self).keystore.changeTerms(keyId, terms);
-  /** The machine of `self` is lost, and its share is recovered into an empty folder. */
-  const replace = async (self: PartyName, { isHeld = true, trust = [] as string[] } = {}): Promise<void> => {
-    const { keystore, context } = daemons.at(self);
-    const cluster: ClusterConfig = context.cluster;
-    using share = keystore.loadShare(keyId, sharing.shid);
-    daemons.kill(self);
-    await daemons.lose(self);
-    rmSync(daemons.homes.folderOf(self), { recursive: true });
-    using store = await daemons.homes.open(self);
-    storeRecovered(store, cluster, { ...sharing, party: self, label: 'backup' }, share.x, isHeld);
-    lossesOf(store).trust(trust);
+  const replace = (self: PartyName, how: Replacement = {}): Promise<void> =>
+    replaceMachine(daemons, self, { from: 'old folder', ...how });
+  const order = <N extends OperationName>(self: PartyName, name: N, fields: OrderOf<N>) => {
+    const { daemon, context } = daemons.at(self);
+    return daemon.ask(operationOf(name).requestOf(fields, { ...context, client: undefined }), nobody());
   };
   const termsAt = (self: PartyName): KeyTerms => daemons.at(self).keystore.key(keyId)!.terms;
   const key = printId(keyId);
-  const isBack = (self: PartyName): boolean => !lossesOf(daemons.at(self).keystore).lacksTerms(key);
-  return { daemons, sharing, key, replace, termsAt, isBack };
+  const isBack = (self: PartyName): boolean => !lossesOf(daemons.at(self).keystore).isRecovering(key);
+  return { daemons, sharing, key, replace, termsAt, isBack, order };
 }
 
 test('a recovered key gets all its terms and its age back, and the log says on whose word', async () => {
@@ -92,20 +86,17 @@ test('the word of one peer brings no terms, and the key neither signs nor goes t
   bob.keystore.changeTerms(sharing.keyId, { ...TREASURY, kinds: ['bytes'] });
   const { daemon } = await daemons.start('alice');
   await settled();
-  assert.match(daemon.recovery.problems()[0]!, /lacks name and kinds of 1 key .*no answer from charlie/);
+  assert.match(daemon.recovery.problems()[0]!, /1 key is not fully recovered .*no answer from charlie/);
   assert.match((await failure(ask(daemons, 'bob', sharing))).message, /waits until its other holders agree/);
-  const order = { key, lost: ['charlie'], policy: { and: ['alice', 'bob'] } };
+  await daemons.start('charlie');
+  const order = { key, lost: ['charlie'] };
   const resharing = operationOf('reshare').requestOf(order, { ...bob.context, client: undefined });
   assert.match(
     (await failure(bob.daemon.ask(resharing, nobody()))).message,
     /waits until its other holders agree/,
   );
 
-  await daemons.start('charlie');
-  await until(
-    () => /too few holders tell the same/.test(daemon.recovery.problems().join()),
-    'the difference',
-  );
+  await until(() => /too few holders confirm them/.test(daemon.recovery.problems().join()), 'the difference');
   await bob.daemon.ask(refreshContent(sharing), nobody());
   assert.deepEqual([termsAt('alice'), isBack('alice')], [DEFAULT_TERMS, false]);
   assert.match((await failure(ask(daemons, 'bob', sharing))).message, /waits until its other holders agree/);
@@ -115,36 +106,22 @@ test('the word of one peer brings no terms, and the key neither signs nor goes t
   assert.deepEqual(termsAt('alice'), TREASURY);
 });
 
-test('the operator can trust one peer, and a key from a single backup signs bytes at once', async () => {
+test('the operator can trust one peer', async () => {
   const trusting = await start();
   await trusting.replace('alice', { trust: ['bob'] });
   trusting.daemons.kill('charlie');
   await trusting.daemons.start('alice');
   await until(() => trusting.termsAt('alice').name === 'treasury', 'the word of bob');
-
-  const { daemons, sharing, replace } = await start(DEFAULT_TERMS);
-  await replace('alice', { isHeld: false });
-  daemons.kill('charlie');
-  await daemons.start('alice');
-  assertSigned(sharing, await ask(daemons, 'alice', sharing));
 });
 
-test('when all holders have lost their machines, the key signs bytes', async () => {
-  const { daemons, sharing, replace, isBack } = await start();
-  for (const self of PARTIES) await replace(self);
-  await daemons.startAll();
-  await until(() => PARTIES.every(isBack), 'the default terms');
-  assertSigned(sharing, await ask(daemons, 'alice', sharing));
-});
-
-test('a key on Ed25519 whose terms all holders have lost signs bytes, and no payment before it has terms', async () => {
+test('a key on Ed25519 that all holders have recovered from single backups signs bytes, and no payment before it has terms', async () => {
   using edwards = new DaemonsWithKey(PARTIES, 2, curveByName('Ed25519'));
   const { daemons, sharing, key, replace } = await start({ ...TREASURY, kinds: ['solana'] }, {}, edwards);
-  for (const self of PARTIES) await replace(self);
+  for (const self of PARTIES) await replace(self, { from: 'single file' });
   await daemons.startAll();
   await until(() => PARTIES.every((self) => !lossesOf(daemons.at(self).keystore).isHeld(key)), 'the release');
   const { daemon, context } = daemons.at('alice');
-  assert.match(daemon.recovery.problems()[0]!, /all holders have lost them/);
+  assert.match(daemon.recovery.problems()[0]!, /too few holders know the attributes/);
   const sign = (message: Uint8Array, path?: string) =>
     daemon.ask(
       operationOf('sign').requestOf({ key, items: [{ message, path }] }, { ...context, client: undefined }),
@@ -156,53 +133,6 @@ test('a key on Ed25519 whose terms all holders have lost signs bytes, and no pay
   await assert.rejects(async () => await sign(paymentAt([0, 5]), '0/5'), /could be a payment on Solana/);
   for (const self of PARTIES) daemons.at(self).context.keys.changeTerms(sharing.keyId, DEFAULT_TERMS);
   await sign(paymentAt([]));
-});
-
-test('a key on BIP-340 whose terms all holders have lost signs its one kind', async () => {
-  using taproot = new DaemonsWithKey(PARTIES, 2, curveByName('BIP-340'));
-  const { daemons, replace, termsAt, isBack } = await start({ ...TREASURY, kinds: ['bitcoin'] }, {}, taproot);
-  for (const self of PARTIES) await replace(self);
-  await daemons.startAll();
-  await until(() => PARTIES.every(isBack), 'the default terms');
-  for (const self of PARTIES) assert.deepEqual(termsAt(self).kinds, ['bitcoin']);
-});
-
-test('a key that the other holders have erased is to be deleted, and signs nothing', async () => {
-  const { daemons, sharing, replace, termsAt } = await start();
-  await replace('alice');
-  for (const self of ['bob', 'charlie']) daemons.at(self).keystore.eraseKey(sharing.keyId);
-  const { daemon } = await daemons.start('alice');
-  await until(() => termsAt('alice').state === 'pending-deletion', 'the deletion');
-  assert.ok(Date.parse(termsAt('alice').deletedAt!) > Date.now() + 29 * 86_400_000);
-  assert.match(daemon.recovery.problems()[0]!, /have erased their shares/);
-  assert.deepEqual(daemon.epochs.stale(9), []);
-});
-
-test('holders agree only if they are two or more, and could sign together or are all others', async () => {
-  // The key is made in the background, and must be there before its folder goes.
-  await shared.make();
-  const all = ['alice', 'bob', 'charlie', 'dave', 'erin'];
-  const held = (name: string): Held => ({
-    terms: { ...TREASURY, name },
-    shid: new Uint8Array(32),
-    since: '',
-  });
-  const agreed = (threshold: number, size: number, names: Record<string, string>) => {
-    const parties = all.slice(0, size);
-    const told = new Map(
-      Object.entries(names).map(([peer, name]) => [peer, name === 'lost' ? name : held(name)] as const),
-    );
-    const policy = parsePolicy({ threshold, of: parties }, parties);
-    return agreementOf({ curve: curveByName('secp256k1'), parties, policy }, 'alice', told, [])?.parties;
-  };
-  assert.equal(agreed(2, 2, { bob: 'x' }), undefined);
-  assert.equal(agreed(2, 2, { bob: 'lost' }), undefined);
-  assert.equal(agreed(3, 4, { bob: 'x', charlie: 'x' }), undefined);
-  assert.equal(agreed(2, 3, { bob: 'x', dave: 'x' }), undefined, 'dave holds no share');
-  assert.equal(agreed(2, 4, { bob: 'lost', charlie: 'lost', dave: 'x' }), undefined);
-  assert.equal(agreed(2, 5, { bob: 'x', charlie: 'x', dave: 'y', erin: 'y' }), undefined);
-  assert.deepEqual(agreed(3, 3, { bob: 'x', charlie: 'x' }), ['bob', 'charlie']);
-  assert.deepEqual(agreed(2, 4, { bob: 'x', charlie: 'y', dave: 'x' }), ['bob', 'dave']);
 });
 
 const policy = policyWith({
@@ -304,23 +234,10 @@ test('a party that waits for the terms of a key gives the other holders no defau
   assert.deepEqual([termsAt('alice').state, isBack('alice')], ['pending-deletion', false]);
   assert.throws(() => change({ state: 'enabled' }), /does not know its name and kinds yet/);
   await daemon.ask(change({ name: 'treasury', kinds: ['ethereum'], state: 'enabled' }), nobody());
-  assert.deepEqual([termsAt('alice'), isBack('alice')], [{ ...TREASURY, number: 2 }, true]);
-});
-
-test('a key is not deleted because its other holders have started their daemons before their recovery', async () => {
-  const { daemons, sharing, replace, termsAt, isBack } = await start();
-  await replace('alice');
-  const late = ['bob', 'charlie'];
-  for (const self of late) daemons.at(self).daemon.recovery.asked = () => {};
-  const { daemon } = await daemons.start('alice');
-  for (const self of late) daemon.recovery.told(self, { keys: [{ key: sharing.keyId, held: 'none' }] });
-  assert.equal(termsAt('alice').state, 'pending-deletion');
-  for (const self of late) await replace(self);
-  for (const self of late) await daemons.start(self);
-  await until(() => isBack('alice'), 'the default terms');
-  assert.deepEqual(termsAt('alice'), DEFAULT_TERMS);
-  await until(() => PARTIES.every(isBack), 'the default terms at all');
-  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+  assert.deepEqual(
+    [termsAt('alice'), lossesOf(context.store).stageOf(key)],
+    [{ ...TREASURY, number: 2 }, 'agreed'],
+  );
 });
 
 test('the trust in a peer holds for one recovery, and not for the next', async () => {
@@ -335,4 +252,161 @@ test('the trust in a peer holds for one recovery, and not for the next', async (
   const { daemon } = await daemons.restart('alice');
   await settled();
   assert.match(daemon.recovery.problems().join(), /no answer from charlie/);
+});
+
+const BYTES: KeyTerms = { ...TREASURY, kinds: ['bytes'] };
+
+test('with manifests, a quorum signs under the same attributes when all machines are lost', async () => {
+  const { daemons, sharing, replace, termsAt, isBack, order } = await start(BYTES);
+  for (const self of PARTIES) await replace(self, { from: self === 'charlie' ? 'nothing' : 'manifest' });
+  await daemons.startAll();
+  await until(() => PARTIES.every(isBack), 'the release');
+  await order('alice', 'reshare', { lost: ['charlie'] });
+  assert.deepEqual(PARTIES.map(termsAt), [BYTES, BYTES, BYTES]);
+  assertSigned(sharing, await ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
+});
+
+test('without manifests, a quorum that trusts each other sets the attributes, and reshares from its common sharing', async () => {
+  const { daemons, sharing, replace, termsAt, isBack, order } = await start(BYTES);
+  const { keystore } = daemons.at('alice');
+  using share = keystore.loadShare(sharing.keyId, sharing.shid);
+  keystore.addSharing(
+    { ...share, sharing: makeSharing({ ...sharing, epoch: 5 }, sharing.history!) },
+    'refresh',
+  );
+  await replace('alice', { trust: ['bob'] });
+  await replace('bob', { trust: ['alice'] });
+  await replace('charlie', { from: 'nothing' });
+  await daemons.startAll();
+  await until(
+    () => /keys terms KEY/.test(daemons.at('alice').daemon.recovery.problems().join()),
+    'the advice',
+  );
+  await assert.rejects(ask(daemons, 'alice', sharing), /waits until its other holders agree/);
+  await order('alice', 'terms', { name: 'treasury', kinds: ['bytes'] });
+  await until(() => PARTIES.every(isBack), 'the release');
+  await order('alice', 'reshare', { lost: ['charlie'] });
+  assert.equal(termsAt('charlie').name, 'treasury');
+  assertSigned(sharing, await ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
+});
+
+for (const from of ['manifest', 'old folder'] as const)
+  test(`the share of a failed resharing stays out of use after a recovery (${from})`, async () => {
+    const { daemons, sharing, replace, isBack } = await start(BYTES);
+    const { keystore } = daemons.at('alice');
+    using share = keystore.loadShare(sharing.keyId, sharing.shid);
+    const two = ['alice', 'bob'];
+    const own = sharing.publicShares.get('alice')!;
+    const publicShares = new Map([
+      ['alice', own],
+      ['bob', sharing.publicKey.subtract(own)],
+    ]);
+    const failed = { ...sharing, epoch: 1, policy: parsePolicy({ and: two }, two), publicShares };
+    keystore.addSharing({ ...share, sharing: makeSharing(failed, sharing.history!) }, 'reshare');
+    await replace('alice', { from });
+    await daemons.start('alice');
+    await until(() => isBack('alice'), 'the release');
+    assertSigned(sharing, await ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
+  });
+
+test('a recovered share of a failed refresh makes no healthy holder look stale', async () => {
+  const { daemons, sharing, replace } = await start(BYTES);
+  const { keystore } = daemons.at('alice');
+  using share = keystore.loadShare(sharing.keyId, sharing.shid);
+  keystore.eraseKey(sharing.keyId);
+  keystore.addSharing(
+    { ...share, sharing: makeSharing({ ...sharing, epoch: 5 }, sharing.history!) },
+    'refresh',
+  );
+  await replace('alice');
+  const { daemon } = await daemons.start('alice');
+  await until(
+    () => /too few holders have shares that fit/.test(daemon.recovery.problems().join()),
+    'the advice',
+  );
+  assert.deepEqual(daemons.at('bob').daemon.epochs.stale(9), []);
+});
+
+test('a holder that delays a recovery cannot prevent its removal', async () => {
+  const { daemons, sharing, replace, isBack, order } = await start(BYTES);
+  await replace('alice', { from: 'manifest' });
+  daemons.kill('charlie');
+  await daemons.start('alice');
+  await settled();
+  await assert.rejects(ask(daemons, 'bob', sharing), /waits until its other holders agree/);
+  await order('bob', 'reshare', { remove: ['charlie'], lost: ['charlie'] });
+  await until(() => isBack('alice'), 'the release');
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+});
+
+test('a made-up suspension hides no freeze from a recovered party', async () => {
+  const { daemons, key, replace, isBack } = await start(TREASURY, { policy });
+  const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
+  bob.daemon.freezes.toldFrozen = () => {};
+  charlie.daemon.freezes.give(freezeAt(charlie, 'ann', key));
+  await replace('alice', { from: 'manifest' });
+  daemons.kill('charlie');
+  bob.context.policyApprovals.suspend('ann', true);
+  const alice = await daemons.start('alice', { policy });
+  await until(() => alice.context.policyApprovals.people.suspended.has('ann'), 'the suspension');
+  await daemons.start('charlie');
+  await until(() => isBack('alice'), 'the release');
+  assert.ok(isFrozen(alice, key));
+});
+
+test('a new machine without backups gets its suspensions, freezes and spend totals back', async () => {
+  const rules = policyWith(
+    { name: 'small', operation: 'sign', chain: 1, asset: 'ETH', perDay: '1', approvals: 0 },
+    { name: 'holders', operation: 'reshare', approvals: 0 },
+  );
+  const { daemons, key, replace, order } = await start(TREASURY, { policy: rules });
+  const fields = { type: 'eip1559', chainId: 1, to: PAYEE, gas: 21_000n, maxFeePerGas: 1n } as const;
+  const items = [{ message: hexToBytes(serializeTransaction({ ...fields, value: parseEther('0.7') })) }];
+  await order('alice', 'sign', { items, quorum: ['alice', 'bob'] });
+  const [lost, bob] = [daemons.at('alice'), daemons.at('bob')];
+  lost.context.keys.freezer.freeze(key, new Date());
+  lost.context.policyApprovals.suspend('ann', true);
+  await until(() => bob.context.policyApprovals.people.suspended.has('ann'), 'the suspension');
+  await replace('alice', { from: 'nothing' });
+  const { keystore } = await daemons.start('alice', { policy: rules });
+  await until(() => !lossesOf(keystore).isUnheard('bob'), 'the answer');
+  const alice = await daemons.restart('alice');
+  await settled();
+  await order('bob', 'reshare', { lost: ['alice'] });
+  assert.ok(bob.context.policyApprovals.people.suspended.has('ann'));
+  assert.ok(alice.context.keys.freezer.unfreeze(key));
+  await assert.rejects(order('alice', 'sign', { items, quorum: ['alice', 'charlie'] }), /in 24 hours/);
+});
+
+test('peers without shares delete no recovered key, and its operator can erase it', async () => {
+  const { daemons, sharing, key, replace, termsAt } = await start();
+  for (const self of PARTIES) await replace(self, { from: self === 'alice' ? 'manifest' : 'nothing' });
+  const alice = await daemons.start('alice');
+  const erase = () => runCommand(alice as unknown as ServiceParts, 'erase', { key }, nobody());
+  await daemons.start('bob');
+  await settled();
+  await assert.rejects(erase(), /is not to be deleted/);
+  await daemons.start('charlie');
+  await until(() => /keys erase/.test(alice.daemon.recovery.problems().join()), 'the advice');
+  assert.deepEqual(termsAt('alice'), TREASURY);
+  await erase();
+  assert.deepEqual([alice.keystore.key(sharing.keyId), lossesOf(alice.keystore).keys], [undefined, []]);
+});
+
+test('a recovered deletion erases only on the word of holders that satisfy the policy', async () => {
+  using allThree = new DaemonsWithKey(PARTIES, 3, curveByName('Ed25519'));
+  const due: KeyTerms = { ...BYTES, state: 'pending-deletion', deletedAt: '2021-01-01T00:00:00.000Z' };
+  for (const keys of [shared, allThree]) {
+    const { daemons, sharing, replace } = await start(due, {}, keys);
+    await replace('alice', { from: 'manifest' });
+    let warned = '';
+    const { keystore } = await daemons.start('alice', {
+      warned: (reason) => {
+        warned += reason;
+      },
+    });
+    const isKept = (): boolean => keystore.key(sharing.keyId) !== undefined;
+    await until(() => /only from a recovery/.test(warned) || !isKept(), 'the answers');
+    assert.equal(isKept(), keys === allThree);
+  }
 });

@@ -7,7 +7,6 @@ import { type Generated, generate } from './generate.js';
 const SOURCES = [
   'protocol/',
   'party/backups/',
-  'daemon/keys/agreed-terms',
   'daemon/keys/lost-sums',
   'daemon/keys/recovery',
   'cli/actions/backup-files',

@@ -2,7 +2,6 @@
 import { setMaxListeners } from 'node:events';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { join } from 'node:path';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { addressesOf } from '#src/content/addresses.js';
 import { readContent } from '#src/content/content.js';
@@ -12,7 +11,7 @@ import { displayPath } from '#src/storage/files/files.js';
 import { replaceGroup } from '../stand-ins.js';
 import { Actions, REFRESH_MILLIS } from './actions.js';
 import { aftermath } from './aftermath.js';
-import { ask, backUpAll } from './callers.js';
+import { ask } from './callers.js';
 import { Cluster, type Snapshot } from './cluster.js';
 import { bytesOf, FIRST_KEYS, firstPolicy, PAYEES } from './fixtures.js';
 import { type Violation, violationsOf } from './model/guarantees.js';
@@ -115,6 +114,8 @@ async function createKeys(cluster: Cluster): Promise<Snapshot | undefined> {
   }
   return {
     keyIds: new Map(keys.map(({ keyId, terms }) => [terms.name!, Buffer.from(keyId).toString('hex')])),
-    disks: new Map(sites.map(({ name, machine }) => [name, { files: machine.disk.files, log: [], journal: new Map() }])),
+    disks: new Map(
+      sites.map(({ name, machine }) => [name, { files: machine.disk.files, log: [], journal: new Map() }]),
+    ),
   };
 }

@@ -1,4 +1,5 @@
 /** Turns what one party records and stores into observations for the model. It judges nothing. */
+import { lossesOf } from '#src/party/backups/losses.js';
 import { describeKeys } from '#src/service/describe.js';
 import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/storage/audit/record.js';
 import type { Machine } from '../machine.js';
@@ -80,7 +81,9 @@ export class Observer {
   look(): void {
     const machine = this.#machine;
     const { life, self: party, diskFault } = machine;
-    if (!this.#isOutdated || life === undefined) return;
+    if (life === undefined) return;
+    // The release of a recovered key has no record.
+    if (!this.#isNew('recovering', lossesOf(life.context.store).keys) && !this.#isOutdated) return;
     this.#isOutdated = false;
     const cluster = this.#cluster;
     const { policy } = life.context.policyApprovals.file;

@@ -1,0 +1,165 @@
+// What the reports of its other holders mean for a recovered key of alice.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { systemClock as clock } from '#src/core/clock.js';
+import { parsePolicy } from '#src/crypto/access/policy.js';
+import { nextStep, type Report, type Step } from '#src/daemon/keys/recovery-step.js';
+import type { Stage } from '#src/party/backups/losses.js';
+import type { SharingInfo } from '#src/storage/keystore/keystore.js';
+import { DEFAULT_TERMS, highestNumber, type KeyTerms } from '#src/storage/keystore/terms.js';
+import { testKey } from '../../support/storage/stored-keys.js';
+
+const ALL = ['alice', 'bob', 'charlie', 'dave', 'erin'];
+const OWN: KeyTerms = { ...DEFAULT_TERMS, name: 'treasury', kinds: ['text'], number: 3 };
+const NEWER = { name: 'vault', number: 4 };
+const key = testKey();
+
+function stored(threshold: number, size: number, epoch = 1, more: Partial<SharingInfo> = {}): SharingInfo {
+  const parties = ALL.slice(0, size);
+  const { sharing } = key.share(epoch, 'alice', parsePolicy({ threshold, of: parties }, parties));
+  return { sharing, confirmed: true, confirmation: null, origin: 'backup', setups: [], ...more };
+}
+const [twoOfThree, allThree, twoOfFour, twoOfFive] = [stored(2, 3), stored(3, 3), stored(2, 4), stored(2, 5)];
+const unconfirmed = (epoch: number, threshold = 2, size = 3): SharingInfo =>
+  stored(threshold, size, epoch, { confirmed: false });
+
+/** A report, by how it differs from that of a healthy holder. */
+type Says = Partial<KeyTerms> & Partial<Report>;
+const NONE: Says = { held: 'none', sharings: [] };
+const holding = (...all: SharingInfo[]): Says => ({ sharings: all.map(({ sharing }) => sharing.shid) });
+
+function stepOf(
+  all: SharingInfo | SharingInfo[],
+  said: Record<string, Says>,
+  { stage = 'unverified' as Stage, trusted = [] as string[], terms = OWN } = {},
+): Step {
+  const sharings = [all].flat();
+  const { keyId, curve, shid } = sharings.at(-1)!.sharing;
+  const reports = new Map<string, Report>();
+  for (const [peer, says] of Object.entries(said)) {
+    const { held, sharings = [shid], confirmed = null, unverified = false, ...changed } = says;
+    reports.set(peer, {
+      held: held ?? { terms: { ...OWN, ...changed }, shid, since: '' },
+      sharings,
+      confirmed,
+      unverified,
+    });
+  }
+  const own = { keyId, curve, terms, sharings, successors: [], backups: [] };
+  return nextStep({ self: 'alice', key: own, stage, reports, trusted, clock });
+}
+const released = (step: Step): void => assert.deepEqual(step, { do: 'release' });
+const waits = (step: Step, reason: RegExp): void =>
+  assert.match(step.do === 'wait' ? step.reason : step.do, reason);
+const takes = (step: Step, changed: Partial<KeyTerms>, ...parties: string[]): void =>
+  assert.deepEqual(step, { do: 'take', terms: { ...OWN, ...changed }, parties });
+const uses = (step: Step, { sharing }: SharingInfo): void =>
+  assert.ok(step.do === 'use' && step.sharing === sharing, step.do);
+
+test('a key is released by all other holders, by holders that satisfy the policy, or by the trusted ones', () => {
+  waits(stepOf(twoOfThree, { bob: {} }), /no answer from charlie/);
+  waits(stepOf(twoOfThree, { bob: {}, dave: {} }, { trusted: ['dave'] }), /no answer from charlie/);
+  waits(stepOf(twoOfThree, { bob: {} }, { trusted: ['bob', 'charlie'] }), /no answer from charlie/);
+  waits(stepOf(twoOfFour, { bob: {}, charlie: NONE }), /no answer from dave/);
+  released(stepOf(allThree, { bob: {}, charlie: {} }));
+  released(stepOf(twoOfThree, { bob: {}, charlie: NONE }));
+  released(stepOf(twoOfFour, { bob: {}, charlie: {} }));
+  released(stepOf(twoOfThree, { bob: {} }, { trusted: ['bob'] }));
+});
+
+test('a key that cannot sign yet stays held, since the missing holders may bring news', () => {
+  waits(stepOf(twoOfThree, { bob: NONE, charlie: { held: 'removed' } }), /no other holder shares the key/);
+  waits(stepOf(allThree, { bob: {}, charlie: NONE }), /too few holders have shares/);
+  waits(stepOf(allThree, { bob: {} }, { trusted: ['bob'] }), /no answer from charlie/);
+});
+
+test('newer attributes come only from holders that satisfy the policy, or from the trusted ones', () => {
+  waits(
+    stepOf(allThree, { bob: NEWER, charlie: NEWER }),
+    /bob reports other attributes \(vault, signs text, enabled\)/,
+  );
+  waits(
+    stepOf(allThree, { bob: {}, charlie: { number: 9 } }, { stage: 'unknown', terms: DEFAULT_TERMS }),
+    /too few/,
+  );
+  waits(stepOf(twoOfThree, { bob: NEWER, charlie: {} }), /other attributes/);
+  waits(stepOf(twoOfThree, { bob: NEWER, charlie: {} }, { trusted: ['bob', 'charlie'] }), /other attributes/);
+  takes(stepOf(twoOfThree, { bob: NEWER, charlie: NEWER }), NEWER, 'bob', 'charlie');
+  takes(stepOf(allThree, { bob: NEWER }, { trusted: ['bob'] }), NEWER, 'bob');
+  takes(stepOf(twoOfThree, { bob: NEWER, charlie: NONE }, { trusted: ['bob', 'charlie'] }), NEWER, 'bob');
+  const other = { ...NEWER, name: 'other' };
+  waits(stepOf(twoOfFive, { bob: NEWER, charlie: NEWER, dave: other, erin: other }), /other attributes/);
+});
+
+test('without a confirmation, the holders must satisfy the policy of every recovered sharing', () => {
+  const said = { bob: NEWER, charlie: NEWER };
+  waits(stepOf([unconfirmed(2), unconfirmed(1, 3)], said), /other attributes/);
+  assert.equal(stepOf([unconfirmed(2, 3), twoOfThree], said).do, 'take');
+});
+
+test('attributes that are no newer change nothing, and neither do any after this party has approved its own', () => {
+  const sameNumber = { name: 'vault' };
+  released(stepOf(twoOfThree, { bob: sameNumber, charlie: sameNumber }));
+  released(stepOf(twoOfThree, { bob: { number: 9 }, charlie: {} }));
+  released(stepOf(twoOfThree, { bob: NEWER, charlie: NEWER }, { stage: 'agreed' }));
+  const terms = { ...OWN, name: null };
+  takes(stepOf(twoOfThree, { bob: {}, charlie: {} }, { terms }), {}, 'bob', 'charlie');
+  released(stepOf(twoOfThree, { bob: { number: 2 }, charlie: { number: 2 } }, { terms }));
+  released(stepOf(twoOfThree, { bob: terms, charlie: terms }, { terms }));
+});
+
+test('the lowest number and the latest date of a deletion count, and no number is ahead of the clock', () => {
+  const deleted = { state: 'pending-deletion', deletedAt: '2031-01-01T00:00:00.000Z', number: 4 } as const;
+  const hasty = { ...deleted, deletedAt: '2001-01-01T00:00:00.000Z', number: 99 };
+  takes(stepOf(twoOfThree, { bob: hasty, charlie: deleted }), deleted, 'bob', 'charlie');
+  const step = stepOf(twoOfThree, { bob: { number: 0xffffffff } }, { trusted: ['bob'] });
+  assert.ok(step.do === 'take' && step.terms.number <= highestNumber(new Date()));
+});
+
+for (const [what, dave, reason] of [
+  ['newer attributes', NEWER, /dave reports other attributes/],
+  ['newer shares', { confirmed: 2 }, /dave reports newer shares/],
+  ['the removal of this party', { held: 'removed' }, /dave reports that alice is no holder/],
+] as const)
+  test(`a report of ${what} holds the key, unless credible holders that are not recovering contradict it`, () => {
+    released(stepOf(twoOfFour, { bob: { confirmed: 1 }, charlie: {}, dave }));
+    released(stepOf(twoOfFour, { bob: {}, dave }, { trusted: ['bob'] }));
+    waits(stepOf(twoOfFour, { bob: {}, dave }, { trusted: ['bob', 'dave'] }), reason);
+    for (const charlie of [
+      { unverified: true },
+      { name: 'older', number: 1 },
+      { held: 'lost' as const },
+      NONE,
+    ])
+      waits(stepOf(twoOfFour, { bob: {}, charlie, dave }), reason);
+  });
+
+test('without attributes only the key of a single backup signs, and only what its holders allow', () => {
+  const after = (stage: Stage, says: Says): Step =>
+    stepOf(allThree, { bob: says, charlie: says }, { stage, terms: DEFAULT_TERMS });
+  for (const stage of ['unknown', 'usable'] as const)
+    waits(after(stage, { held: 'lost' }), /keys terms KEY --name/);
+  released(after('single', { held: 'lost' }));
+  released(after('single', { kinds: ['text', 'bytes'] }));
+  waits(after('single', {}), /other attributes/);
+  waits(after('single', { kinds: ['bytes'], state: 'disabled' }), /other attributes/);
+  waits(after('unverified', { kinds: ['bytes'] }), /other attributes/);
+});
+
+test('a quorum that trusts each other uses its newest common sharing, if no confirmed one serves it', () => {
+  const all = [unconfirmed(3), unconfirmed(2), unconfirmed(1)] as const;
+  const [bob, trusted] = [holding(all[1], all[2]), ['bob']];
+  uses(stepOf([...all], { bob }, { trusted }), all[1]);
+  uses(stepOf([...all], { bob, charlie: holding(all[2]) }, { trusted: ['bob', 'charlie'] }), all[2]);
+  uses(stepOf([...all], { bob, charlie: NONE }, { trusted: ['bob', 'charlie'] }), all[1]);
+  released(stepOf([...all], { bob, charlie: bob }));
+  released(stepOf([...all], { bob: holding(...all) }, { trusted }));
+  waits(stepOf([...all], { bob: { ...bob, confirmed: 2 } }, { trusted }), /newer shares/);
+
+  const added = stored(2, 4, 2, { confirmed: false, origin: 'reshare' });
+  released(stepOf([added, twoOfThree], { bob: holding(added, twoOfThree) }, { trusted }));
+  uses(stepOf([added, twoOfThree], { dave: holding(added) }, { trusted: ['dave'] }), added);
+  uses(stepOf(added, { bob: {} }, { trusted }), added);
+  const sibling = unconfirmed(1, 2, 4);
+  waits(stepOf([twoOfThree, sibling], { dave: holding(sibling) }, { trusted: ['dave'] }), /no answer/);
+});

@@ -1,0 +1,40 @@
+/** Replaces the machine of an in-memory daemon. The shares and the manifest come straight from its key store, without backup files. */
+import { rmSync } from 'node:fs';
+import type { PartyName } from '#src/core/errors.js';
+import { lossesOf } from '#src/party/backups/losses.js';
+import { restoreManifest } from '#src/party/backups/restore.js';
+import { storeRecovered } from '#src/party/backups/stored-backup.js';
+import { NO_LOG } from '#src/party/key-log.js';
+import { inForce, KeyRing } from '#src/party/key-ring.js';
+import type { Daemons } from './daemons.js';
+
+export interface Replacement {
+  readonly from?: 'manifest' | 'old folder' | 'single file' | 'nothing';
+  readonly trust?: readonly PartyName[];
+}
+
+/** The daemon is not started. */
+export async function replaceMachine(
+  daemons: Daemons,
+  party: PartyName,
+  { from = 'manifest', trust = [] }: Replacement = {},
+): Promise<void> {
+  const { keystore, context } = daemons.at(party);
+  const keys = from === 'nothing' ? [] : keystore.keys();
+  const shares = keys.flatMap(({ keyId, sharings }) =>
+    sharings.map(({ sharing }) => keystore.loadShare(keyId, sharing.shid)),
+  );
+  daemons.kill(party);
+  await daemons.lose(party);
+  rmSync(daemons.homes.folderOf(party), { recursive: true });
+  using store = await daemons.homes.open(party);
+  for (const { sharing, x } of shares)
+    storeRecovered(store, context.cluster, { ...sharing, party, label: 'backup' }, x, from !== 'single file');
+  for (const key of from === 'manifest' ? keys : []) {
+    const { sharing, confirmation } = inForce(key);
+    const attributes = key.terms;
+    const manifest = { party, written: '', sharing, confirmation, attributes, pending: null, siblings: [] };
+    restoreManifest(new KeyRing(store, NO_LOG), manifest);
+  }
+  lossesOf(store).trust(trust);
+}
