@@ -52,13 +52,18 @@ export class BackupCoverage {
   whyNotRenewed(key: ListedKey): string | undefined {
     const lacking = this.missing([key])[0]?.parties ?? [];
     for (const party of inForce(key).sharing.parties) {
-      const folder = party === this.#context.self ? this.#folder : this.#folders.get(party);
+      const folder = this.folderOf(party);
       if (folder === undefined) return `${party} has not reported its backups`;
       if (folder === 'failing') return `the backup folder of ${party} cannot be used`;
       if (folder === 'none' && !lacking.includes(party))
         return `no new backup would replace the valid one of ${party} (run \`ecdsa-mpc backup setup\` there)`;
     }
     return undefined;
+  }
+
+  /** Undefined for a peer that has not reported. */
+  folderOf(party: PartyName): FolderState | undefined {
+    return party === this.#context.self ? this.#folder : this.#folders.get(party);
   }
 
   folderChanged(folder: FolderState): void {
