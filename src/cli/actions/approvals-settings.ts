@@ -1,23 +1,22 @@
 /** The two settings that `approvals setup` changes, so that nobody needs an editor. The rest of the file stays as it is. */
 
-import { realpathSync, statSync } from 'node:fs';
 import { setAt } from '../../approvals/json-edits.js';
 import { partiesOf } from '../../config/cluster.js';
 import { SETTINGS_FILE, usualConsole } from '../../config/settings.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
-import { displayPath, putInPlace, readText, SECRET } from '../../storage/files/files.js';
+import { displayPath } from '../../storage/files/files.js';
 import { askDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { readFiles } from '../party-files.js';
+import { editSettings } from '../settings-file.js';
 import { inStateFolder } from './approvals-drafts.js';
 
 /** Sets one field of the settings. Returns the name of the file, for people. */
 function writeSetting(options: SharedOptions, field: string, value: unknown): string {
   const { path } = readFiles(options, requireSelf(options)).settings;
-  const file = path === undefined ? inStateFolder(options, SETTINGS_FILE) : realpathSync(path);
-  const [text, mode] = path === undefined ? ['{}\n', SECRET] : [readText(file), statSync(file).mode & 0o777];
-  putInPlace(file, setAt(text, [field], value), mode);
+  const file = path ?? inStateFolder(options, SETTINGS_FILE);
+  editSettings(file, (text) => setAt(text, [field], value));
   return displayPath(file);
 }
 

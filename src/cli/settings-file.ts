@@ -1,0 +1,25 @@
+/** Edits the settings file of a party. The rest of the file, its encoding and its line ends stay as they are. */
+import { realpathSync, statSync } from 'node:fs';
+import { encodingOf, savedText } from '../core/saved-text.js';
+import { exists, putInPlace, readBytes, removeFile, SECRET } from '../storage/files/files.js';
+
+/** Applies `edit` to the valid JSON at `path`, or to an empty object if there is no file. Returns a function that undoes it. */
+export function editSettings(path: string, edit: (text: string) => string): () => void {
+  if (!exists(path)) {
+    putInPlace(path, edit('{}\n'), SECRET);
+    return () => removeFile(path);
+  }
+  const file = realpathSync(path);
+  const [saved, mode] = [readBytes(file), statSync(file).mode & 0o777];
+  putInPlace(file, encodedLike(saved, edit(savedText(saved))), mode);
+  return () => void putInPlace(file, saved, mode);
+}
+
+function encodedLike(saved: Uint8Array, text: string): Uint8Array {
+  const encoding = encodingOf(saved);
+  const before = new TextDecoder(encoding, { ignoreBOM: true }).decode(saved);
+  const mark = before.startsWith('\ufeff') ? '\ufeff' : '';
+  const lines = text.replaceAll('\n', /\r\n?|\n/.exec(before)?.[0] ?? '\n');
+  const bytes = Buffer.from(mark + lines, encoding === 'UTF-8' ? 'utf8' : 'utf16le');
+  return encoding === 'UTF-16BE' ? bytes.swap16() : bytes;
+}
