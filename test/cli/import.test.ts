@@ -43,7 +43,10 @@ test('an OpenSSL key in, the same key out; and the daemons never write it down',
   assert.match(early.stderr, /no daemon of alice is up/);
   await daemons.startAll();
   const told = await run('alice', 'import', 'old.pem', '--name=old');
-  assert.match(told, /✓ Imported\. Back up all shares; then destroy old\.pem and every other copy\n/);
+  assert.match(
+    told,
+    /✓ Imported\. Once all shares have backups off their machines, destroy old\.pem and every other copy\n/,
+  );
   assert.ok(existsSync(join(cwd, 'old.pem')));
   assert.match(await run('charlie', 'keys'), /\nOnce whole: {4}yes: whoever has a copy .* signs alone\n/);
 

@@ -6,10 +6,17 @@ export interface Correction {
   readonly reason: string;
 }
 
+const OLD_BACKUPS: Correction = {
+  difference: /^approval program: reshare: .* was "all backups of epoch /,
+  reason: 'Old backups may be destroyed only once the new ones are verified and off the machines.',
+};
+
 /** By the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
+  'interface-0.3.0.jsonl': [OLD_BACKUPS],
   // Commit 674ad75.
   'interface.jsonl': [
+    OLD_BACKUPS,
     {
       difference: /^https: POST \/v1\/status: \.body\.(keys|backups\.keys|backups\.missing) was /,
       reason: 'A client saw the keys that it was not given.',

@@ -56,7 +56,7 @@ export async function importKey(
     if (result !== undefined)
       tellResult(
         result,
-        [`✓ Imported. Back up all shares; then destroy ${file} and every other copy`],
+        [`✓ Imported. Once all shares have backups off their machines, destroy ${file} and every other copy`],
         options,
       );
   });

@@ -9,7 +9,7 @@ import { type CommandContext, kindsOption, networkOption } from '../options.js';
 const EXAMPLES = `  $ ecdsa-mpc import UTC--2019-03-04.json --self alice --name treasury --kinds ethereum
   passphrase of the Ethereum keystore:
   …
-  [alice] ✓ Imported. Back up all shares; then destroy UTC--2019-03-04.json and every other copy`;
+  [alice] ✓ Imported. Once all shares have backups off their machines, destroy UTC--2019-03-04.json and every other copy`;
 
 export function importCommand(context: CommandContext): Command {
   const command = new Command('import')

@@ -11,7 +11,7 @@ const EXAMPLES = `  $ ecdsa-mpc refresh --self alice --backup-to recovery-alice.
   [alice] ✓ PVE backup verified successfully
   [alice] ✓ Key refresh completed - shares are now updated
   …
-  $ ecdsa-mpc refresh --self bob --key 1f6c      warns that the backups of the old share are void
+  $ ecdsa-mpc refresh --self bob --key 1f6c      warns if a new share has no backup
   $ ecdsa-mpc refresh --all                      all keys, with one approval at each party`;
 
 export function refreshCommand(context: CommandContext): Command {
@@ -20,8 +20,8 @@ export function refreshCommand(context: CommandContext): Command {
     .description(
       'Renew the shares of a stored key. Without daemons, all parties of the key run this command. ' +
         'The public key stays the same. Old shares are erased once every party has its new share, and backups of the old shares become ' +
-        'void. With --backup-to and --backup-out the new share is backed up, and the backup verified, before ' +
-        'the old share is erased.',
+        'superseded: keep them until the new backups are verified and off the machine. After `backup setup`, or with ' +
+        '--backup-to and --backup-out, the new share is backed up before the old share is erased.',
     )
     .addOption(keyOption())
     .action(async (_options, self: Command) =>

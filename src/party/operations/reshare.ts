@@ -223,7 +223,12 @@ function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly
     ...holderRows(sharing.policy, asked, outsidersOf(stored, [])),
     ...fieldsOf([
       ['terms of those who get a share', newcomers.length > 0 ? [textOf(terms)] : []],
-      ['to be destroyed afterwards', [`all backups of epoch ${epoch}: together they still rebuild the key`]],
+      [
+        'to be destroyed afterwards',
+        [
+          `all backups of epoch ${epoch}, but only once the new backups are verified and off the machines: together they still rebuild the key`,
+        ],
+      ],
     ]),
   ];
 }
