@@ -34,6 +34,10 @@ groups:
       - alert: NoValidBackup
         expr: ecdsa_mpc_key_backup_timestamp_seconds == 0
         for: 1h
+      # The backup folder is missing, or a backup or manifest cannot be written. `ecdsa-mpc status` says why.
+      - alert: BackupsFailing
+        expr: ecdsa_mpc_backup_problems > 0
+        for: 15m
       # A share of some party, not only of this one, has no verified backup.
       - alert: SharesWithoutBackup
         expr: sum without (state) (ecdsa_mpc_keys) > ecdsa_mpc_keys_backed_up

@@ -125,6 +125,12 @@ export class Metrics {
       [],
       ({ backups }, set) => set(backups.complete, {}),
     );
+    gauge(
+      'backup_problems',
+      'Reasons why backups or manifests of this party are not current, such as a missing folder',
+      [],
+      ({ backups }, set) => set(backups.problems?.length ?? 0, {}),
+    );
     gauge('keys_frozen', 'Stored keys that are frozen at this party', [], ({ frozen }, set) =>
       set(frozen, {}),
     );
