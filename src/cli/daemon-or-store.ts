@@ -10,6 +10,7 @@ import { type OperationName, type OrderOf, operationOf } from '../party/operatio
 import { idempotencyKeyField } from '../service/lasting-schemas.js';
 import type { OperationResult } from '../service/schemas.js';
 import { askingFlagOf } from './asking.js';
+import { warnOfMissingBackups } from './backup-warnings.js';
 import { findDaemon, whenDaemonIsUp } from './daemon.js';
 import { detach, requestLasting } from './lasting.js';
 import type { SharedOptions } from './options.js';
@@ -79,9 +80,12 @@ export async function runOperation<N extends OperationName>(
 ): Promise<OperationResult<N> | undefined> {
   checkOrder(name, order);
   checkAsking(how.options);
-  return await withDaemonOrStore(how, async (party) =>
-    party.operate(name, (await how.complete?.(party.findKey)) ?? order),
-  );
+  return await withDaemonOrStore(how, async (party) => {
+    const result = await party.operate(name, (await how.complete?.(party.findKey)) ?? order);
+    if (result !== undefined)
+      await warnOfMissingBackups(name, result, (asked) => party.run('backup-status', asked));
+    return result;
+  });
 }
 
 /** Throws `USAGE` for a note or an idempotency key that no daemon takes. */

@@ -207,7 +207,7 @@ export class Narrator {
 }
 
 export const voidBackups = (backedUp: boolean): string =>
-  `! Every earlier backup is void now${backedUp ? '' : ': make a new one with `ecdsa-mpc backup create`'}`;
+  `! Every earlier backup is void now${backedUp ? '' : ': make a new one with `ecdsa-mpc backup setup PUBLIC-KEY`'}`;
 
 /** Who asks for a request: a party, and its client if it asks in the name of one. */
 export const askerOf = ({

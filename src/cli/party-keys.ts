@@ -18,7 +18,7 @@ export interface KeyFacts {
 export type FindKey = (key: string | undefined, path: string | undefined) => Promise<KeyFacts>;
 
 /** The commands of a daemon that also work on a state folder. */
-export type KeyCommand = 'keys' | 'public-key' | 'backup' | 'erase' | 'freeze';
+export type KeyCommand = 'keys' | 'public-key' | 'backup' | 'backup-status' | 'erase' | 'freeze';
 
 /** The keys of a party, whether its daemon holds them or this process has opened its state folder. */
 export interface PartyKeys {

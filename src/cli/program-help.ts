@@ -21,7 +21,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     import: 'share an existing private key among the parties',
     refresh: 'renew the shares of keys',
     reshare: 'give keys other holders',
-    backup: 'make, verify and recover backups',
+    backup: 'set up, verify and recover backups',
   },
   'Daemon commands': {
     init: 'make the files of a new party',

@@ -1,5 +1,7 @@
 /** The everyday form of `status`: keys by name, and what is in order in few words. */
+
 import type { Status } from '../service/schemas.js';
+import { backupStatusLines } from './backup-warnings.js';
 import { policyWords } from './brief.js';
 import { byName, FEW_KEYS, remarksOf } from './keys-table.js';
 
@@ -12,11 +14,11 @@ export function briefStatus(status: Status, lines: readonly string[]): string[] 
     ['Link', status.links.map((link) => field('Link', linkText(link, status.version)))],
     ['Key', keyLines(status)],
     ['Keys', []],
+    ['Backups', backupStatusLines(status.backups, FEW_MISSING).map((text) => field('Backups', text))],
+    ['Backup folder', []],
     ['Presignatures', presignatureLines(status)],
     ['Audit log', []],
   ]);
-  if (status.backups.missing.length > FEW_MISSING)
-    instead.set('Backups', [field('Backups', backupsText(status.backups))]);
   const names = new Map(status.keys.map(({ keyId, name }) => [keyId, name]));
   return lines.flatMap((line) => {
     const name = line.slice(0, line.indexOf(':'));
@@ -34,11 +36,6 @@ function linkText({ peer, up, version, problem }: Status['links'][number], own: 
 
 /** So many keys without all backups are named. */
 const FEW_MISSING = 3;
-
-function backupsText({ keys, complete, missing }: Status['backups']): string {
-  const parties = [...new Set(missing.flatMap((each) => each.parties))].join(', ');
-  return `${keys - complete} of ${keys} keys lack a verified backup, for example at ${parties}`;
-}
 
 /** Of many keys, the count and the first unusual ones. */
 function keyLines({ keys, moreKeys = 0 }: Status): string[] {

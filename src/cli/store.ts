@@ -18,15 +18,25 @@ export interface StoreOptions extends CommandContext {
   readonly create?: boolean;
   /** Whether the user is told of deleted keys whose shares can be erased. Default: yes. */
   readonly tellsDue?: boolean;
+  /** Stands for a cluster file that is not written yet. */
+  readonly cluster?: ClusterConfig;
+  /** Runs when the passphrase has been read, before the folder is opened or created. */
+  readonly beforeOpen?: () => Promise<void>;
 }
 
 /** Opens the state folder of a party of the cluster file, runs `body` with both, and closes it. */
 export async function withStore<T>(
   options: SharedOptions,
-  { self, create = false, tellsDue = true, signal }: StoreOptions,
+  {
+    self,
+    create = false,
+    tellsDue = true,
+    signal,
+    cluster = loadCluster(options.config, options),
+    beforeOpen,
+  }: StoreOptions,
   body: (keystore: Keystore, cluster: ClusterConfig) => Promise<T>,
 ): Promise<T> {
-  const cluster = loadCluster(options.config, options);
   clusterParty(cluster, self);
   const folder = stateFolder(options, cluster, self);
   // The folder is checked before the user is asked for a passphrase.
@@ -40,6 +50,7 @@ export async function withStore<T>(
     prompt,
     made: (file) => process.stderr.write(`made ${terminalSafe(displayPath(file))}, a random passphrase\n`),
   });
+  await beforeOpen?.();
   using keystore = await Keystore.open({ folder, party: self, passphrase, create });
   if (isNew) process.stderr.write(`made the state folder ${terminalSafe(displayPath(folder))}\n`);
   const due = tellsDue ? keystore.list().filter(({ terms }) => isDue(terms, new Date())) : [];

@@ -11,6 +11,7 @@ import { needsDaemon } from '../party/operations/fields.js';
 import type { LotOrder } from '../party/operations/lot.js';
 import { WorkerPool } from '../protocol/compute/pool.js';
 import { printId } from '../protocol/key-share.js';
+import { ownBackupStatus } from '../service/backup-status.js';
 import { createBackup } from '../service/create-backup.js';
 import { describeKeys, describeOutcome, describePublicKey } from '../service/describe.js';
 import { freezeByOperator } from '../service/freezes.js';
@@ -45,6 +46,8 @@ const HANDLERS: Handlers = {
       await pool.close();
     }
   },
+  'backup-status': async (store, order, { options, self }) =>
+    ownBackupStatus(store, order, readFiles(options, self).settings.backup !== undefined),
   async freeze(store, order) {
     using log = new CommandLog(store, programVersion(), () => {});
     return freezeByOperator(new KeyRing(store, log), order, new Date());

@@ -6,7 +6,7 @@ const OF_ONE_PARTY = [
   ...[
     'approvals (?:show|install|explain|setup|add-person|propose)',
     'audit show',
-    'backup (?:create|recover)',
+    'backup (?:create|recover|setup)',
   ],
 ];
 

@@ -67,6 +67,8 @@ export interface SettingsSource {
   readonly stateFolder: string;
   /** The file that `--settings` names. Default: `settings.json` in the state folder, if there is one. */
   readonly file?: string | undefined;
+  /** The caller replaces `backup.to`, so that file is not checked. */
+  readonly replacesRecoveryKey?: boolean;
 }
 
 export const SETTINGS_FILE = 'settings.json';
@@ -238,15 +240,26 @@ function isCommanded(json: unknown): boolean {
  * folder. Throws `CONFIG`, one line that names the field and the fix, or `FILE` when the file cannot be read or other users
  * can change it.
  */
-export function loadSettings({ stateFolder, file }: SettingsSource): Settings {
+export function loadSettings({ stateFolder, file, replacesRecoveryKey }: SettingsSource): Settings {
   const path = resolve(file ?? join(stateFolder, SETTINGS_FILE));
   if (file === undefined && !exists(path)) return settingsOf({}, path, stateFolder);
   checkUnalterable(path);
   const text = readText(path, { hint: 'name the settings file with --settings' });
-  return { path, ...settingsOf(parseJson(text, displayPath(path)), path, stateFolder) };
+  const settings = settingsOf(parseJson(text, displayPath(path)), path, stateFolder);
+  if (settings.backup !== undefined && !replacesRecoveryKey) checkRecoveryKey(settings.backup.to);
+  return { path, ...settings };
 }
 
-/** Parses the JSON of the file at `path`, and checks the files that decide what gets signed or who gets the shares. */
+/** Whoever can change this file gets the shares. */
+function checkRecoveryKey(path: string): void {
+  if (!exists(path))
+    throw new MpcError('FILE', `${displayPath(path)} does not exist`, {
+      hint: 'restore this recovery key of the settings, or run `ecdsa-mpc backup setup PUBLIC-KEY`',
+    });
+  checkUnalterable(path);
+}
+
+/** Parses the JSON of the file at `path`, and checks the files that decide what gets signed. */
 function settingsOf(json: unknown, path: string, stateFolder: string) {
   const [shown, folder] = [displayPath(path), dirname(path)];
   const plain = settingsSchema(folder);
@@ -261,7 +274,6 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
   >(schema, json, shown, words);
   if (fields.approval.by === 'command') checkNamedProgram(fields.approval, `${shown}: approval.command`);
   if (fields.notify !== undefined) checkNamedProgram(fields.notify, `${shown}: notify`);
-  if (fields.backup !== undefined) checkUnalterable(fields.backup.to);
   return {
     ...fields,
     requestTimeoutMillis: requestTimeout,

@@ -12,6 +12,8 @@ import {
   installApprovals,
   suspend,
 } from './approvals.js';
+import { backUpAllAtDaemon } from './backup-all.js';
+import { backupStatus } from './backup-status.js';
 import { secretText } from './clients/clients.js';
 import { webhookSecretText } from './clients/webhook.js';
 import { createBackup } from './create-backup.js';
@@ -60,6 +62,8 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     daemon.keyChanged(key.keyId);
     return result;
   },
+  'backup-all': backUpAllAtDaemon,
+  'backup-status': backupStatus,
   keys: ({ context: { self, store } }, { after }) => ({
     event: 'keys',
     party: self,

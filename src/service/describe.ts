@@ -29,6 +29,7 @@ import { sharesSince } from '../party/share-age.js';
 import { factsOf } from '../party/sharing-facts.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import type { Keystore, ListedKey, ListedSharing, StoredKey } from '../storage/keystore/keystore.js';
+import { backupHints } from './backup-hints.js';
 import { describeFrozen } from './describe-frozen.js';
 import { findRequest, type ListedRequest, listRequests, notOpen } from './open-requests.js';
 import {
@@ -293,7 +294,6 @@ export function describeStatus({
   const { n, hash } = audit.head;
   const listed = store.list();
   const stale = daemon.epochs.stale(Number.POSITIVE_INFINITY);
-  const backupProblems = daemon.backups.problems();
   const recovery = daemon.recovery.problems();
   return {
     event: 'status',
@@ -328,11 +328,7 @@ export function describeStatus({
     moreStaleShares: stale.length > MAX_STALE ? stale.length - MAX_STALE : undefined,
     recovery: recovery.length > 0 ? recovery : undefined,
     refresh: schedule?.status(),
-    backups: {
-      ...describeBackups(daemon.coverage.missing(listed), listed.length),
-      folder: context.backups.auto?.folder,
-      problems: backupProblems.length > 0 ? backupProblems : undefined,
-    },
+    backups: describeBackupStatus({ context, daemon }, listed),
     presignatures: pool
       .levels(settings.presignatures)
       .map(({ key, quorum, ready, wanted }) => ({ key, quorum: [...quorum], ready, wanted })),
@@ -350,6 +346,31 @@ export function describeStale(
 ): Status['staleShares'] {
   const stale = epochs.stale(MAX_STALE, isWanted);
   return stale.length > 0 ? stale : undefined;
+}
+
+/** The backups of `keys`, as the operator sees them. */
+export function describeBackupStatus(
+  {
+    context: { self, backups },
+    daemon,
+  }: {
+    readonly context: Pick<DaemonContext, 'self' | 'backups'>;
+    readonly daemon: Pick<Daemon, 'coverage' | 'backups'>;
+  },
+  keys: readonly ListedKey[],
+): Status['backups'] {
+  const { coverage } = daemon;
+  const missing = coverage.missing(keys);
+  const problems = daemon.backups.problems();
+  const concerned = missing.flatMap(({ parties }) => parties);
+  if (coverage.folderOf(self) !== 'ready') concerned.push(self);
+  const hints = backupHints(self, concerned, (party) => coverage.folderOf(party));
+  return {
+    ...describeBackups(missing, keys.length),
+    folder: backups.auto?.folder,
+    problems: problems.length > 0 ? problems : undefined,
+    hints: hints.length > 0 ? hints : undefined,
+  };
 }
 
 /** The most keys without all backups that are named. */

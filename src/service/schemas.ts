@@ -103,6 +103,24 @@ export const COMMANDS = {
     order: z.strictObject({ key, backup: backupField }),
     result: z.strictObject({ ...resultHead, ...sharingFields, backup: madeBackupField }),
   },
+  /** Creates all missing backups and manifests. Fails unless the settings name this recovery key (its SHA-256) and folder. */
+  'backup-all': {
+    order: z.strictObject({ recipient: z.string(), folder: z.string() }),
+    result: z.strictObject({
+      event: z.literal('backup-all'),
+      party,
+      backedUp: z.array(z.strictObject({ keyId: z.string(), name: z.string().optional(), file: z.string() })),
+      /** A damaged key may have no id. */
+      left: z.array(
+        z.strictObject({ keyId: z.string().optional(), name: z.string().optional(), reason: z.string() }),
+      ),
+    }),
+  },
+  /** `backups` of `status`, for one key or for all. Waits briefly for the reports of peers. */
+  'backup-status': {
+    order: z.strictObject({ key }),
+    result: z.strictObject({ event: z.literal('backup-status'), party, backups: status.shape.backups }),
+  },
   keys: {
     /** `after` is the id of the last key of the answer before. */
     order: z.strictObject({ after: z.string().max(32).optional() }),

@@ -127,10 +127,12 @@ export const status = z.strictObject({
     complete: z.int(),
     /** The first of the other keys, and the parties without a backup. */
     missing: z.array(z.strictObject({ key: z.string(), name: z.string().optional(), parties })),
-    /** Where this party backs up its shares. Missing without a recovery key. Clients get neither this field nor the next. */
+    /** Where this party backs up its shares. Missing without a recovery key. Clients get neither this field nor the next two. */
     folder: z.string().optional(),
     /** Why backups or manifests of this party are not current. Missing when they are. */
     problems: z.array(z.string()).optional(),
+    /** The commands that fix missing backups, and where to run them. */
+    hints: z.array(z.string()).optional(),
   }),
   presignatures: z.array(
     z.strictObject({ key: z.string(), quorum: parties, ready: z.int(), wanted: z.int() }),

@@ -1,6 +1,6 @@
 // `init` makes what a new party needs, and replaces nothing.
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadCluster } from '#src/config/cluster.js';
@@ -32,13 +32,14 @@ test('a first party gets a cluster file, a TLS key, a state folder and settings,
   assert.deepEqual([status, stderr], [0, 'made the state folder state/zoe\n']);
   assert.match(
     stdout,
-    /^made cluster.json\nmade certs\/zoe-key.pem\nmade certs\/zoe.csr\nmade state\/zoe\/settings.json\nnext:\n/,
+    /^made cluster.json\nmade certs\/zoe-key.pem\nmade certs\/zoe.csr\nmade state\/zoe\/settings.json\nsigning takes 2 of 3 parties: 1 machine may be lost\nnext:\n/,
   );
   for (const next of [
     'certs ca',
     'certs sign certs/*.csr',
     'certs install zoe.bundle',
     'serve --self zoe',
+    'backup setup FILE --self zoe',
     'console --self zoe',
   ])
     assert.ok(stdout.includes(`\n  ecdsa-mpc ${next}`), next);
@@ -84,4 +85,51 @@ test("the ceremony's cluster file keeps Paillier, as does every file without the
   const path = join(REPOSITORY, 'cluster.json');
   assert.equal(JSON.parse(readFileSync(path, 'utf8')).multiplication, undefined);
   assert.equal(loadCluster(path).multiplication, 'paillier');
+});
+
+test('--threshold sets the policy of a new cluster file, and must match that of an existing one', async () => {
+  mkdirSync(join(cwd, 'two'));
+  const init = (...args: string[]): Promise<Ended> => run('init', '--config=two/cluster.json', ...args);
+  assert.match(
+    (await init('--self=alice', '--threshold=2')).stdout,
+    /2 of 4 parties: 2 machines may be lost/,
+  );
+  assert.equal(loadCluster(join(cwd, 'two/cluster.json')).policy.threshold, 2);
+  assert.match((await init('--self=bob', '--threshold=3')).stderr, /has the threshold 2/);
+  assert.equal((await init('--self=bob', '--threshold=2')).status, 0);
+  const policy = { and: ['alice', { or: ['bob', 'charlie', 'dave'] }] };
+  writeFileSync(
+    join(cwd, 'two/cluster.json'),
+    JSON.stringify({ ...JSON.parse(read('two/cluster.json')), policy }),
+  );
+  assert.match((await init('--self=dave', '--threshold=2')).stderr, /signing policy with groups/);
+});
+
+test('bad input leaves no file behind, and --backup-to sets up backups', async () => {
+  mkdirSync(join(cwd, 'new'));
+  await run('backup', 'keygen', '--type=p256');
+  writeFileSync(join(cwd, 'short'), 'short', { mode: 0o600 });
+  const init = (flag: string): Promise<Ended> =>
+    command(['init', '--self=alice', '--config=new/cluster.json', '--passphrase-file=passphrase', flag], {
+      cwd,
+    });
+  for (const [flag, message] of [
+    ['--threshold=1', /from 2 to/],
+    ['--threshold=5', /from 2 to/],
+    ['--threshold=2.5', /whole number/],
+    ['--parties=alice=a:1,alice=b:1', /alice/],
+    ['--backup-to=recovery.key.pem', /contains a private key/],
+    ['--passphrase-file=short', /fewer than/],
+    ['--state=short/below', /not a folder/],
+    ['--state=state/zoe', /state folder/],
+  ] as const) {
+    assert.match((await init(flag)).stderr, message);
+    assert.deepEqual(readdirSync(join(cwd, 'new')), [], flag);
+  }
+  const { stdout, stderr } = await init('--backup-to=recovery.pub.pem');
+  assert.match(stdout, /made new\/backups\/alice\n.*3 of 4 parties: 1 machine may be lost/s);
+  assert.doesNotMatch(stdout, /backup setup/);
+  assert.match(stderr, /same file system/);
+  const { backup } = JSON.parse(read('new/state/alice/settings.json'));
+  assert.equal(read(`new/state/alice/${backup.to}`), read('recovery.pub.pem'));
 });

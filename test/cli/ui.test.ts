@@ -178,7 +178,7 @@ const TRANSCRIPT: readonly (readonly [event: PartyEvent | DoneEvent, lines: stri
     [
       '✓ Key refresh completed - shares are now updated',
       '  Verified: Refreshed key has same public key',
-      '! Every earlier backup is void now: make a new one with `ecdsa-mpc backup create`',
+      '! Every earlier backup is void now: make a new one with `ecdsa-mpc backup setup PUBLIC-KEY`',
     ],
   ],
   [

@@ -1,6 +1,6 @@
 /** `ecdsa-mpc init`: makes all files of a new party that its machine can make by itself. */
 
-import { join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { makeRequest } from '../../certificates/requests.js';
 import {
   type ClusterConfig,
@@ -8,21 +8,32 @@ import {
   clusterParty,
   loadCluster,
   parseAddress,
+  parseCluster,
   partiesOf,
 } from '../../config/cluster.js';
 import { SETTINGS_FILE, usualConsole } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { isPartyName } from '../../crypto/access/policy.js';
+import { isPartyName, leaves, type Policy } from '../../crypto/access/policy.js';
 import { displayPath, exists, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.js';
+import { checkPrivateFolder } from '../../storage/files/private.js';
 import { isStateFolder } from '../../storage/keystore/keystore.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { stateFolder } from '../party-files.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
+import {
+  checkFolder,
+  nearestExisting,
+  planBackups,
+  warnOfSameFileSystem,
+  writeBackupSettings,
+} from './backup-settings.js';
 
 interface InitOptions extends SharedOptions {
   readonly parties?: string;
+  readonly threshold?: string;
+  readonly backupTo?: string;
 }
 
 /** The default of --parties. */
@@ -36,12 +47,8 @@ export async function init(options: InitOptions, context: CommandContext): Promi
     files.push(path);
     tell(`made ${displayPath(path)}`);
   };
-  if (!exists(options.config)) made(makeCluster(options, self));
-  else if (options.parties !== undefined)
-    throw new MpcError('USAGE', `${displayPath(options.config)} names the parties already`, {
-      hint: 'leave --parties out, or change the file',
-    });
-  const cluster = loadCluster(options.config);
+  const text = exists(options.config) ? undefined : clusterText(options, self);
+  const cluster = text === undefined ? existingCluster(options) : parseCluster(text, options.config);
   const party = clusterParty(cluster, self);
   const folder = stateFolder(options, cluster, self);
   if (isStateFolder(folder))
@@ -49,12 +56,32 @@ export async function init(options: InitOptions, context: CommandContext): Promi
       hint: `nothing was changed; start the daemon: ecdsa-mpc serve --self ${self}`,
     });
   const hasCertificate = exists(party.certPath);
-  if (!hasCertificate && !exists(party.keyPath)) await makeKey(cluster, party, made);
-  await withStore(options, { self, create: true, ...context }, async () => {});
+  const needsKey = !hasCertificate && !exists(party.keyPath);
+  if (text !== undefined) checkFolder(dirname(cluster.path));
+  if (needsKey) checkFolder(nearestExisting(dirname(party.keyPath)));
+  if (exists(folder)) checkPrivateFolder(folder);
+  checkFolder(nearestExisting(folder));
+  const backups =
+    options.backupTo === undefined ? undefined : await planBackups(options.backupTo, options, cluster, self);
+  const beforeOpen = async (): Promise<void> => {
+    if (text !== undefined) {
+      writeNewFile(cluster.path, text, PUBLIC);
+      made(cluster.path);
+    }
+    if (needsKey) await makeKey(cluster, party, made);
+  };
+  await withStore(options, { self, create: true, cluster, beforeOpen, ...context }, async () => {});
   files.push(folder);
   // The daemon reads the file of --settings, and none in the state folder.
   if (options.settings === undefined) makeSettings(folder, cluster, self, made);
+  if (backups !== undefined) {
+    writeBackupSettings(backups, made);
+    tell(`every share will be backed up to the recovery key SHA-256 ${backups.recipient}`);
+    warnOfSameFileSystem(backups);
+  }
   if (options.json) return printJson({ event: 'init', party: self, files });
+  const threshold = thresholdOf(cluster.policy);
+  if (threshold !== undefined) tell(toleranceText(threshold, leaves(cluster.policy).length));
   tell('next:');
   const next = [
     ...(hasCertificate
@@ -65,6 +92,9 @@ export async function init(options: InitOptions, context: CommandContext): Promi
           [`certs install ${self}.bundle`, 'here, with the bundle that `certs sign` has made'],
         ]),
     [`serve --self ${self}`, 'the daemon'],
+    ...(backups === undefined
+      ? [[`backup setup FILE --self ${self}`, 'before the first key, with a public key from `backup keygen`']]
+      : []),
     [`console --self ${self}`, 'for a link to its web page'],
     [`approvals setup --self ${self}`, 'to let people approve with passkeys'],
   ];
@@ -75,9 +105,48 @@ export async function init(options: InitOptions, context: CommandContext): Promi
 /** Reports a new file. */
 type Made = (path: string) => void;
 
-/** Writes a new cluster file. Returns its path. Throws `USAGE` when --parties does not fit. */
-function makeCluster(
-  { config, multiplication = 'ot', parties = ON_THIS_MACHINE }: InitOptions,
+/** Throws `USAGE` if --parties or --threshold would change the file. */
+function existingCluster({ config, parties, threshold }: InitOptions): ClusterConfig {
+  if (parties !== undefined)
+    throw new MpcError('USAGE', `${displayPath(config)} names the parties already`, {
+      hint: 'leave --parties out, or change the file',
+    });
+  const cluster = loadCluster(config);
+  const present = thresholdOf(cluster.policy);
+  if (threshold === undefined || parseThreshold(threshold, cluster.parties.length) === present)
+    return cluster;
+  throw new MpcError(
+    'USAGE',
+    `${displayPath(config)} has ${present === undefined ? 'a signing policy with groups' : `the threshold ${present}`}`,
+    {
+      hint: 'leave --threshold out, or change the file at every party',
+    },
+  );
+}
+
+function parseThreshold(text: string, parties: number): number {
+  if (/^\d+$/.test(text) && Number(text) >= 2 && Number(text) <= parties) return Number(text);
+  throw new MpcError(
+    'USAGE',
+    `--threshold must be a whole number from 2 to the number of parties, ${parties}`,
+    {
+      hint: 'say how many parties must sign together',
+    },
+  );
+}
+
+/** Undefined for a policy with groups. */
+const thresholdOf = ({ threshold, children }: Policy): number | undefined =>
+  children.every(({ kind }) => kind === 'leaf') ? threshold : undefined;
+
+function toleranceText(threshold: number, parties: number): string {
+  const spare = parties - threshold;
+  return `signing takes ${threshold} of ${parties} parties: ${spare || 'no'} ${spare > 1 ? 'machines' : 'machine'} may be lost`;
+}
+
+/** The content of a new cluster file. Throws `USAGE` for an invalid --parties or --threshold. */
+function clusterText(
+  { multiplication = 'ot', parties = ON_THIS_MACHINE, threshold }: InitOptions,
   self: PartyName,
 ): string {
   const named = parties.split(',').map((party) => party.trim().split('=', 2));
@@ -105,12 +174,14 @@ function makeCluster(
     })),
     // Written out, because a file without this field means Paillier.
     multiplication,
-    // One machine may be lost, and keys can still sign.
-    policy: { threshold: Math.max(2, names.length - 1), of: names },
+    // By default one machine may be lost, and keys can still sign.
+    policy: {
+      threshold:
+        threshold === undefined ? Math.max(2, names.length - 1) : parseThreshold(threshold, names.length),
+      of: names,
+    },
   };
-  const path = resolve(config);
-  writeNewFile(path, `${JSON.stringify(file, null, 2)}\n`, PUBLIC);
-  return path;
+  return `${JSON.stringify(file, null, 2)}\n`;
 }
 
 /** Makes the TLS key, and a request for its certificate. */

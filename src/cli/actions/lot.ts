@@ -122,7 +122,7 @@ class Progress {
       ]),
       ...(backedUp > 0 ? [`Backups of ${countOf(backedUp, 'new share')} written`] : []),
       ...(lacksBackup
-        ? ['! Earlier backups of these keys are void: make new ones with `ecdsa-mpc backup create --all`']
+        ? ['! Earlier backups of these keys are void: make new ones with `ecdsa-mpc backup setup PUBLIC-KEY`']
         : []),
       `${left.length > 0 ? '✗' : '✓'} ${counts.join(', ')}`,
     ];

@@ -8,6 +8,7 @@ import { printable } from '../../core/untrusted.js';
 import { runCommand } from '../../doors/control/client.js';
 import { type RequestFacts, resultOfEnded } from '../../doors/control/lasting.js';
 import { signatureEvent } from '../../party/one-message.js';
+import { warnOfMissingBackups } from '../backup-warnings.js';
 import { askDaemon, whenDaemonIsUp } from '../daemon.js';
 import { findKeyAt } from '../daemon-or-store.js';
 import { endedRequests, findRequest, printEnded } from '../find-request.js';
@@ -61,6 +62,9 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
             hint: 'leave out --format and --out',
           });
         const result = resultOfEnded<'refresh'>(await end());
+        await warnOfMissingBackups(request.operation, result, (asked) =>
+          runCommand(client, 'backup-status', asked),
+        );
         return tellResult(result, [...doneLines(result, options), ...backupLines(result, options)], options);
       }
       const write =

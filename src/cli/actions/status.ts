@@ -5,6 +5,7 @@ import { clusterParty, loadCluster } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
 import { runCommand } from '../../doors/control/client.js';
 import type { Status } from '../../service/schemas.js';
+import { backupStatusLines } from '../backup-warnings.js';
 import { findDaemon, noDaemon } from '../daemon.js';
 import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -80,7 +81,8 @@ function statusLines(event: Status): string[] {
     ...(moreKeys === undefined ? [] : [field('Keys', `${moreKeys} more: see \`ecdsa-mpc keys\``)]),
     ...damagedKeys.map((fault) => field('Damaged', fault)),
     ...shareLines(event).map(([name, text]) => field(name, text)),
-    ...(event.backups.keys === 0 ? [] : [field('Backups', backupsText(event.backups))]),
+    ...backupStatusLines(event.backups).map((text) => field('Backups', text)),
+    ...(event.backups.folder === undefined ? [] : [field('Backup folder', event.backups.folder)]),
     ...presignatures.map(({ key, quorum, ready, wanted }) =>
       field('Presignatures', `${ready} of ${wanted}, key ${key}, quorum ${quorum.join(' + ')}`),
     ),
@@ -107,14 +109,6 @@ function policyLines({ approvalPolicy: { hash, otherAt, consolesElsewhere } }: S
       ),
     ),
   ];
-}
-
-function backupsText({ keys, complete, missing }: Status['backups']): string {
-  const text = `all shares of ${complete} of ${keys} ${keys === 1 ? 'key' : 'keys'} have a verified backup`;
-  if (missing.length === 0) return text;
-  const more = keys - complete - missing.length;
-  const named = missing.map(({ key, name = key, parties }) => `${name} (${parties.join(', ')})`);
-  return `${text}; missing: ${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}`;
 }
 
 function keyText({ state, deletedAt, share, backedUp }: Status['keys'][number]): string {

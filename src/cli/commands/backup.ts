@@ -6,12 +6,13 @@ import { type CommandContext, keyOption, namesOption } from '../options.js';
 
 export function backupCommand(context: CommandContext): Command {
   return new Command('backup')
-    .summary('make recovery keys; make, inspect, verify and recover backups')
+    .summary('make recovery keys; set up, make, inspect, verify and recover backups')
     .description(
-      'Make recovery keys, and make, inspect, verify and recover backups of key shares. All these commands ' +
+      'Make recovery keys, and set up, make, inspect, verify and recover backups of key shares. All these commands ' +
         'work offline.',
     )
     .addCommand(keygenCommand(context))
+    .addCommand(setupCommand(context))
     .addCommand(createCommand(context))
     .addCommand(inspectCommand())
     .addCommand(verifyCommand())
@@ -24,7 +25,7 @@ function keygenCommand({ signal }: CommandContext): Command {
   const command = new Command('keygen')
     .summary('make a recovery key pair')
     .description(
-      'Make a key pair that backups are encrypted to. Give PREFIX.pub.pem to the parties, for --to, ' +
+      'Make a key pair that backups are encrypted to. Give PREFIX.pub.pem to the parties, for `backup setup`, --to, ' +
         '--backup-to or --backup-key. PREFIX.key.pem (mode 0600) opens their backups. Existing files are ' +
         'not replaced.',
     )
@@ -42,7 +43,34 @@ function keygenCommand({ signal }: CommandContext): Command {
     `  $ ecdsa-mpc backup keygen --type p256 --out safe/recovery
   made safe/recovery.pub.pem
   made safe/recovery.key.pem: whoever holds this key can open the backups; without it the backups are lost
-  $ ecdsa-mpc backup create --self alice --to safe/recovery.pub.pem --out alice.backup`,
+  $ ecdsa-mpc backup setup safe/recovery.pub.pem --self alice`,
+  );
+}
+
+function setupCommand(context: CommandContext): Command {
+  const command = new Command('setup')
+    .summary('turn on automatic backups, and back up every share')
+    .description(
+      'Configure this party to back up every share to a public recovery key, or to trustees, and create the ' +
+        'backups that are missing. The daemon may be running or stopped. The public key is copied beside the ' +
+        'settings. Repeating the command is safe; with another key or folder, every share is backed up again, and ' +
+        'earlier backups stay. The exit status is 5 if a key is left without a backup. Run the command at every party.',
+    )
+    .argument('<file>', 'PEM public recovery key, or JSON list of trustees')
+    .option(
+      '--folder <folder>',
+      'where to write the backups, created if its parent exists; by default the configured folder, or backups/PARTY beside the cluster file',
+    )
+    .action(async (file: string, _options, self: Command) =>
+      (await import('../actions/backup-setup.js')).setup(file, self.optsWithGlobals(), context),
+    );
+  return addExamples(
+    command,
+    `  $ ecdsa-mpc backup setup recovery-alice.pub.pem --folder /mnt/backups/alice
+  created the folder /mnt/backups/alice
+  …
+  50 of 50 keys have a verified backup
+  Every new share of alice will be backed up in /mnt/backups/alice`,
   );
 }
 

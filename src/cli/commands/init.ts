@@ -19,19 +19,28 @@ export function initCommand(context: CommandContext): Command {
       'all parties with their addresses, for a new cluster file: alice=HOST:PORT,bob=HOST:PORT,… (default: alice, bob, ' +
         'charlie and dave on this machine)',
     )
+    .option(
+      '--threshold <number>',
+      'how many parties must sign together, for a new cluster file (default: all but one, and at least 2)',
+    )
+    .option(
+      '--backup-to <file>',
+      'back up every share to this PEM public recovery key or JSON list of trustees, as `backup setup` does',
+    )
     .action(async (_options, self: Command) =>
       (await import('../actions/init.js')).init(self.optsWithGlobals(), context),
     );
   return addExamples(
     command,
     `  $ ecdsa-mpc init --self alice --parties alice=mpc-a.example.org:8001,bob=mpc-b.example.org:8001
+  new passphrase for the stored keys:
+  the same again:
   made cluster.json
   made certs/alice-key.pem
   made certs/alice.csr
-  new passphrase for the stored keys:
-  the same again:
   made the state folder state/alice
   made state/alice/settings.json
+  signing takes 2 of 2 parties: no machine may be lost
   next:
     …`,
   );

@@ -72,6 +72,7 @@ export class Snapshot {
   #people: ReturnType<Awaited['of']> | undefined;
 
   static async of(service: Service, awaited: Awaited): Promise<Snapshot> {
+    await service.daemon.backups.checkFolder();
     return new Snapshot(service, awaited, await service.status());
   }
 

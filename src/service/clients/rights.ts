@@ -76,6 +76,8 @@ const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NE
   backup: { needs: 'backup', answer: backUpFor },
   'add-client': NEVER,
   'approval-policy': NEVER,
+  'backup-all': NEVER,
+  'backup-status': NEVER,
   clients: NEVER,
   console: NEVER,
   enrol: NEVER,

@@ -1,6 +1,8 @@
 // The pages People and rules, Keys and Cluster in a real browser, up to changes that forms have proposed being in force.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { freePort, HOST } from '../../network/node.js';
@@ -229,6 +231,22 @@ test('a key is found by its address, is frozen, and is freed by a proposal', {
     async () => (await daemons.order('bob', 'keys', {})).keys[0]!.frozen === undefined,
     'the key is free',
   );
+});
+
+test('missing backups are shown with their command, and so is a missing folder', {
+  skip: NO_BROWSER,
+}, async () => {
+  const { page } = ann;
+  await ann.goTo('Keys');
+  await page.getByText('Backups are missing for treasury (alice, bob, charlie).').waitFor();
+  await page.getByText('not set up at alice, bob, charlie: run ecdsa-mpc backup setup PUBLIC-KEY').waitFor();
+  await daemons.run('alice', 'backup', 'keygen', '--type=p256');
+  await daemons.run('alice', 'backup', 'setup', 'recovery.pub.pem', '--folder=mount');
+  await page.getByText('Backups are missing for treasury (bob, charlie).').waitFor();
+  rmSync(join(daemons.cwd, 'mount'), { recursive: true });
+  await page.reload();
+  await page.getByText('the backup folder cannot be used').waitFor();
+  await assertUsable(page);
 });
 
 test('the cluster shows signatures, and a link that is down', { skip: NO_BROWSER }, async () => {

@@ -57,7 +57,10 @@ function overview(visit: Visit, data: KeysView | undefined): Part {
   const { status } = visit.state;
   const { keys, complete } = status.backups;
   const find = visit.query.get('find') ?? '';
-  const faults = element('div', { id: 'faults' }, faultsOf(status));
+  const faults = [
+    element('div', { id: 'faults' }, faultsOf(status)),
+    element('div', { id: 'backups' }, missingBackups(status.backups), backupHints(status.backups)),
+  ];
   if (keys === 0)
     return [faults, empty('No keys yet. To make one: ', element('code', {}, 'ecdsa-mpc keygen'))];
   return [
@@ -98,6 +101,7 @@ function faultsOf(status: Status): Part {
   const notices = [
     ...recovery,
     ...damagedKeys,
+    ...(status.backups.problems ?? []),
     ...(refresh?.problems ?? []),
     ...staleShares.map(({ message, hint }) => `${message}: ${hint}`),
   ].map((text) => notice('bad', text));
@@ -105,6 +109,24 @@ function faultsOf(status: Status): Part {
   const summary = element('summary', {}, `${rest.length + (moreStaleShares ?? 0)} more`);
   return [notices, rest.length === 0 ? undefined : element('details', {}, summary, rest)];
 }
+
+function missingBackups({ keys, complete, missing }: Status['backups']): Part {
+  const named = missing
+    .slice(0, FIRST_FAULTS)
+    .map(({ key, name = key, parties }) => `${name} (${parties.join(', ')})`);
+  const more = keys - complete - named.length;
+  if (named.length === 0) return undefined;
+  return notice('bad', `Backups are missing for ${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}.`);
+}
+
+/** A hint has its command between backquotes. */
+const backupHints = ({ hints = [] }: Status['backups']): Part =>
+  hints.map((hint) =>
+    notice(
+      'caution',
+      `${capital(hint)}.`.split('`').map((text, at) => (at % 2 === 0 ? text : element('code', {}, text))),
+    ),
+  );
 
 function turner({ page, pages, found }: KeysView, find: string): Part {
   const link = (text: string, to: number): Part =>
@@ -205,8 +227,9 @@ function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
     ),
     section(
       `Backups of ${state.status.party}`,
+      key.withoutBackup.length === 0 ? undefined : backupHints(state.status.backups),
       backups.length === 0
-        ? empty('None. To make one: ', element('code', {}, 'ecdsa-mpc backup create'))
+        ? empty('None.')
         : card(
             table(
               ['Label', 'Made', 'State', 'File'],
@@ -242,11 +265,7 @@ function age({ sharesSince, epoch }: ShownKey): Part {
   ];
 }
 
-const coverage = ({ withoutBackup, parties }: ShownKey): Part =>
+const coverage = ({ withoutBackup }: ShownKey): Part =>
   withoutBackup.length === 0
     ? 'verified by all holders'
-    : element(
-        'span',
-        { class: 'warning' },
-        withoutBackup.length === parties.length ? 'none that is valid' : `missing at ${list(withoutBackup)}`,
-      );
+    : element('span', { class: 'warning' }, `missing at ${list(withoutBackup)}`);

@@ -1,0 +1,161 @@
+/**
+ * The setting `backup`, as `backup setup` and `init --backup-to` write it. The public recovery key is copied beside the
+ * settings: a daemon does not start without it, and the original may be on a removable disk.
+ */
+import { realpathSync, statSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { setAt } from '../../approvals/json-edits.js';
+import type { ClusterConfig } from '../../config/cluster.js';
+import { loadSettings, SETTINGS_FILE } from '../../config/settings.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { defaultBackupFolder } from '../../party/backups/auto-backup.js';
+import { readRecipientText } from '../../party/backups/recipient-text.js';
+import { fingerprint } from '../../protocol/backup/recipient.js';
+import { isTrusteesText, parseTrusteesFile, recipientFromText } from '../../protocol/backup/trustees-file.js';
+import {
+  checkWritable,
+  displayPath,
+  exists,
+  makeFolder,
+  PUBLIC,
+  putInPlace,
+  removeFile,
+} from '../../storage/files/files.js';
+import { warn } from '../backup-warnings.js';
+import type { SharedOptions } from '../options.js';
+import { stateFolder } from '../party-files.js';
+import { editSettings } from '../settings-file.js';
+import { inFile } from './backup-files.js';
+
+export interface SetupOptions extends SharedOptions {
+  readonly folder?: string;
+}
+
+interface RecoveryKey {
+  /** The PEM, or the list of trustees with their PEM. */
+  readonly text: string;
+  /** Its fingerprint. */
+  readonly recipient: string;
+}
+
+/** A validated change of the setting. */
+export interface BackupPlan extends RecoveryKey {
+  readonly state: string;
+  readonly settingsFile: string;
+  readonly control: string;
+  readonly folder: string;
+  readonly setsFolder: boolean;
+  /** The settings cannot be written, and name this recovery key and folder already. */
+  readonly isReadOnly: boolean;
+}
+
+/** Validates the recovery key in `file`, the settings and the folder. Writes nothing. */
+export async function planBackups(
+  file: string,
+  options: SetupOptions,
+  cluster: ClusterConfig,
+  self: PartyName,
+): Promise<BackupPlan> {
+  if (options.folder === '') throw new MpcError('USAGE', '--folder is empty', { hint: 'name a folder' });
+  const key = await readPublicKey(file);
+  const state = stateFolder(options, cluster, self);
+  const { path, control, backup } = loadSettings({
+    stateFolder: state,
+    file: options.settings,
+    replacesRecoveryKey: true,
+  });
+  const named = options.folder && resolve(options.folder);
+  const folder = named ?? backup?.folder ?? defaultBackupFolder(cluster, self);
+  const setsFolder = named !== undefined && named !== backup?.folder;
+  const isReadOnly = path !== undefined && ![path, realpathSync(path)].map(dirname).every(isWritable);
+  if (isReadOnly && (setsFolder || !backup || (await readPublicKey(backup.to)).recipient !== key.recipient))
+    throw new MpcError('FILE', `${displayPath(path)} is in a read-only folder`, {
+      hint: `add "backup": ${JSON.stringify({ to: resolve(file), folder })} where that file is managed, and repeat the command`,
+    });
+  if (named !== undefined) checkFolder(exists(named) ? named : dirname(named));
+  else if (backup?.folder === undefined || exists(folder)) checkFolder(nearestExisting(folder));
+  else
+    throw new MpcError('FILE', `the backup folder ${displayPath(folder)} does not exist`, {
+      hint: 'mount it, or name a folder to create with --folder',
+    });
+  const settingsFile = path ?? resolve(state, SETTINGS_FILE);
+  return { ...key, state, settingsFile, control, folder, setsFolder, isReadOnly };
+}
+
+/** Creates the folder, and writes the copy of the key and the setting. Returns a function that restores the settings. */
+export function writeBackupSettings(plan: BackupPlan, created: (path: string) => void): () => void {
+  const { folder, settingsFile } = plan;
+  if (!exists(folder)) {
+    makeFolder(folder);
+    created(folder);
+  }
+  if (plan.isReadOnly) return () => {};
+  const { to, files } = copiesOf(plan);
+  const added: string[] = [];
+  for (const [name, text] of files) {
+    const path = join(dirname(settingsFile), name);
+    if (!exists(path)) added.push(path);
+    putInPlace(path, text, PUBLIC);
+  }
+  const undo = editSettings(settingsFile, (text) => {
+    const withKey = setAt(text, ['backup', 'to'], to);
+    return plan.setsFolder ? setAt(withKey, ['backup', 'folder'], folder) : withKey;
+  });
+  for (const path of added) created(path);
+  return () => {
+    undo();
+    added.forEach(removeFile);
+  };
+}
+
+/** Warns if the loss of one disk would take both shares and backups. Returns whether it did. */
+export function warnOfSameFileSystem({ folder, state }: BackupPlan): boolean {
+  const isSame = statSync(folder, { throwIfNoEntry: false })?.dev === statSync(state).dev;
+  if (isSame)
+    warn(
+      `${displayPath(folder)} is on the same file system as the shares: copy it off this machine after every change, or use \`backup setup\` with --folder on a remote mount`,
+    );
+  return isSame;
+}
+
+async function readPublicKey(file: string): Promise<RecoveryKey> {
+  const text = readRecipientText(file);
+  if (text.includes('PRIVATE KEY-----'))
+    throw new MpcError('FILE', `${file} ${isTrusteesText(text) ? 'names' : 'contains'} a private key`, {
+      hint: 'give the public recovery key, PREFIX.pub.pem of `backup keygen`, and keep the private key off this machine',
+    });
+  return { text, recipient: fingerprint(await inFile(file, () => recipientFromText(text))) };
+}
+
+/** The names contain the fingerprint, so that a new key never replaces the one in use. */
+function copiesOf({ text, recipient }: RecoveryKey): {
+  to: string;
+  files: (readonly [name: string, text: string])[];
+} {
+  const stem = `recovery-${recipient.slice(0, 16)}`;
+  if (!isTrusteesText(text)) return { to: `${stem}.pub.pem`, files: [[`${stem}.pub.pem`, text]] };
+  const { policy, keys } = parseTrusteesFile(text);
+  const fileOf = (trustee: string): string => `${stem}-${trustee}.pub.pem`;
+  const list = { policy, keys: Object.fromEntries(Object.keys(keys).map((name) => [name, fileOf(name)])) };
+  const pems = Object.entries(keys).map(([name, pem]) => [fileOf(name), pem] as const);
+  return { to: `${stem}.json`, files: [...pems, [`${stem}.json`, `${JSON.stringify(list, null, 2)}\n`]] };
+}
+
+export const nearestExisting = (path: string): string =>
+  exists(path) ? path : nearestExisting(dirname(path));
+
+/** Throws `FILE` unless `path` is a writable folder. */
+export function checkFolder(path: string): void {
+  if (exists(path) && !statSync(path).isDirectory())
+    throw new MpcError('FILE', `${displayPath(path)} is not a folder`, { hint: 'name another folder' });
+  checkWritable(path);
+}
+
+function isWritable(folder: string): boolean {
+  try {
+    checkWritable(folder);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,129 @@
+/** `ecdsa-mpc backup setup`: turns on automatic backups for a running or stopped daemon, and backs up every share. */
+import { clusterParty, loadCluster } from '../../config/cluster.js';
+import { systemClock } from '../../core/clock.js';
+import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import { terminalSafe } from '../../core/untrusted.js';
+import { isDaemonUp, runCommand } from '../../doors/control/client.js';
+import { AutoBackup } from '../../party/backups/auto-backup.js';
+import { WorkerPool } from '../../protocol/compute/pool.js';
+import { backUpAll } from '../../service/backup-all.js';
+import type { CommandResult } from '../../service/schemas.js';
+import { displayPath } from '../../storage/files/files.js';
+import { keyLabel } from '../brief.js';
+import type { CommandContext } from '../options.js';
+import { asParty, requireSelf } from '../party-command.js';
+import { readFiles } from '../party-files.js';
+import { withStore } from '../store.js';
+import { printJson, printLine } from '../ui.js';
+import {
+  type BackupPlan,
+  planBackups,
+  type SetupOptions,
+  warnOfSameFileSystem,
+  writeBackupSettings,
+} from './backup-settings.js';
+
+type Result = CommandResult<'backup-all'>;
+
+/** Writes the settings, and returns a function that restores them. */
+type Write = () => () => void;
+
+/** The most keys that the error names. */
+const MAX_NAMED = 20;
+
+export async function setup(file: string, options: SetupOptions, context: CommandContext): Promise<void> {
+  const self = requireSelf(options);
+  const say = (line: string): void => (options.json ? undefined : printLine(terminalSafe(line)));
+  await asParty(self, options, async () => {
+    const cluster = loadCluster(options.config, options);
+    clusterParty(cluster, self);
+    const plan = await planBackups(file, options, cluster, self);
+    const { folder, recipient } = plan;
+    const created: string[] = [];
+    const write: Write = () => {
+      const undo = writeBackupSettings(plan, (path) => created.push(path));
+      for (const path of created) say(`created ${path === folder ? 'the folder ' : ''}${displayPath(path)}`);
+      say(`Backing up to the recovery key SHA-256 ${recipient}`);
+      return undo;
+    };
+    const { backedUp, left } = (await isDaemonUp(plan.control))
+      ? await atDaemon(plan, write, context)
+      : await inStateFolder(self, write, options, context);
+    const names = left.map(({ keyId, name }) => (keyId ? keyLabel({ keyId, name }) : 'a damaged key'));
+    for (const key of backedUp) say(`✓ ${keyLabel(key)}: ${displayPath(key.file)}`);
+    for (const [at, { reason }] of left.entries()) say(`✗ ${names[at]}: ${reason}`);
+    const total = backedUp.length + left.length;
+    if (total > 0)
+      say(`${backedUp.length} of ${total} ${total === 1 ? 'key has' : 'keys have'} a verified backup`);
+    say(`Every new share of ${self} will be backed up in ${displayPath(folder)}`);
+    const sameFileSystem = warnOfSameFileSystem(plan);
+    if (options.json)
+      printJson({
+        event: 'result',
+        party: self,
+        command: 'backup setup',
+        recipient,
+        folder,
+        sameFileSystem,
+        created,
+        backedUp,
+        left,
+      });
+    if (left.length > 0)
+      throw new MpcError(
+        'BACKUP',
+        `the backup failed for ${names.slice(0, MAX_NAMED).join(', ')}${names.length > MAX_NAMED ? ', and more' : ''}`,
+        {
+          hint: 'the new settings are saved: fix the causes above, and repeat the command',
+        },
+      );
+  });
+}
+
+/** Restores the old settings if the daemon refuses the new ones, does not read them, or cannot write to the folder. */
+async function atDaemon(
+  { control: socket, recipient, folder }: BackupPlan,
+  write: Write,
+  { signal }: CommandContext,
+): Promise<Result> {
+  const undo = write();
+  let isReloaded = false;
+  try {
+    await runCommand({ socket }, 'reload', {});
+    isReloaded = true;
+    return await runCommand({ socket, signal }, 'backup-all', { recipient, folder });
+  } catch (cause) {
+    const { code, message, hint } = asMpcError(cause);
+    if (isReloaded && code !== 'CONFIG') throw cause;
+    undo();
+    // The old settings may name a recovery key that is gone. The daemon logs that.
+    if (isReloaded) await runCommand({ socket }, 'reload', {}).catch(() => {});
+    throw new MpcError(code, `the settings were not changed: ${message}`, { hint, cause });
+  }
+}
+
+/** The passphrase is checked, and the state folder locked, before anything is written. */
+function inStateFolder(
+  self: PartyName,
+  write: Write,
+  options: SetupOptions,
+  context: CommandContext,
+): Promise<Result> {
+  const { signal } = context;
+  return withStore(options, { self, ...context }, async (store, cluster) => {
+    const undo = write();
+    let auto: AutoBackup;
+    try {
+      auto = new AutoBackup(readFiles(options, self).settings.backup!, cluster, self);
+    } catch (error) {
+      undo();
+      throw error;
+    }
+    const pool = new WorkerPool();
+    try {
+      return await backUpAll(auto, { store, compute: pool.compute, signal, emit() {}, clock: systemClock });
+    } finally {
+      await pool.close();
+    }
+  });
+}

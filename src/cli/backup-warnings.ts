@@ -1,0 +1,58 @@
+/** What `status`, and the commands that create shares, say about missing backups. */
+import { MpcError } from '../core/errors.js';
+import { terminalSafe } from '../core/untrusted.js';
+import type { OperationName } from '../party/operations/table.js';
+import type { CommandOrder, CommandResult, Status } from '../service/schemas.js';
+import { withSelf } from './with-self.js';
+
+type Backups = Status['backups'];
+
+const CREATE_SHARES: ReadonlySet<string> = new Set<OperationName>([
+  'keygen',
+  'import',
+  'refresh',
+  'reshare',
+  'refresh-all',
+  'reshare-all',
+]);
+
+export const warn = (text: string): void => void process.stderr.write(`warning: ${terminalSafe(text)}\n`);
+
+function missingText({ keys, complete, missing }: Backups, most = missing.length): string {
+  const named = missing
+    .slice(0, most)
+    .map(({ key, name = key, parties }) => `${name} (${parties.join(', ')})`);
+  const more = keys - complete - named.length;
+  return `${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}`;
+}
+
+/** The lines `Backups` of `status`, which name up to `most` keys. */
+export function backupStatusLines(backups: Backups, most?: number): string[] {
+  const { keys, missing, problems = [], hints = [] } = backups;
+  const coverage =
+    missing.length > 0
+      ? `MISSING for ${missingText(backups, most)}`
+      : `all shares of ${keys} of ${keys} ${keys === 1 ? 'key' : 'keys'} have a verified backup`;
+  return [...(keys === 0 ? [] : [coverage]), ...problems, ...hints];
+}
+
+/** Warns on standard error if the operation has left its key, or for a batch operation any key, without a backup. */
+export async function warnOfMissingBackups(
+  operation: string,
+  result: { readonly party: string; readonly keyId?: string | undefined },
+  ask: (order: CommandOrder<'backup-status'>) => Promise<CommandResult<'backup-status'>>,
+): Promise<void> {
+  if (!CREATE_SHARES.has(operation)) return;
+  try {
+    const { backups } = await ask({ key: result.keyId });
+    const { missing, problems = [], hints = [] } = backups;
+    for (const problem of problems) warn(problem);
+    if (missing.length === 0) return;
+    warn(`backups are MISSING for ${missingText(backups)}`);
+    for (const hint of hints) process.stderr.write(`  hint: ${terminalSafe(withSelf(hint, result.party))}\n`);
+  } catch (error) {
+    // The operation has succeeded, whatever fails here. `USAGE`: this party no longer holds the key.
+    if (!(error instanceof MpcError)) throw error;
+    if (error.code !== 'USAGE') warn(`the backups could not be checked: ${error.message}`);
+  }
+}

@@ -1,0 +1,93 @@
+/** The command `backup-all`: completes the configured backup folder, and reports on each key. */
+import { setImmediate } from 'node:timers/promises';
+import { asMpcError, MpcError, throwIfAborted } from '../core/errors.js';
+import type { AutoBackup } from '../party/backups/auto-backup.js';
+import { manifestsOf } from '../party/backups/manifests.js';
+import type { BackupContext } from '../party/backups/stored-backup.js';
+import { inForce } from '../party/sharings.js';
+import { printId } from '../protocol/key-share.js';
+import type { ServiceParts, User } from './parts.js';
+import type { CommandOrder, CommandResult } from './schemas.js';
+
+type Result = CommandResult<'backup-all'>;
+
+/** Throws `CONFIG` unless the daemon backs up to this recovery key and folder, and can write there. */
+export async function backUpAllAtDaemon(
+  { context, daemon }: ServiceParts,
+  { recipient, folder }: CommandOrder<'backup-all'>,
+  { signal }: User,
+): Promise<Result> {
+  const { auto, before: beforeBackup } = context.backups;
+  if (auto?.fingerprint !== recipient || auto.folder !== folder)
+    throw new MpcError('CONFIG', 'the daemon reads other settings', {
+      hint: 'give the --settings and --config that the daemon was started with',
+    });
+  try {
+    auto.prepareFolder();
+  } catch (cause) {
+    throw new MpcError('CONFIG', `the daemon cannot use the backup folder: ${asMpcError(cause).message}`, {
+      hint: `under systemd, add ReadWritePaths=-${folder} to the unit, and restart the daemon`,
+      cause,
+    });
+  }
+  return await backUpAll(auto, { ...context, signal, beforeBackup }, (keyId) =>
+    daemon.coverage.changed(keyId),
+  );
+}
+
+/** A key that fails does not stop the others. `done` is called after each key that has a backup. */
+export async function backUpAll(
+  auto: AutoBackup,
+  context: BackupContext,
+  done?: (keyId: Uint8Array) => void,
+): Promise<Result> {
+  const { store, signal } = context;
+  const keys = store.list();
+  const backedUp: Result['backedUp'] = [];
+  const left: Result['left'] = store.faults.map((fault) => ({ reason: reasonOf(fault) }));
+  for (const { keyId, terms } of keys) {
+    // Lets a daemon serve requests between keys that need no new backup.
+    await setImmediate();
+    throwIfAborted(signal);
+    const key = { keyId: printId(keyId), name: terms.name ?? undefined };
+    try {
+      // A backup that began before a reload can take the name of the file. The second attempt finds it.
+      const file = await backUpKey(auto, keyId, context).catch(() => backUpKey(auto, keyId, context));
+      if (file === undefined) continue;
+      done?.(keyId);
+      const reason = manifestsOf(store).problems.get(key.keyId);
+      if (reason === undefined) backedUp.push({ ...key, file });
+      else left.push({ ...key, reason });
+    } catch (error) {
+      if (signal.aborted || !(error instanceof MpcError)) throw error;
+      left.push({ ...key, reason: reasonOf(error) });
+    }
+  }
+  return { event: 'backup-all', party: store.party, backedUp, left };
+}
+
+/** Returns the backup file of the share in force, or undefined if the key was erased in the meantime. */
+async function backUpKey(
+  auto: AutoBackup,
+  keyId: Uint8Array,
+  context: BackupContext,
+): Promise<string | undefined> {
+  const { store } = context;
+  // `AutoBackup` skips recovered shares, whose backups may be in another folder or for another recovery key.
+  for (const { sharing, origin } of store.key(keyId)?.sharings ?? []) {
+    if (origin !== 'backup') continue;
+    using share = store.loadShare(keyId, sharing.shid);
+    await auto.backUp(share, context);
+  }
+  await auto.backUpKey(keyId, context);
+  const failure = auto.failures.get(printId(keyId));
+  if (failure !== undefined) throw failure;
+  const key = store.key(keyId);
+  if (key === undefined) return undefined;
+  const found = auto.find(store, inForce(key).sharing);
+  if (found !== undefined) return found.file;
+  throw new MpcError('BACKUP', 'the backup cannot be read back', { hint: 'check the backup folder' });
+}
+
+const reasonOf = ({ message, hint }: MpcError): string =>
+  hint === undefined ? message : `${message}: ${hint}`;

@@ -1,0 +1,43 @@
+/** The command `backup-status`: which holders lack a backup of one key or of any, right after an operation. */
+import { pause } from '../core/clock.js';
+import type { PartyName } from '../core/errors.js';
+import { chooseKey } from '../party/choose-key.js';
+import type { Keystore, ListedKey } from '../storage/keystore/keystore.js';
+import { backupHints } from './backup-hints.js';
+import { describeBackupStatus, describeBackups, stateOfKey } from './describe.js';
+import type { ServiceParts, User } from './parts.js';
+import type { CommandOrder, CommandResult } from './schemas.js';
+
+type Order = CommandOrder<'backup-status'>;
+type Result = CommandResult<'backup-status'>;
+
+/** A peer reports its backup when it has finished the operation, which may be after this party has. */
+const REPORT_MILLIS = { pause: 50, most: 3_000 } as const;
+
+const keysOf = (store: Keystore, { key }: Order): readonly ListedKey[] =>
+  store.list(key === undefined ? undefined : [chooseKey(store, key).keyId]);
+
+export async function backupStatus(parts: ServiceParts, order: Order, { signal }: User): Promise<Result> {
+  const { self, store, clock, isUp } = parts.context;
+  const { coverage, backups } = parts.daemon;
+  const keys = keysOf(store, order);
+  const isExpected = (party: PartyName): boolean =>
+    party !== self && isUp(party) && coverage.folderOf(party) === 'ready';
+  await backups.checkFolder();
+  for (let waited = 0; waited < REPORT_MILLIS.most; waited += REPORT_MILLIS.pause) {
+    if (!coverage.missing(keys).some(({ parties }) => parties.some(isExpected))) break;
+    await pause(clock, REPORT_MILLIS.pause, signal);
+  }
+  return { event: 'backup-status', party: self, backups: describeBackupStatus(parts, keys) };
+}
+
+/** Without a daemon, a party knows only its own backups. */
+export function ownBackupStatus(store: Keystore, order: Order, isConfigured: boolean): Result {
+  const { party } = store;
+  const keys = keysOf(store, order);
+  const missing = keys
+    .filter((key) => stateOfKey(key).backedUp === undefined)
+    .map((key) => ({ key, parties: [party] }));
+  const hints = backupHints(party, missing[0]?.parties ?? [], () => (isConfigured ? 'ready' : 'none'));
+  return { event: 'backup-status', party, backups: { ...describeBackups(missing, keys.length), hints } };
+}
