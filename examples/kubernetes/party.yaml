@@ -10,6 +10,7 @@ data:
       "approval": "policy",
       "console": { "address": "127.0.0.1:9001", "signIn": true },
       "monitor": "127.0.0.1:9561",
+      "backup": { "to": "recovery.pub.pem", "folder": "/var/lib/ecdsa-mpc/backups" },
       "audit": { "facts": true }
     }
 ---
@@ -93,6 +94,7 @@ spec:
                 until rm /var/lib/ecdsa-mpc/new 2>/dev/null; do sleep 1; done
                 ecdsa-mpc init --state /var/lib/ecdsa-mpc/alice --settings settings.json
               fi
+              mkdir -p -m 700 /var/lib/ecdsa-mpc/backups
               chmod -R go= /var/lib/ecdsa-mpc/alice
           workingDir: /etc/ecdsa-mpc
           env: &env

@@ -123,6 +123,14 @@ test('docs/getting-started.md leads from nothing to a signature, and the program
     await until(async () => (await statusOf(party))?.links.every(({ up }) => up), `links of ${party}`);
   assert.equal((await run(alice, 'ecdsa-mpc status')).match(/ is up/g)?.length, others.length);
 
+  const [recoveryKey = ''] = next('ecdsa-mpc backup keygen ');
+  const [setup = ''] = next('ecdsa-mpc backup setup ');
+  for (const party of PARTIES) {
+    await run(party, recoveryKey.replace(alice, party));
+    const text = await run(party, setup.replace(alice, party));
+    if (party === alice) shows(text);
+  }
+
   /** One party asks, and others approve as the page says. */
   const ask = async (question: string, approve: string, approvers: readonly string[]): Promise<string[]> => {
     const answered = run(alice, question);

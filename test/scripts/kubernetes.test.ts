@@ -68,6 +68,7 @@ test('the pod waits to be told that it is new, serves, reloads, and comes back a
     ecdsa-mpc init --self alice --passphrase-file passphrase --parties alice=mpc-a.example.org:8001,bob=127.0.0.6:8002
     ecdsa-mpc init --self bob
     ecdsa-mpc certs
+    ecdsa-mpc backup keygen --type p256
 
     ${create}
     wait_for grep 'There is no state folder' /run/pod/log
@@ -83,6 +84,7 @@ test('the pod waits to be told that it is new, serves, reloads, and comes back a
 
     ecdsa-mpc serve --self bob >/dev/null &
     ${commands}
+    mpc backup setup recovery.pub.pem --folder /var/lib/ecdsa-mpc/other 2>&1 || true
     is_linked() { mpc status --json | grep '"up":true'; }
     wait_for is_linked
     mpc approvals setup ann bea --timeout 1s || true
@@ -109,6 +111,8 @@ test('the pod waits to be told that it is new, serves, reloads, and comes back a
   assert.equal(status, 0, stdout + stderr);
   assert.equal(stdout.match(/^step: /gm)?.length, 3);
   assert.match(stdout, /^ann makes a passkey here: http:\/\/localhost:9001\/#/m);
+  assert.match(stdout, /will be backed up in \/var\/lib\/ecdsa-mpc\/backups/);
+  assert.match(stdout, /settings.json is in a read-only folder/);
   // Without the container `prepare`, fsGroup would keep the daemon down.
   assert.match(stdout, /alice is open to other users/);
 });
