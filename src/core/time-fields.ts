@@ -8,7 +8,7 @@ export const MAX_TIME = 253_402_300_799_999;
 export const dateField = z.iso.datetime({ precision: 3 });
 
 /** Milliseconds since 1970, up to {@link MAX_TIME}. */
-export const timeField = z.int().refine((millis) => millis >= 0 && millis <= MAX_TIME);
+export const timeField = z.int().min(0).max(MAX_TIME);
 
 /**
  * A {@link timeField} that is checked only on receipt. Version 0.3.0 stored signed times of any size. They cannot be changed, and

@@ -64,7 +64,6 @@ test('a bad file stops no other key, the command names it, and a repetition does
     sharesOf(7n, 1)[0]!,
   ])
     write('mixed', shared);
-  write('mixed', sharesOf(5n, 1)[0]!, 'ann.pub.pem', () => 'damaged, and void anyway');
   const damaged = write('mixed', second, 'ann.pub.pem', (text) => text.slice(0, 2_000));
   const other = write('mixed', third, 'ben.pub.pem');
   writeFileSync(join(cwd, 'mixed', 'notes.txt'), 'keep this folder');
@@ -72,12 +71,12 @@ test('a bad file stops no other key, the command names it, and a repetition does
 
   const ended = await run(`backup recover mixed --recovery-key=ann.key.pem ${as('one')}`);
   assert.equal(ended.status, 5, ended.stderr);
-  assert.match(ended.stdout, /Recovered 1 of 2 keys of alice into one; 5 older or other files ignored/);
+  assert.match(ended.stdout, /Recovered 1 of 2 keys of alice into one; 3 older or other files ignored/);
   assert.ok(ended.stdout.includes(`✗ ${damaged}: the file is damaged`), ended.stdout);
   assert.ok(ended.stdout.includes(`✗ ${other}: wrong recovery key`), ended.stdout);
   assert.match(unfolded(ended), /2 files are left/);
-  assert.deepEqual(await epochsIn('one', first), [10, 9]);
-  assert.equal(await epochsIn('one', third), undefined, 'an earlier share alone is no recovery');
+  assert.deepEqual(await epochsIn('one', first), [10, 9, 2]);
+  assert.deepEqual(await epochsIn('one', third), [1]);
 
   write('mixed', second, 'ben.pub.pem', (text) => `\ufeff${text.replace('\n', '\r\n')}`);
   const again = await run(`backup recover mixed/ --recovery-key=ben.key.pem --json ${as('one')}`);

@@ -100,7 +100,7 @@ function eventsOf(t: TestContext): { event: string; present?: string[] }[] {
 test('options that do not fit a single backup are refused', async () => {
   const file = fileOf(newest);
   await assert.rejects(recovering(file, { check: true, out: join(cwd, 'share') }), /--check writes nothing/);
-  await assert.rejects(recovering(file, { trust: ['bob'] }), /--trust is for a folder/);
+  await assert.rejects(recovering(file, { trust: ['zoe'] }), /zoe is no other party/);
   await assert.rejects(recovering(file, { recoveryKey: undefined }), /--recovery-key is missing/);
   await assert.rejects(recovering(file, { self: 'bob', recoveryKey: undefined }), /share of alice, not bob/);
 });
@@ -125,7 +125,7 @@ test('copies of a backup, and two sharings of one epoch, count as one recovered 
   assert.equal(mock.callCount(), 2);
 });
 
-test('an earlier share is not stored if the newest backup does not open', async (t) => {
+test('an earlier share is stored if the newest backup does not open, and the command fails', async (t) => {
   eventsOf(t);
   const { mock } = t.mock.method(Keystore.prototype, 'addSharing');
   const damaged = encodeBackup(shared.subject, own.recipient, {
@@ -133,7 +133,7 @@ test('an earlier share is not stored if the newest backup does not open', async 
     salt: guarded.ciphertext.salt,
   });
   await assert.rejects(recovering(folderOf(damaged, backupOf(sharedAt(1), own.recipient))), /1 file is left/);
-  assert.equal(mock.callCount(), 0);
+  assert.equal(mock.callCount(), 1);
 });
 
 test('a backup is superseded by a later confirmed share, and not by an earlier one', async (t) => {

@@ -176,7 +176,10 @@ export class FreezeExchange {
     const tellers = holders.filter((name) => freezes.told.get(name)?.get(freeze.key)?.freezes.some(isThis));
     const enough = Math.min(holders.length - 1, Math.floor(holders.length / 2) + 1);
     const losses = lossesOf(this.#context.store);
-    const isRecovered = tellers.some((peer) => losses.isHeld(freeze.key) || losses.isUnheard(peer));
+    const isFromBackup = inForce(this.#context.store.list([fromHex(freeze.key)!])[0]!).origin === 'backup';
+    const isRecovered = tellers.some(
+      (peer) => losses.isHeld(freeze.key) || (isFromBackup && losses.isUnheard(peer)),
+    );
     if (isRecovered || tellers.length >= Math.max(1, enough)) keys.freezer.take(freeze, clock.now(), tellers);
   }
 

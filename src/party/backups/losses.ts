@@ -28,6 +28,9 @@ export type Stage = keyof typeof STAGES;
 
 export const lacksTermsAt = (stage: Stage): boolean => STAGES[stage].lacksTerms;
 
+/** Half of a sealed file. A peer whose answer does not fit counts as silent. */
+const MAX_FOLDER_BYTES = 8 * 2 ** 20;
+
 const folderFields = {
   /** When the state folder was found empty, milliseconds since 1970. */
   at: z.int(),
@@ -158,6 +161,7 @@ export class Losses {
   ): void {
     const { folder } = this.#file;
     if (folder === null) return;
+    if (Buffer.byteLength(JSON.stringify([folder, entries, keys])) > MAX_FOLDER_BYTES) return;
     const sums = { ...folder.sums, [peer]: [...entries] };
     this.#change({ folder: { ...folder, sums, frozen: { ...folder.frozen, [peer]: [...keys] } } });
   }

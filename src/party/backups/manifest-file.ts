@@ -90,7 +90,8 @@ export function manifestText(manifest: BackupManifest, share?: KeyShare): string
 /** Reads a manifest, and checks its signature and its confirmation. Throws `FILE` or `BACKUP`. */
 export function readManifest(file: string): BackupManifest {
   const json = jsonIn(readText(file), file);
-  if (z.object({ format: z.literal(FORMAT), version: z.int().gt(VERSION) }).safeParse(json).success)
+  const { format, version } = Object(json) as Record<string, unknown>;
+  if (format === FORMAT && typeof version === 'number' && version > VERSION)
     throw newerVersion(file, 'BACKUP');
   const { data: fields } = backupManifestSchema.safeParse(json);
   if (fields === undefined) throw invalid('it is damaged, or a file of another type');

@@ -107,7 +107,8 @@ export function readEntries(
 ): { readonly summary: string; readonly fields: readonly Field[] } {
   const groups = groupsOf(entries, store);
   const names = groups.flatMap((group) => group.entries.map(nameIn));
-  const destroyed = 'all backups of these keys and epochs: together they still rebuild the keys';
+  const destroyed =
+    'all backups of these keys and epochs, but only once the new backups are verified and off the machines: together they still rebuild the keys';
   return {
     summary: `${groups.map(groupText).join('; ')}. Keys: ${names.join(', ')}`,
     fields: [

@@ -75,19 +75,19 @@ test('`status` and the metrics of a daemon say whose backups are missing', async
   const parties = ['alice', 'bob'];
   const { cwd } = await makeFolder('coverage', parties, { multiplication: 'ot' });
   const monitor = `127.0.0.1:${await freePort()}`;
-  const settings = { presignatures: 0, approval: 'auto', backup: { to } };
+  const settings = { presignatures: 0, approval: 'auto' };
   const daemons = await DaemonProcesses.prepare(cwd, parties, (self) =>
     self === 'alice' ? { ...settings, monitor } : settings,
   );
   await daemons.startAll();
   resultIn(await daemons.run('alice', 'keygen', '--json', '--name=treasury'));
   const line = async () => /^Backups: +(.+)$/m.exec((await daemons.run('alice', 'status')).stdout)?.[1];
-  const lacking = 'all shares of 0 of 1 key have a verified backup; missing: treasury';
+  const lacking = 'MISSING for treasury';
   assert.equal(await line(), `${lacking} (alice, bob)`);
-  const made = ['backup', 'create', '--json', `--to=${to}`];
-  resultIn(await daemons.run('alice', ...made, '--out=alice.backup'));
+  const made = ['backup', 'setup', to];
+  assert.equal((await daemons.run('alice', ...made)).status, 0);
   assert.equal(await line(), `${lacking} (bob)`);
-  resultIn(await daemons.run('bob', ...made, '--out=bob.backup'));
+  assert.equal((await daemons.run('bob', ...made)).status, 0);
   await until(async () => (await daemons.status('alice')).backups.complete === 1, 'alice knows it');
   assert.equal(await line(), 'all shares of 1 of 1 key have a verified backup');
   const metrics = await (await fetch(`http://${monitor}/metrics`)).text();

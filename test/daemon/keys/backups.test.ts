@@ -6,6 +6,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { manifestName } from '#src/party/backups/manifest-file.js';
+import { validManifest } from '#src/party/backups/manifests.js';
+import { operationOf } from '#src/party/operations/table.js';
 import { recoverShare } from '#src/protocol/backup/backup.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import type { Sharing } from '#src/protocol/key-share.js';
@@ -44,7 +47,7 @@ test('the backup is made where the settings say, opens to the new share, and is 
   await daemons.start('charlie');
   const { keystore, events } = await daemons.start('bob', { backup: { to, folder } });
   const { sharing: refreshed } = await refresh(daemons, sharing);
-  const [record] = keystore.key(sharing.keyId)!.backups;
+  const record = keystore.key(sharing.keyId)!.backups.at(-1);
   assert.equal(record?.epoch, 1);
   assert.deepEqual(record.shid, refreshed!.shid);
   using x = recoverShare(parseBackup(readFileSync(record.file, 'utf8')), privateKey);
@@ -56,12 +59,12 @@ test('the backup is made where the settings say, opens to the new share, and is 
 test('after a refresh that a peer asked for, status, event and audit log say who has no valid backup', async () => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob', { backup: { to, folder } });
-  const charlie = await daemons.start('charlie', { backup: { to } });
+  const charlie = await daemons.start('charlie');
   const { keyId } = sharing;
   const order = { backup: { to: readFileSync(to, 'utf8'), file: join(folder, 'charlie.backup') } };
-  await createBackup(order, { ...charlie.context, beforeBackup: charlie.context.backups.before });
+  await createBackup(order, charlie.context);
   const backedUp = ({ keystore }: TestDaemon) => describeKey(keystore.key(keyId)!).backedUp !== undefined;
-  assert.deepEqual([bob, charlie].map(backedUp), [false, true]);
+  await until(() => [bob, charlie].every(backedUp), 'the backup at the start');
   await daemons.start('alice');
   await refresh(daemons, sharing);
   const told = ({ events }: TestDaemon) =>
@@ -70,7 +73,7 @@ test('after a refresh that a peer asked for, status, event and audit log say who
   assert.deepEqual([bob, charlie].map(told), [[true], [false]]);
   assert.deepEqual([bob, charlie].map(backedUp), [true, false]);
   const epochs = (self: string) => recordsOf(daemons, self, 'backup').map((line) => JSON.parse(line).epoch);
-  assert.deepEqual(['alice', 'bob', 'charlie'].map(epochs), [[], [1], [0]]);
+  assert.deepEqual(['alice', 'bob', 'charlie'].map(epochs), [[], [0, 1], []]);
 });
 
 test('a backup that fails ends the refresh, and the old shares stay in force', async () => {
@@ -87,9 +90,32 @@ test('a backup that fails ends the refresh, and the old shares stay in force', a
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
 });
 
-test('a daemon does not start without the folder and the recovery key', async () => {
+test('a daemon does not start without its recovery key', async () => {
   const { daemons } = await shared.make();
-  const nowhere = join(folder, 'none');
-  await assert.rejects(daemons.start('alice', { backup: { to, folder: nowhere } }), { code: 'FILE' });
-  await assert.rejects(daemons.start('bob', { backup: { to: nowhere, folder } }), { code: 'FILE' });
+  await assert.rejects(daemons.start('bob', { backup: { to: join(folder, 'none'), folder } }), {
+    code: 'FILE',
+  });
+});
+
+test('without its folder a daemon reshares and signs, tells its peers, and catches up when the folder is back', async () => {
+  const { daemons, sharing } = await shared.make();
+  const mount = join(folder, 'mount');
+  const { daemon, context, keystore } = await daemons.start('alice', { backup: { to, folder: mount } });
+  const bob = await daemons.start('bob');
+  await daemons.start('charlie');
+  await daemon.ask(operationOf('reshare').requestOf({}, { ...context, client: undefined }), nobody());
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+  const whyNot = () => bob.daemon.coverage.whyNotRenewed(bob.keystore.list()[0]!);
+  assert.match(daemon.backups.problems().join(), /mount does not exist/);
+  assert.equal(whyNot(), 'the backup folder of alice cannot be used');
+
+  mkdirSync(mount);
+  await daemon.backups.checkFolder();
+  const manifest = () => validManifest(join(mount, manifestName('alice', sharing.keyId)));
+  await until(() => manifest() && !whyNot() && daemon.backups.problems().length === 0, 'the backup');
+  context.keys.changeTerms(sharing.keyId, { ...keystore.list()[0]!.terms, name: 'renamed', number: 1 });
+  assert.deepEqual([manifest()!.sharing.epoch, manifest()!.attributes!.name], [1, 'renamed']);
+
+  await daemons.restart('alice');
+  await until(() => /no new backup would replace the valid one of alice/.test(whyNot() ?? ''), 'the report');
 });

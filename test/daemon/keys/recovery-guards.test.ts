@@ -144,7 +144,7 @@ test('a report counts only after the greeting of its sender, and only until the 
   assert.equal(store.key(keyId)!.terms.name, null);
   recovery.greeted('charlie');
   bothTell(heldWith({ name: 'other', number: 9 }));
-  assert.deepEqual([store.key(keyId)!.terms.name, recovery.problems()], ['treasury', []]);
+  assert.deepEqual([store.key(keyId)!.terms.name, lossesOf(store).keys], ['treasury', []]);
 });
 
 test('a key waits for a name that another key has, and two keys can swap the names of old manifests', () => {
@@ -204,6 +204,7 @@ test('a file of losses of version 1 opens whole, one of a later version is refus
     ['unknown', 'usable', 'unknown'],
   );
   assert.throws(() => losses.heard('charlie', [{ rule: 'pay', amount: '1', until: Number.NaN }]));
+  losses.heard('charlie', [{ rule: 'x'.repeat(2 ** 24), amount: '1', until: 5 }]);
   const again = new Losses(store);
   assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, sums, frozen: {} }]);
 });

@@ -296,12 +296,13 @@ for (const from of ['manifest', 'old folder'] as const)
     const { keystore } = daemons.at('alice');
     using share = keystore.loadShare(sharing.keyId, sharing.shid);
     const two = ['alice', 'bob'];
-    const own = sharing.publicShares.get('alice')!;
-    const publicShares = new Map([
-      ['alice', own],
-      ['bob', sharing.publicKey.subtract(own)],
-    ]);
-    const failed = { ...sharing, epoch: 1, policy: parsePolicy({ and: two }, two), publicShares };
+    const publicShares = new Map(two.map((name) => [name, sharing.publicShares.get(name)!]));
+    const failed = {
+      ...sharing,
+      epoch: 1,
+      policy: parsePolicy({ threshold: 2, of: two }, two),
+      publicShares,
+    };
     keystore.addSharing({ ...share, sharing: makeSharing(failed, sharing.history!) }, 'reshare');
     await replace('alice', { from });
     await daemons.start('alice');

@@ -25,15 +25,6 @@ const BY_REASON: Readonly<Record<string, readonly string[]>> = {
     'cli/actions/backup-trustees openAllWithTrustees: always false backup === undefined',
     'cli/actions/backup-trustees openAllWithTrustees: always false opening === undefined',
   ],
-  'A peer is asked only if the folder was lost, and that record is never removed.': [
-    'daemon/keys/recovery remembered: always false folder === null',
-  ],
-  'storeRecovered refuses exactly the shares that are there, and no reason is reported for such a backup.': [
-    'cli/actions/backup-recover-all recoverAll: always false destination.has(backup)',
-  ],
-  'An earlier backup gets this far only if its key is recovered, which the other operand tests.': [
-    'cli/actions/backup-recover-all recoverAll: always false own === undefined',
-  ],
   'Opening.take refuses the line "next", too, since it holds no ciphertext.': [
     "cli/actions/backup-open openWithTrustees: always false line === 'next'",
   ],

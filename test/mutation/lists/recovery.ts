@@ -5,18 +5,11 @@ const test = 'daemon/keys/recovery';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: "terms come back on one peer's word",
-    file: 'daemon/keys/agreed-terms',
-    edits: [['group.length >= 2', 'true']],
-    test,
-    named: 'holders agree only if',
-  },
-  {
-    name: 'terms come back on the word of holders that could all be dishonest',
-    file: 'daemon/keys/agreed-terms',
-    edits: [['isAll || isSatisfied(', 'true || isSatisfied(']],
-    test,
-    named: 'holders agree only if',
+    name: 'attributes come back on the word of holders that could all be dishonest',
+    file: 'daemon/keys/recovery-step',
+    edits: [['satisfyPolicy(evidence, group) ||', 'group.length >= 2 ||']],
+    test: 'daemon/keys/recovery-step',
+    named: 'newer attributes come only',
   },
   {
     name: 'a recovered key is used before its terms are back',
@@ -63,7 +56,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a recovered party proposes the default terms',
     file: 'party/operations/terms',
-    edits: [['!lossesOf(store).isHeld(printId(keyId))', 'true']],
+    edits: [["lossesOf(store).stageOf(printId(keyId)) !== 'unknown'", 'true']],
     test,
     named: 'no default terms',
   },
@@ -75,16 +68,16 @@ export const mutants: readonly Mutant[] = [
     named: 'no default terms',
   },
   {
-    name: 'a recovered key stays deleted when its holders are back',
-    file: 'daemon/keys/recovery',
-    edits: [['this.#losses.seemsErased(key)', 'false']],
+    name: 'holders below the policy have a recovered key erased',
+    file: 'daemon/keys/deletions',
+    edits: [['losses.stageOf(id) !== undefined', 'false']],
     test,
-    named: 'before their recovery',
+    named: 'a recovered deletion erases only',
   },
   {
     name: 'the trust of one recovery holds for the next',
-    file: 'party/backups/losses',
-    edits: [['trusted: [], folder: isFirst', 'folder: isFirst']],
+    file: 'party/backups/stored-backup',
+    edits: [['losses.trust([]);', '']],
     test,
     named: 'holds for one recovery',
   },
@@ -98,7 +91,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a schedule makes the only valid backup void',
     file: 'daemon/keys/refresh-schedule',
-    edits: [['return isBackedUp &&', 'return false &&']],
+    edits: [['return whyNoBackups(key);', '']],
     test: 'daemon/keys/refresh-schedule',
     named: 'does not make its valid backup void',
   },
