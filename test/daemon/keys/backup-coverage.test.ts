@@ -36,7 +36,7 @@ let files = 0;
 async function backUp(daemons: Daemons, self: PartyName): Promise<void> {
   const { context, daemon, keystore } = daemons.at(self);
   const order = { backup: { to: readFileSync(to, 'utf8'), file: join(folder, `${self}-${files++}`) } };
-  await createBackup(order, { ...context, beforeBackup: context.backups.before });
+  await createBackup(order, context);
   daemon.keyChanged(keystore.list()[0]!.keyId);
 }
 
@@ -54,7 +54,7 @@ const missingAt = (daemons: Daemons, self: PartyName, ...parties: readonly Party
 test('each daemon learns of the backups of all, and that a refresh has made them worthless', async () => {
   using shared = new DaemonsWithKey(PARTIES, 2);
   const { daemons, sharing } = await shared.make();
-  for (const self of PARTIES) await daemons.start(self, { backup: { to } });
+  for (const self of PARTIES) await daemons.start(self);
   for (const self of PARTIES) await missingAt(daemons, self, ...PARTIES);
   await backUp(daemons, 'alice');
   await missingAt(daemons, 'bob', 'bob', 'charlie');

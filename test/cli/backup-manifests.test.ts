@@ -1,0 +1,173 @@
+// Manifests: how they are kept, what a recovery takes by them, and the restore drill.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { verifyFolders } from '#src/cli/actions/backup-drill.js';
+import { allOf, epochOf, isSuperseded, readBackupFolder } from '#src/cli/actions/backup-folder.js';
+import { recoverInto } from '#src/cli/actions/backup-recover-all.js';
+import { randomBytes } from '#src/core/bytes.js';
+import { lossesOf } from '#src/party/backups/losses.js';
+import { manifestName, manifestText, readManifest } from '#src/party/backups/manifest-file.js';
+import { manifestsOf } from '#src/party/backups/manifests.js';
+import { backUpStored } from '#src/party/backups/stored-backup.js';
+import { makeSharing, printId } from '#src/protocol/key-share.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import { HoldersOfKey } from '../support/daemons/holders.js';
+import { newRecoveryKey } from '../support/protocol/backups.js';
+import { temporaryFolder } from '../support/storage/stored-keys.js';
+
+const shared = new HoldersOfKey();
+const { folder: root, remove } = temporaryFolder();
+after(() => {
+  shared[Symbol.dispose]();
+  remove();
+});
+const { recipient, privateKey } = await newRecoveryKey('hpke-p256');
+const holders = await shared.start();
+const { keyId } = holders.sharing;
+const NAME = manifestName('alice', keyId);
+
+function copyOf(folder?: string): string {
+  const copy = mkdtempSync(join(root, 'folder-'));
+  if (folder !== undefined) cpSync(folder, copy, { recursive: true });
+  return copy;
+}
+
+/** Backs up the newest share of `self`. */
+async function backUp(self: string, folder: string): Promise<void> {
+  const { epoch, shid } = holders.key(self)!.sharings[0]!.sharing;
+  using share = holders.at(self).keystore.loadShare(keyId, shid);
+  await backUpStored(share, { recipient, file: join(folder, `${epoch}.backup`) }, holders.at(self).context);
+}
+
+// Epoch 1 is in force, and two refreshes have failed since.
+const [alice, bob] = [copyOf(), copyOf()];
+await backUp('alice', alice);
+await backUp('bob', bob);
+const oldBob = copyOf(bob);
+const { sharing } = await holders.order('alice', 'refresh', {});
+await backUp('alice', alice);
+await backUp('bob', bob);
+await holders.order('alice', 'terms', { name: 'treasury', kinds: ['text'] });
+const { keystore, context } = holders.at('alice');
+const share = keystore.loadShare(keyId, sharing!.shid);
+for (const epoch of [2, 3]) {
+  keystore.addSharing(
+    { ...share, sharing: makeSharing({ ...sharing!, epoch }, sharing!.history!) },
+    'refresh',
+  );
+  await backUp('alice', alice);
+}
+const text = readFileSync(join(alice, NAME), 'utf8');
+const manifest = readManifest(join(alice, NAME));
+
+function withManifest(content: string | Uint8Array): string {
+  const folder = copyOf(alice);
+  writeFileSync(join(folder, NAME), content);
+  return folder;
+}
+
+async function recover(folder: string, store = Keystore.inMemory('alice')) {
+  const job = {
+    folder,
+    found: readBackupFolder(folder, 'alice'),
+    key: privateKey,
+    signal: context.signal,
+    tell() {},
+  };
+  const outcome = await recoverInto(store, context.cluster, job);
+  const { sharings, terms } = store.key(keyId)!;
+  const epochs = sharings.map((each) => `${each.sharing.epoch}${each.confirmed ? '' : '?'}`).join(' ');
+  return { ...outcome, store, state: [epochs, terms.name, lossesOf(store).stageOf(printId(keyId))] };
+}
+
+test('recovery takes the confirmed sharing, all later ones and the attributes, however the manifest was saved', async () => {
+  const saved = Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
+  const folder = withManifest(saved);
+  const { state, left } = await recover(folder);
+  assert.deepEqual([state, left], [['3? 2? 1', 'treasury', 'unverified'], []]);
+  assert.deepEqual(readFileSync(join(folder, NAME)), saved);
+});
+
+test('an altered manifest is named and not believed, and an intact copy completes the recovery', async () => {
+  const folder = withManifest(text.replace('"text"', '"bytes"'));
+  const { state, left, store } = await recover(folder);
+  assert.deepEqual(state, ['3? 2? 1? 0?', null, 'unknown']);
+  assert.deepEqual(left, [
+    { file: join(folder, NAME), reason: 'the manifest is invalid: its signature is wrong' },
+  ]);
+  assert.deepEqual((await recover(copyOf(alice), store)).state, ['3? 2? 1', 'treasury', 'unverified']);
+});
+
+test('a manifest needs a signature and a true confirmation, and without any confirmation it speaks for no other sharing', () => {
+  const read = (content: string) => () => readManifest(join(withManifest(content), NAME));
+  const confirmation = { ...manifest.confirmation!, sid: randomBytes(32) };
+  assert.throws(read(manifestText({ ...manifest, confirmation }, share)), /confirmation is wrong/);
+  assert.throws(read(manifestText(manifest)), /signature is wrong/);
+  assert.throws(read(manifestText({ ...manifest, party: 'dave' })), /signature is wrong/);
+  assert.throws(
+    read(manifestText({ ...manifest, party: 'dave', attributes: null, confirmation: null })),
+    /signature is wrong/,
+  );
+  assert.throws(read(text.replace('"version": 1', '"version": 2')), /newer version/);
+  assert.throws(read(text.slice(0, 200)), /damaged/);
+  const [key] = readBackupFolder(
+    withManifest(manifestText({ ...manifest, confirmation: null }, share)),
+    'alice',
+  ).keys;
+  assert.deepEqual([key!.manifest, allOf(key!).map(epochOf)], [undefined, [3, 2, 1, 0]]);
+});
+
+test('an unlisted sharing of the same epoch is superseded, and so is a later one with another chain code', () => {
+  const sibling = makeSharing(sharing!, { ...sharing!.history!, sid: randomBytes(32) });
+  const imported = makeSharing(
+    { ...sharing!, epoch: 9 },
+    { ...sharing!.history!, chainCode: randomBytes(32) },
+  );
+  assert.ok(isSuperseded(sibling, manifest) && isSuperseded(imported, manifest));
+  assert.ok(!isSuperseded(sibling, { ...manifest, siblings: [printId(sibling.shid)] }));
+});
+
+test('a folder without the backup in force is no success', async () => {
+  const folder = copyOf(alice);
+  rmSync(join(folder, '1.backup'));
+  const { recovered, left } = await recover(folder);
+  assert.deepEqual(
+    [recovered, left.map(({ reason }) => reason)],
+    [[], ['its backup of epoch 1 is missing or damaged']],
+  );
+});
+
+test('the drill passes for current folders of a quorum, also without manifests, and for nothing less', async () => {
+  const drill = (...folders: string[]): Promise<void> => verifyFolders(folders, {});
+  await drill(alice, bob);
+  const old = [copyOf(alice), copyOf(bob)];
+  for (const folder of old)
+    for (const name of readdirSync(folder)) if (name.endsWith('.manifest')) rmSync(join(folder, name));
+  await drill(...old);
+  await assert.rejects(drill(bob, bob), /do not rebuild treasury/);
+  await assert.rejects(drill(old[0]!, bob, copyOf()), /cannot use .*folder-/);
+  await assert.rejects(drill(alice, oldBob), /do not rebuild treasury/);
+  await assert.rejects(
+    verifyFolders([alice, bob], { isWanted: () => false }),
+    /no backup of that public key/,
+  );
+  const file = join(old[1]!, '1.backup');
+  const [label, other] = ['backup-bob', 'backup-eve'].map((each) => Buffer.from(each).toString('hex'));
+  writeFileSync(file, readFileSync(file, 'utf8').replace(label!, other!));
+  await assert.rejects(drill(alice, old[1]!), /do not rebuild treasury.*cannot use .*1\.backup/);
+});
+
+test('a state folder from an old copy does not overwrite a newer manifest', () => {
+  context.keys.changeTerms(keyId, { ...manifest.attributes!, name: 'older', number: 0 });
+  assert.equal(readFileSync(join(alice, NAME), 'utf8'), text);
+  assert.match([...manifestsOf(keystore).problems.values()].join(), /is newer than the state folder/);
+});
+
+test('a party that has left a key does not recover its old share', async () => {
+  await holders.order('alice', 'reshare', { remove: ['bob'] });
+  const { keys, skipped } = readBackupFolder(bob, 'bob');
+  assert.deepEqual([keys, skipped.map(({ reason }) => reason)], [[], ['bob no longer holds this key']]);
+});
