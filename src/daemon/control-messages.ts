@@ -220,7 +220,7 @@ export const CONTROL_SCHEMAS = {
   /** The confirmation of a sharing: all of its parties have stored their shares. Its name on the wire is `certificate`. */
   certificate: z.strictObject({ sharing: recordField, certificate: confirmationSchema }),
   /** The days of a deleted key ended `at` this time, milliseconds since 1970, by the sender's clock. Does the receiver agree? */
-  deletion: z.strictObject({ id, key: keyIdField, at: timeField.min(0) }),
+  deletion: z.strictObject({ id, key: keyIdField, at: timeField }),
   /** The sender agrees. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */
   'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
   /** The freezes of these keys at the sender: by its operator, and by people. `anew`: no other key is frozen there. */

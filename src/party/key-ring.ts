@@ -172,7 +172,11 @@ export class KeyRing {
 
   /** Changes some terms, but neither name nor kinds. A recovered key that lacks these goes on waiting for them. */
   changeState(keyId: Uint8Array, changed: Partial<Omit<KeyTerms, 'name' | 'kinds'>>): void {
-    this.#storeTerms(keyId, { ...this.stored(keyId).terms, ...changed });
+    const { terms } = this.stored(keyId);
+    // With the new number, the name and kinds of an old manifest would pass for current ones.
+    const isUnverified = lossesOf(this.store).stageOf(printId(keyId)) === 'unverified';
+    const { number = terms.number } = isUnverified ? terms : changed;
+    this.#storeTerms(keyId, { ...terms, ...changed, number });
     this.#changed(keyId);
   }
 

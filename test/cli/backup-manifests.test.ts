@@ -147,6 +147,8 @@ test('the drill passes for current folders of a quorum, also without manifests, 
   for (const folder of old)
     for (const name of readdirSync(folder)) if (name.endsWith('.manifest')) rmSync(join(folder, name));
   await drill(...old);
+  const attributes = { ...manifest.attributes!, deletedAt: '2021-01-01T00:00:00.000Z', number: 9 };
+  await drill(withManifest(manifestText({ ...manifest, attributes }, share)), bob);
   await assert.rejects(drill(bob, bob), /do not rebuild treasury/);
   await assert.rejects(drill(old[0]!, bob, copyOf()), /cannot use .*folder-/);
   await assert.rejects(drill(alice, oldBob), /do not rebuild treasury/);

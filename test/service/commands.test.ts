@@ -58,6 +58,7 @@ before(async () => {
   const to = join(daemons.homes.folderOf('alice'), 'recovery.pem');
   writeFileSync(to, OWN_KEY);
   alice = { ...(await daemons.start('alice', { backup: { to } })), approvals, status };
+  await until(() => daemons.at('alice').keystore.list()[0]!.backups[0], 'the backup at the start');
 });
 
 type Result = Readonly<Record<string, unknown>>;
@@ -162,9 +163,15 @@ test('public-key', async () => {
 });
 
 test('keys, status', async () => {
-  const { sharesSince = '' } = COMMANDS.keys.result.parse(await carryOut('keys')).keys[0]!;
+  const { sharesSince = '', backups } = COMMANDS.keys.result.parse(await carryOut('keys')).keys[0]!;
   const expected = {
-    ...{ ...key, kinds: ['bytes'], parties: ['alice', 'bob'], backups: [] },
+    ...{
+      ...key,
+      kinds: ['bytes'],
+      parties: ['alice', 'bob'],
+      backups: [backups[0]],
+      backedUp: backups[0]!.madeAt,
+    },
     ...{ state: 'enabled', share: 'complete', onceWhole: false },
     sharesSince: new Date(sharesSince).toISOString(),
   };
@@ -383,7 +390,7 @@ test('backup: the share in force, into a new file', async () => {
   ] as const)
     await assert.rejects(carryOut(name, order), { code, message });
   assert.equal(readFileSync(there, 'utf8'), 'mine');
-  assert.deepEqual(recordsOf(daemons, 'alice', 'backup'), []);
+  assert.equal(recordsOf(daemons, 'alice', 'backup').length, 1);
   assert.ok(!existsSync(file));
 
   const events: string[] = [];
@@ -394,7 +401,7 @@ test('backup: the share in force, into a new file', async () => {
   const { label } = backup as { label: string };
   assert.match(label, /^backup-alice-\d+$/);
   assert.deepEqual(backup, { label, file, bytes: readFileSync(file, 'utf8').trim().length / 2 });
-  const [record, ...more] = recordsOf(daemons, 'alice', 'backup');
+  const [, record, ...more] = recordsOf(daemons, 'alice', 'backup');
   const { key: keyId, epoch, recipient } = JSON.parse(record!);
   assert.deepEqual([keyId, epoch, recipient], [key.keyId, 0, fingerprint(recipientFromPem(OWN_KEY))]);
   assert.deepEqual(more, []);

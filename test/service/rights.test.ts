@@ -3,7 +3,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { KindName } from '#src/content/content.js';
 import { fromHex } from '#src/core/bytes.js';
@@ -69,7 +69,7 @@ before(async () => {
   writeFileSync(to, RECOVERY_KEY);
   mkdirSync(folder);
   const approvals = new ManualApprovals();
-  await daemons.start('alice', { backup: { to } });
+  await daemons.start('alice');
   await daemons.start('bob', { backup: { to, folder }, approval: (...asked) => approvals.wait(...asked) });
   alice = commandsOf('alice', new ManualApprovals());
   bob = commandsOf('bob', approvals);
@@ -245,23 +245,25 @@ test('a client chooses neither the file nor the recovery key of a backup', async
     await assert.rejects(bot.run('backup', { backup }), { code: 'FORBIDDEN' });
     await assert.rejects(bot.ask('refresh', { backup }), { code: 'FORBIDDEN' });
   }
-  assert.deepEqual([existsSync(file), readdirSync(folder)], [false, []]);
+  assert.deepEqual([existsSync(file), existsSync(join(folder, 'a'))], [false, false]);
   await assert.rejects(clientWith(['backup'], undefined, alice).run('backup', {}), {
     code: 'FORBIDDEN',
-    message: /the settings name no folder/,
+    message: /the settings name no recovery key/,
   });
 });
 
 test("a client's backup goes into the folder of the settings, once for each share", async () => {
   const bot = clientWith(['backup', 'refresh', 'status']);
   const backUp = async (asked = {}) => ((await bot.run('backup', asked)) as OperationResult).backup!;
+  const isOfKey = (name: string): boolean => name.startsWith(basename(first.file).split('epoch')[0]!);
+  const count = (): number => readdirSync(folder).filter(isOfKey).length;
   const [first, second] = await Promise.all([backUp(), backUp({ backup: { to: RECOVERY_KEY } })]);
-  assert.deepEqual([dirname(first.file), second, readdirSync(folder).length], [folder, first, 1]);
+  assert.deepEqual([dirname(first.file), second, count()], [folder, first, 1]);
   assert.deepEqual(((await bot.run('status', {})) as Status).keys[0]?.backups, []);
   rmSync(first.file);
   assert.ok(existsSync((await backUp()).file));
   const refreshed = await (await bot.ask('refresh', { backup: {} })).outcome;
-  assert.deepEqual([await backUp(), readdirSync(folder).length], [refreshed.backup, 2]);
+  assert.deepEqual([await backUp(), count()], [refreshed.backup, 2]);
 });
 
 test('the reason of a rejection names no other key', async () => {

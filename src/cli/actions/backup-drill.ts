@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { randomBytes, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
+import { isSatisfied } from '../../crypto/access/policy.js';
 import { type BackupManifest, hasLeft } from '../../party/backups/manifest-file.js';
 import type { BackupFile } from '../../party/backups/restore.js';
 import { verifyBackup } from '../../protocol/backup/backup.js';
@@ -127,7 +128,7 @@ async function judge(key: FoundKey, problems: Map<string, FileProblem>, isNamed:
   const { sharing, files, manifests } = key;
   const newest = manifests.reduce<BackupManifest | undefined>((a, b) => (isNewer(b, a) ? b : a), undefined);
   const keyId = printId(sharing.keyId);
-  const whyNotNeeded = newest && !isNamed ? whyUnused(newest, files) : undefined;
+  const whyNotNeeded = newest && !isNamed ? whyUnused(newest, key) : undefined;
   const verdict = {
     keyId,
     name: newest?.attributes?.name ?? undefined,
@@ -163,8 +164,13 @@ async function judge(key: FoundKey, problems: Map<string, FileProblem>, isNamed:
   return { ...verdict, reason: reason ?? 'no backup of its current shares is valid' };
 }
 
-function whyUnused(newest: BackupManifest, files: readonly BackupFile[]): string | undefined {
-  if (newest.attributes !== null && isDue(newest.attributes, new Date())) return 'the key is deleted';
+function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): string | undefined {
+  // One party's manifest must not exempt a key.
+  const isDeleted = ({ attributes }: BackupManifest): boolean =>
+    attributes !== null && isDue(attributes, new Date());
+  const witnesses = new Set(manifests.filter(isDeleted).map(({ party }) => party));
+  if (isDeleted(newest) && isSatisfied(newest.sharing.policy, witnesses))
+    return `the manifest of ${newest.written} says that the key is deleted`;
   if (hasLeft(newest) && files.length === 0) return `${newest.sharing.parties.join(', ')} hold it now`;
   const isUnfinished =
     newest.pending !== null && files.every((each) => epochOf(each) <= newest.sharing.epoch);

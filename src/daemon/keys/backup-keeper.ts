@@ -19,7 +19,7 @@ const MAX_PROBLEMS = 10;
 
 export interface KeeperOptions {
   readonly context: Pick<DaemonContext, 'store' | 'backups' | 'compute' | 'emit' | 'clock' | 'signal'>;
-  /** Resolves when the file system of the folder answers. Until then nothing touches it, so that a hanging mount stops no signature. */
+  /** Resolves when the file system of the folder answers. The keeper does not touch it before, since a hanging mount would block the process. */
   readonly reach?: ((folder: string) => Promise<unknown>) | undefined;
   readonly backedUp: (keyId: Uint8Array) => void;
   readonly stateChanged: (state: FolderState) => void;
@@ -37,6 +37,7 @@ export class BackupKeeper implements Disposable {
   #warned: readonly string[] = [];
   #isWorking = false;
   #checking: Promise<void> | undefined;
+  #probed: string | undefined;
   #retry: Disposable | undefined;
   #retries = 0;
 
@@ -49,6 +50,7 @@ export class BackupKeeper implements Disposable {
   start(): void {
     const { auto } = this.#options.context.backups;
     if (auto !== undefined) auto.failed = () => void this.checkFolder();
+    if (auto?.folder !== this.#probed) this.#checking = undefined;
     this.#folderError = undefined;
     this.#retries = 0;
     this.#enqueueAll();
@@ -58,6 +60,8 @@ export class BackupKeeper implements Disposable {
   changed(keyId: Uint8Array): void {
     const { store, backups } = this.#options.context;
     const [key] = store.list([keyId]);
+    if (key === undefined && manifestsOf(store).leftKeys.includes(printId(keyId)))
+      this.#enqueue([printId(keyId)]);
     if (key === undefined || (backups.auto === undefined && key.backups.length === 0)) return;
     const revision = revisionOf(key);
     if (this.#revisions.get(printId(keyId)) === revision) return;
@@ -67,11 +71,15 @@ export class BackupKeeper implements Disposable {
 
   /** Finds out whether the folder is there. Resolves after a second at the latest, and never rejects. */
   async checkFolder(): Promise<void> {
-    const { clock } = this.#options.context;
+    const { clock, store, backups } = this.#options.context;
+    const folder = backups.auto?.folder;
+    const isLate = this.#checking !== undefined && this.#folderError !== undefined;
     let timer: Disposable | undefined;
     await new Promise<void>((resolve) => {
       timer = clock.after(1_000, () => {
-        this.#folderError ??= 'it does not answer';
+        if (folder === this.#probed) this.#folderError ??= 'it does not answer';
+        // A busy process may be late, too. So only a second delay in a row counts as a hanging mount.
+        if (isLate) manifestsOf(store).hanging = folder;
         this.#report();
         resolve();
       });
@@ -99,7 +107,12 @@ export class BackupKeeper implements Disposable {
   #probe(): Promise<void> {
     const { context, reach } = this.#options;
     const probe = async (): Promise<void> => {
-      await (context.backups.auto && reach?.(context.backups.auto.folder));
+      const folder = context.backups.auto?.folder;
+      this.#probed = folder;
+      await (folder && reach?.(folder));
+      const manifests = manifestsOf(context.store);
+      if (manifests.hanging === folder) manifests.hanging = undefined;
+      if (folder !== this.#probed) return;
       this.#checking = undefined;
       if (this.#signal.aborted) return;
       try {
@@ -118,7 +131,7 @@ export class BackupKeeper implements Disposable {
   #enqueueAll(): void {
     const { store, backups } = this.#options.context;
     const keys = store.list().filter((key) => backups.auto !== undefined || key.backups.length > 0);
-    this.#enqueue(keys.map(({ keyId }) => printId(keyId)));
+    this.#enqueue([...keys.map(({ keyId }) => printId(keyId)), ...manifestsOf(store).leftKeys]);
   }
 
   #enqueue(keys: readonly string[]): void {
@@ -133,7 +146,7 @@ export class BackupKeeper implements Disposable {
     this.#isWorking = true;
     // The caller may be in the middle of a change.
     await Promise.resolve();
-    await this.#probe();
+    await this.checkFolder();
     for (const key of this.#queue) {
       try {
         await pause(clock, 1, signal);

@@ -160,7 +160,7 @@ export class FreezeExchange {
   /**
    * Takes a freeze that a peer has told of, if its person may freeze here. That person may have been removed or suspended since.
    * Then most holders must have the freeze: with a single peer, a stolen passkey could go on freezing for ever. During a
-   * recovery one holder is enough, since another may have made the suspension up.
+   * recovery a valid signature is enough, since a peer may have made the suspension up.
    */
   #reviewFreeze(freeze: PersonalFreeze): void {
     const { keys, clock } = this.#context;
@@ -168,7 +168,7 @@ export class FreezeExchange {
     if (freezes.stands(freeze) || freezes.isLifted(freeze) || freezes.whyFull(freeze) !== undefined) return;
     const holders = this.#holdersOf(freeze.key);
     if (holders === undefined) return;
-    if (this.#mayFreeze(freeze)) {
+    if (!this.#context.policyApprovals.people.suspended.has(freeze.person) && this.#isSigned(freeze)) {
       keys.freezer.take(freeze, clock.now());
       return;
     }
@@ -180,13 +180,13 @@ export class FreezeExchange {
     const isRecovered = tellers.some(
       (peer) => losses.isHeld(freeze.key) || (isFromBackup && losses.isUnheard(peer)),
     );
-    if (isRecovered || tellers.length >= Math.max(1, enough)) keys.freezer.take(freeze, clock.now(), tellers);
+    if ((isRecovered && this.#isSigned(freeze)) || tellers.length >= Math.max(1, enough))
+      keys.freezer.take(freeze, clock.now(), tellers);
   }
 
-  #mayFreeze(freeze: PersonalFreeze): boolean {
-    const { file, people } = this.#context.policyApprovals;
-    const { policy } = file;
-    if (policy === undefined || people.suspended.has(freeze.person)) return false;
+  #isSigned(freeze: PersonalFreeze): boolean {
+    const { policy } = this.#context.policyApprovals.file;
+    if (policy === undefined) return false;
     return (
       unlessForbidden(() => {
         checkFreeze(policy, freeze);

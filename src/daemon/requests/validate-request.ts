@@ -2,7 +2,7 @@
 import { toHex } from '../../core/bytes.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
-import { checkReleased } from '../../party/backups/losses.js';
+import { checkReleased, lossesOf } from '../../party/backups/losses.js';
 import type { PartyEvent } from '../../party/events.js';
 import type { LotEntry } from '../../party/lots/entry.js';
 import { hashFields } from '../../party/one-message.js';
@@ -99,12 +99,7 @@ export async function validateRequest(
   isToAll = false,
 ): Promise<ValidRequest> {
   const { id, from, made, content, operation, facts, bytes } = request;
-  // A resharing without newcomers is allowed: a holder must not prevent its removal by delaying a recovery.
-  const usesShare =
-    content.operation === 'reshare'
-      ? content.holders.includes(party.store.party) && content.newcomers.length > 0
-      : facts.quorum;
-  if (usesShare && facts.key !== undefined) checkReleased(party.store, facts.key);
+  if (facts.key !== undefined && needsRelease(party, request)) checkReleased(party.store, facts.key);
   const participants = operation.participants(content, party);
   const { parties } = participants;
   const shownAt = isToAll ? holdersOf({ operation, participants }, party) : parties;
@@ -112,6 +107,16 @@ export async function validateRequest(
   if (!shownAt.includes(party.store.party)) throw takesNoPart(party.store.party, parties);
   const messages = (await operation.read?.(content, party)) ?? [];
   return { id, from, made, content, operation, facts, bytes, participants, shownAt, messages };
+}
+
+/**
+ * Whether the request must wait for the end of a recovery. A holder that delays it can still be removed, but not at the wish of just
+ * any peer: that peer could remove the only holder that knows of a freeze.
+ */
+function needsRelease({ store }: KeyHolder, { from, content, facts }: AnyRequest): boolean {
+  if (content.operation !== 'reshare') return facts.quorum !== undefined;
+  const isTrusted = from === store.party || lossesOf(store).trusted.includes(from);
+  return content.holders.includes(store.party) && !(isTrusted && content.newcomers.length === 0);
 }
 
 /** The same request for other parties. Throws `DISAGREEMENT` unless the request allows them, and its initiator is among them. */

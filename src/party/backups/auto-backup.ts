@@ -53,6 +53,8 @@ export class AutoBackup {
   async backUp(share: KeyShare, context: BackupContext): Promise<MadeBackupFile> {
     using _turn = await this.#turn.enter(context.signal);
     try {
+      if (manifestsOf(context.store).hanging === this.folder)
+        throw new MpcError('FILE', `${this.folder} does not answer`, { hint: 'check its mount' });
       this.prepareFolder();
       return (
         this.find(context.store, share.sharing) ??

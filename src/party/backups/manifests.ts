@@ -28,6 +28,10 @@ export const revisionOf = ({ terms, sharings }: ListedKey): string =>
 export class Manifests {
   /** By key id in hex: why a manifest is not current. */
   readonly problems = new Map<string, string>();
+  /** A folder whose file system does not answer. Touching it would block the process. */
+  hanging: string | undefined;
+  /** The keys that this party has left, as they were before. */
+  readonly #left = new Map<string, StoredKey>();
   readonly #store: Keystore;
   readonly #revisions = new Map<string, string>();
 
@@ -47,7 +51,11 @@ export class Manifests {
     const id = printId(keyId);
     const key = this.#store.key(keyId);
     this.problems.delete(id);
-    if (key === undefined) return;
+    if (key === undefined) {
+      const [before, proved] = [this.#left.get(id), this.#store.lastConfirmed(keyId)];
+      if (before && proved) this.#write(before, { ...proved, attributes: null, pending: null, siblings: [] });
+      return;
+    }
     this.#revisions.set(id, revisionOf(key));
     const { sharing, confirmed, confirmation, origin } = inForce(key);
     const attributes = lossesOf(this.#store).lacksTerms(id) ? null : key.terms;
@@ -59,11 +67,14 @@ export class Manifests {
     this.#write(key, { sharing, confirmation, attributes, pending, siblings });
   }
 
-  /** This party has left the key, which was `before`. A recovery must not bring the old share back. */
+  /** This party has left the key, which was `before`. The next update notes that, so that no recovery brings the old share back. */
   left(before: StoredKey): void {
-    const proved = this.#store.lastConfirmed(before.keyId);
-    if (proved !== undefined)
-      this.#write(before, { ...proved, attributes: null, pending: null, siblings: [] });
+    this.#left.set(printId(before.keyId), before);
+  }
+
+  /** The ids of the keys that this party has left since it started. */
+  get leftKeys(): readonly string[] {
+    return [...this.#left.keys()];
   }
 
   #write(key: StoredKey, content: Omit<BackupManifest, 'party' | 'written'>): void {
@@ -71,7 +82,10 @@ export class Manifests {
     const manifest = { ...content, party, written: clock.now().toISOString() };
     const { keyId, shid, parties } = manifest.sharing;
     const backups = key.backups.filter(
-      (backup) => equalBytes(backup.shid, inForce(key).sharing.shid) && isPlainFile(backup.file),
+      (backup) =>
+        equalBytes(backup.shid, inForce(key).sharing.shid) &&
+        dirname(backup.file) !== this.hanging &&
+        isPlainFile(backup.file),
     );
     for (const folder of new Set(backups.map(({ file }) => dirname(file)))) {
       const file = join(folder, manifestName(party, keyId));
@@ -94,13 +108,19 @@ export class Manifests {
     const present = validManifest(file);
     if (present?.party !== manifest.party || !equalBytes(present.sharing.keyId, key.keyId)) return true;
     if (isDeepStrictEqual(contentOf(present), contentOf(manifest))) return false;
-    if (present.confirmation !== null && manifest.confirmation === null) return false;
+    if (present.confirmation !== null && manifest.confirmation === null) {
+      if (!inForce(key).confirmed) return false;
+      throw new MpcError('BACKUP', 'the sharing in force has no confirmation', {
+        hint: 'refresh or reshare the key',
+      });
+    }
     // A key that was deleted and imported again starts with low numbers.
     const { origin, madeAt = '' } = inForce(key);
     if (origin !== 'backup' && Date.parse(present.written) < Date.parse(madeAt)) return true;
     const changesOf = ({ attributes }: BackupManifest): number =>
       attributes === null ? -1 : numberOf(attributes, this.#store.clock);
-    const ahead = confirmedEpoch(present) - confirmedEpoch(manifest) || changesOf(present) - changesOf(manifest);
+    const ahead =
+      confirmedEpoch(present) - confirmedEpoch(manifest) || changesOf(present) - changesOf(manifest);
     if (ahead <= 0) return ahead < 0 || !lossesOf(this.#store).awaitsTerms(printId(key.keyId));
     throw new MpcError('BACKUP', `${displayPath(file)} is newer than the state folder`, {
       hint: `stop the daemon, and run \`ecdsa-mpc backup recover ${displayPath(dirname(file))}\``,

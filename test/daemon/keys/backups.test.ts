@@ -6,6 +6,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { BackupKeeper } from '#src/daemon/keys/backup-keeper.js';
+import { Backups } from '#src/daemon/keys/backups.js';
 import { manifestName } from '#src/party/backups/manifest-file.js';
 import { validManifest } from '#src/party/backups/manifests.js';
 import { operationOf } from '#src/party/operations/table.js';
@@ -118,4 +120,23 @@ test('without its folder a daemon reshares and signs, tells its peers, and catch
 
   await daemons.restart('alice');
   await until(() => /no new backup would replace the valid one of alice/.test(whyNot() ?? ''), 'the report');
+});
+
+test('a folder that hangs is reported and not touched, and another folder can replace it', async () => {
+  const { daemons, sharing } = await shared.make();
+  const started = (await daemons.start('alice')).context;
+  const [hanging, other] = [mkdtempSync(join(folder, 'a-')), mkdtempSync(join(folder, 'b-'))];
+  const backupsIn = (place: string) => new Backups({ to, folder: place }, started.cluster, 'alice', started);
+  const context = { ...started, backups: backupsIn(hanging) };
+  const reach = (place: string) => (place === hanging ? new Promise(() => {}) : Promise.resolve());
+  using keeper = new BackupKeeper({ context, reach, backedUp() {}, stateChanged() {}, warn() {} });
+  keeper.start();
+  await until(() => /does not answer/.test(keeper.problems().join()), 'the report');
+  await keeper.checkFolder();
+  using share = context.store.loadShare(sharing.keyId, sharing.shid);
+  await assert.rejects(context.backups.auto!.backUp(share, context), /does not answer/);
+  context.backups = backupsIn(other);
+  keeper.start();
+  await until(() => context.backups.auto!.find(context.store, sharing), 'the backup');
+  assert.deepEqual(keeper.problems(), []);
 });

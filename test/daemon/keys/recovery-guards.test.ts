@@ -208,3 +208,10 @@ test('a file of losses of version 1 opens whole, one of a later version is refus
   const again = new Losses(store);
   assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, sums, frozen: {} }]);
 });
+
+test('a change of the state does not make the other attributes of an old manifest look current', () => {
+  const { store, keyId, keys } = recovered();
+  keys.recoverTerms(keyId, { ...DEFAULT_TERMS, number: 1 });
+  keys.changeState(keyId, { state: 'disabled', number: 5 });
+  assert.deepEqual(store.key(keyId)!.terms, { ...DEFAULT_TERMS, state: 'disabled', number: 1 });
+});

@@ -335,7 +335,9 @@ test('a holder that delays a recovery cannot prevent its removal', async () => {
   await daemons.start('alice');
   await settled();
   await assert.rejects(ask(daemons, 'bob', sharing), /waits until its other holders agree/);
-  await order('bob', 'reshare', { remove: ['charlie'], lost: ['charlie'] });
+  const removal = { remove: ['charlie'], lost: ['charlie'] };
+  await assert.rejects(order('bob', 'reshare', removal), /waits until its other holders agree/);
+  await order('alice', 'reshare', removal);
   await until(() => isBack('alice'), 'the release');
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
 });
@@ -350,6 +352,12 @@ test('a made-up suspension hides no freeze from a recovered party', async () => 
   bob.context.policyApprovals.suspend('ann', true);
   const alice = await daemons.start('alice', { policy });
   await until(() => alice.context.policyApprovals.people.suspended.has('ann'), 'the suspension');
+  const forged = { ...freezeAt(bob, 'bea', key), person: 'ann' };
+  alice.daemon.freezes.toldFrozen('bob', {
+    anew: false,
+    keys: [{ key, operator: false, freezes: [forged] }],
+  });
+  assert.ok(!isFrozen(alice, key));
   await daemons.start('charlie');
   await until(() => isBack('alice'), 'the release');
   assert.ok(isFrozen(alice, key));

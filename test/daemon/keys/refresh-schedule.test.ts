@@ -98,7 +98,7 @@ async function start(scheduled: readonly PartyName[], approval: Approval = alway
 
 test('three parties with the setting refresh once in each period, and the age outlives restarts and new names', async () => {
   const { daemons, sharing, state, schedules, begin, pass, epochs } = await start(PARTIES);
-  assert.match(state.warnings[0]!, /`refreshEvery` is set without `backup.folder`/);
+  assert.match(state.warnings[0]!, /`refreshEvery` is set without `backup`/);
   await pass(29 * DAY);
   assert.equal(state.asked, 0);
   for (const self of PARTIES) {

@@ -129,7 +129,7 @@ test('a refresh is backed up where its caller has said, and a client gets its ke
   const folder = pair.daemons.homes.folderOf('alice');
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const to = String(publicKey.export({ type: 'spki', format: 'pem' }));
-  const backup = { to: join(folder, 'recovery.pem') };
+  const backup = { to: join(folder, 'recovery.pem'), folder };
   writeFileSync(backup.to, to, { mode: 0o600 });
   await pair.restart(undefined, { backup });
   const file = join(folder, 'wanted.backup');

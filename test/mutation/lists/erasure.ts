@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a key is erased that nobody has deleted',
     file: 'party/erasure',
-    edits: [["key?.terms.state === 'pending-deletion'", 'true']],
+    edits: [["key.terms.state === 'pending-deletion'", 'true']],
     test: 'party/erasure',
     named: 'no key is erased that nobody',
   },

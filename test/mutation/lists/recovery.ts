@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a deletion passes for the terms of a recovered key',
     file: 'party/operations/terms',
-    edits: [['changed.kinds === undefined', 'false']],
+    edits: [['if (changed.kinds === undefined)', 'if (false)']],
     test,
     named: 'no default terms',
   },

@@ -5,7 +5,7 @@ const session = { file: 'protocol/sign-schnorr', test: 'protocol/sign-schnorr' }
 const known = { ...session, test: 'protocol/known-answers/schnorr', named: 'the program gives' };
 const vectors = { file: 'crypto/schnorr/frost', test: 'crypto/schnorr/frost', named: 'RFC 9591' };
 const group = { file: 'crypto/curve/ed25519', test: 'crypto/curve/ed25519' };
-const recovered = { test: 'daemon/keys/recovery', named: 'a key on Ed25519 whose terms' };
+const recovered = { test: 'daemon/keys/recovery', named: 'a key on Ed25519 that all holders' };
 const life = { test: 'cli/ed25519' };
 
 export const mutants: readonly Mutant[] = [
@@ -160,7 +160,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a key on Ed25519 whose terms are lost gets the kind bytes for good',
     ...recovered,
     file: 'daemon/keys/recovery',
-    edits: [["curve.name !== 'Ed25519'", 'true']],
+    edits: [["stage === 'single' ? 'usable'", "false ? 'usable'"]],
   },
   {
     name: 'a key pair of Solana is not compared with its public key',

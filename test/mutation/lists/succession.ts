@@ -262,7 +262,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a number of the terms from a wrong clock binds for ever',
-    file: 'party/operations/terms',
+    file: 'storage/keystore/terms',
     edits: [['clock !== undefined &&', 'false &&']],
     test: 'daemon/keys/removal',
     named: 'a number of the terms that a wrong clock',

@@ -506,5 +506,6 @@ test('a bug: a round declared twice, a name too long, a descriptor with the sess
   const long = confirmRound('test', 'x'.repeat(128));
   await assert.rejects(party.session({ rounds: [long] }, sidOf), { code: 'BUG', message: /is too long/ });
   await assert.rejects(party.session({ descriptor: { parties: '' } }, sidOf), { code: 'BUG' });
-  await assert.rejects(party.session({ descriptor: { policy: 'x'.repeat(70000) } }, sidOf), { code: 'BUG' });
+  const descriptor = Object.fromEntries([...'abcdefg'].map((name) => [name, 'x'.repeat(10_000)]));
+  await assert.rejects(party.session({ descriptor }, sidOf), { code: 'BUG' });
 });

@@ -228,6 +228,7 @@ export class Homes {
   /** What the sessions of `self` work with. */
   session(self: PartyName, { router, compute, random }: ReturnType<typeof testParty>): SessionContext {
     const cluster = {
+      path: this.folderOf('cluster.json'),
       parties: this.parties.map((name) => ({ name })),
       security: 112,
       curve: this.#kind.curve.name,
