@@ -7,6 +7,7 @@ import { toHex } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../core/errors.js';
 import type { TransportLogger } from '../network/log.js';
+import { lossesOf } from '../party/backups/losses.js';
 import type { Outcome } from '../party/operations/operation.js';
 import { operationOf, type Request } from '../party/operations/table.js';
 import type { Approval } from './approvals/approval-request.js';
@@ -78,6 +79,7 @@ export class Daemon implements Disposable {
     });
     this.freezes = new FreezeExchange(context);
     this.recovery = new Recovery(context);
+    lossesOf(context.store).lacksShare = (peer, key) => this.epochs.differs(peer, key);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
     this.participant = new Participant(context, { approval, failed, fatal: options.fatal });
     const { initiator, participant } = this;

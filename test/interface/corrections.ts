@@ -11,12 +11,19 @@ const OLD_BACKUPS: Correction = {
   reason: 'Old backups may be destroyed only once the new ones are verified and off the machines.',
 };
 
+const AUTOMATIC_BACKUPS: Correction = {
+  difference:
+    /\.(backups|voided) was \[.*, and is .*"<folder><random>\.backup"|\.backedUp was false, and is true$|\.missing\[\d\]\.parties was \["alice","bob"\], and is \["bob"\]$/,
+  reason: 'A party with `backup.to` got no backups of its new shares.',
+};
+
 /** By the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
-  'interface-0.3.0.jsonl': [OLD_BACKUPS],
+  'interface-0.3.0.jsonl': [OLD_BACKUPS, AUTOMATIC_BACKUPS],
   // Commit 674ad75.
   'interface.jsonl': [
     OLD_BACKUPS,
+    AUTOMATIC_BACKUPS,
     {
       difference: /^https: POST \/v1\/status: \.body\.(keys|backups\.keys|backups\.missing) was /,
       reason: 'A client saw the keys that it was not given.',

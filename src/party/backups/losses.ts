@@ -74,6 +74,8 @@ const version1 = z
   );
 
 export class Losses {
+  /** Whether `peer` reports no share of the key that fits this party's. Only a daemon knows. */
+  lacksShare: (peer: PartyName, key: string) => boolean = () => false;
   readonly #store: Keystore;
   #file: LossesFile;
 

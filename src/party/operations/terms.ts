@@ -153,11 +153,15 @@ function checkTermsKnown(store: KeyHolder['store'], { keyId }: StoredKey): void 
   );
 }
 
-/** The parties that set the terms: all holders, or a quorum that trusts each other and has recovered the key without them. */
+/** The parties that set the terms: all holders, or a recovered quorum that trusts each other, if it lacks them or nobody else has a share. */
 function settersOf(store: KeyHolder['store'], { keyId, parties, policy }: Sharing): readonly PartyName[] {
   const losses = lossesOf(store);
   const quorum = parties.filter((name) => name === store.party || losses.trusted.includes(name));
-  return losses.lacksTerms(printId(keyId)) && isSatisfied(policy, new Set(quorum)) ? quorum : parties;
+  const id = printId(keyId);
+  const isAlone =
+    newestOf(store.key(keyId)!).origin === 'backup' &&
+    parties.every((name) => quorum.includes(name) || losses.lacksShare(name, id));
+  return (losses.lacksTerms(id) || isAlone) && isSatisfied(policy, new Set(quorum)) ? quorum : parties;
 }
 
 /** The state of a key whose name or kinds change. Throws `USAGE` for one that is to be deleted. */

@@ -419,3 +419,25 @@ test('a recovered deletion erases only on the word of holders that satisfy the p
     assert.equal(isKept(), keys === allThree);
   }
 });
+
+test('a quorum that trusts each other changes the attributes alone only while the other holders have no share', async () => {
+  const { daemons, key, replace, termsAt, isBack, order } = await start(BYTES);
+  for (const [self, peer] of [
+    ['alice', 'bob'],
+    ['bob', 'alice'],
+  ] as const) {
+    await replace(self, { from: 'manifest', trust: [peer] });
+    await daemons.start(self);
+    await until(() => isBack(self), 'the release');
+  }
+  await order('alice', 'terms', { name: 'first' });
+  assert.equal(termsAt('charlie').name, 'first');
+  await replace('charlie', { from: 'nothing' });
+  await daemons.start('charlie');
+  await until(
+    () => ['alice', 'bob'].every((self) => daemons.at(self).daemon.epochs.differs('charlie', key)),
+    'the report',
+  );
+  await order('alice', 'terms', { name: 'second' });
+  assert.equal(termsAt('bob').name, 'second');
+});
