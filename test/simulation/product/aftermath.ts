@@ -226,6 +226,12 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
   const lost = holdersOf(policy).filter((party) => !intact.includes(party));
   if (lost.length > 0 && (await tryAt(intact, { operation: 'reshare', fields: { lost } })))
     await restoreAttributes();
+  // The freeze of an operator comes back with the share.
+  for (const party of lost) {
+    const { keys } = await cluster.at(party).command('keys');
+    if (keys.find(({ keyId }) => keyId === cluster.idOf(key))?.frozen?.operators.includes(party))
+      await lift(cluster, cluster.at(party), { what: 'freeze', subject: key });
+  }
 
   // Every holder signs once. The amount fits into the smallest daily limit that often.
   const unproven = new Set(holdersOf(policy));

@@ -106,10 +106,12 @@ export class Observer {
       share,
       backedUp,
     } of keys) {
-      const attributes = awaitsTerms ? undefined : { name, kinds, state };
       const id = this.#isNew(`attributes ${keyId}`, [name, kinds, state, awaitsTerms])
         ? this.#causes.get(keyId)
         : undefined;
+      // A request can change the attributes of a manifest before they are verified.
+      const isRequested = id !== undefined && !lossesOf(life.context.store).lacksTerms(keyId);
+      const attributes = awaitsTerms && !isRequested ? undefined : { name, kinds, state };
       this.#causes.delete(keyId);
       this.#effect(id);
       if (!this.#causes.has(`${keyId} ${unfinished}`))
