@@ -153,7 +153,7 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
   'record-names-outdated-rule': {
     symptoms: { 'G3 record': /do not allow/ },
     after: [['change-policy', 'suspend']],
-    seed: 2788,
+    seed: undefined,
   },
   /** A proposal stays open when the policy that it would replace is gone. */
   'stale-proposal-stays': {
@@ -181,7 +181,7 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     after: [['jump-clock']],
     where: ({ steps }, { type, party }) =>
       steps.some((step) => step.action === 'jump-clock' && (type === 'probed' || step.party === party)),
-    seed: 109,
+    seed: 133,
   },
   /** A caller gets a disk error, and the request is signed all the same. */
   'failed-order-lives-on': { symptoms: { 'G6 definite failure': /EIO/ }, after: [['fail-disk']], seed: 138 },
