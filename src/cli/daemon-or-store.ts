@@ -82,7 +82,7 @@ export async function runOperation<N extends OperationName>(
   checkAsking(how.options);
   return await withDaemonOrStore(how, async (party) => {
     const result = await party.operate(name, (await how.complete?.(party.findKey)) ?? order);
-    if (result !== undefined)
+    if (result !== undefined && !how.options.json)
       await warnOfMissingBackups(name, result, (asked) => party.run('backup-status', asked));
     return result;
   });

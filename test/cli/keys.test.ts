@@ -440,7 +440,7 @@ test('alice’s machine is lost: her share is recovered on another, refreshed, a
     /\nShare: +recovered from a backup; run `ecdsa-mpc refresh`/,
   );
   const backUp = ['backup', 'create', '--to=safe.pub.pem', '--out=third.backup'];
-  await fails(run('alice', ...backUp), 2, /was recovered from a backup/, /refresh/);
+  assert.equal((await run('alice', ...backUp)).status, 0, 'the manifest has confirmed the share');
 
   const refreshed = await Promise.all(PARTIES.map((party) => run(party, 'refresh')));
   for (const { status, stdout, stderr } of refreshed) {

@@ -17,6 +17,7 @@ import { printId } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { displayPath, isPlainFile, SECRET, writeNewFile } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
+import { warn } from '../backup-warnings.js';
 import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { withStore } from '../store.js';
@@ -100,7 +101,10 @@ async function recoverIntoStore(
     const state = displayPath(keystore.folder);
     const next = `stored in ${state}; next, refresh the key: ecdsa-mpc refresh --key ${keyId.slice(0, 8)} --self ${self}`;
     printOutcome(backup, options, { recovered: true, keyId, state, manifest: manifestFacts(manifest) }, next);
-    if (manifest !== undefined && !options.json) printLine(`  ${describeManifest(manifest)}`);
+    if (manifest === undefined) return;
+    if (!options.json) printLine(`  ${describeManifest(manifest)}`);
+    if (isSuperseded(backup.subject, manifest))
+      warn(`this backup is superseded: its manifest names epoch ${manifest.sharing.epoch}`);
   });
 }
 
@@ -114,10 +118,6 @@ async function manifestBeside({ file, backup }: BackupFile): Promise<BackupManif
     if (read.party === party && equalBytes(read.sharing.keyId, keyId)) return read;
     throw new MpcError('BACKUP', 'the manifest is of another party or key', { hint: 'move the file away' });
   });
-  if (isSuperseded(backup.subject, manifest))
-    process.stderr.write(
-      `warning: this backup is superseded: its manifest names epoch ${manifest.sharing.epoch}\n`,
-    );
   return manifestFor([{ file, backup }], manifest);
 }
 

@@ -62,9 +62,10 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
             hint: 'leave out --format and --out',
           });
         const result = resultOfEnded<'refresh'>(await end());
-        await warnOfMissingBackups(request.operation, result, (asked) =>
-          runCommand(client, 'backup-status', asked),
-        );
+        if (!options.json)
+          await warnOfMissingBackups(request.operation, result, (asked) =>
+            runCommand(client, 'backup-status', asked),
+          );
         return tellResult(result, [...doneLines(result, options), ...backupLines(result, options)], options);
       }
       const write =
