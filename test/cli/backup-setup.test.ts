@@ -67,7 +67,7 @@ test('with daemons, operations and status name the key, the parties and the comm
   for (const [line, name] of [
     [`requests ${id} --wait`, 'first'],
     ['reshare --policy={"threshold":2,"of":["alice","bob"]}', 'first'],
-    ['import two.key.pem --name=second --json', 'second'],
+    ['import two.key.pem --name=second', 'second'],
   ] as const) {
     const { stdout, stderr } = await run('alice', line);
     assert.ok(stderr.includes(`MISSING for ${name} (alice, bob)\n`), stderr);

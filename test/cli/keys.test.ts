@@ -410,7 +410,7 @@ test('recover refuses a share that is stored already, void since a refresh, or o
     recover('first.backup'),
     5,
     /of epoch 0, which a refresh has made void: state\/alice holds a share of epoch 1/,
-    /destroy/,
+    /nothing was changed\n$/,
   );
   const byBob = run('bob', 'backup', 'recover', 'second.backup', '--recovery-key=safe.key.pem');
   await fails(byBob, 5, /the backup is of the share of alice, not bob/, /--self alice/);

@@ -46,5 +46,5 @@ export function lostSumsOf(store: Keystore, keys: readonly StoredKey[]): LostSum
     .flat()
     .map((entry) => ({ ...entry, amount: decimal(unitsOf(entry.amount) / divisor, DIGITS) }));
   const isTrusted = trusted.length > 0 && trusted.every(isHeard);
-  return { entries, awaited: isTrusted ? [] : [...awaited].toSorted() };
+  return { entries, awaited: folder.isHeld && !isTrusted ? [...awaited].toSorted() : [] };
 }

@@ -34,6 +34,8 @@ const MAX_FOLDER_BYTES = 8 * 2 ** 20;
 const folderFields = {
   /** When the state folder was found empty, milliseconds since 1970. */
   at: z.int(),
+  /** Whether daily limits count as used up while too few peers have answered. False only in a file of version 1. */
+  isHeld: z.boolean(),
   /** The peers that have answered, with their spend totals. */
   sums: z.record(z.string(), z.array(entrySchema)),
 };
@@ -60,7 +62,7 @@ const version1 = z
     version: z.literal(1),
     terms: z.record(z.string(), z.enum(['held', 'usable', 'erased'])),
     trusted: z.array(z.string()),
-    folder: z.strictObject({ ...folderFields, isHeld: z.boolean() }).nullable(),
+    folder: z.strictObject(folderFields).nullable(),
   })
   .transform(
     ({ terms, trusted, folder }): LossesFile => ({
@@ -69,7 +71,7 @@ const version1 = z
         Object.entries(terms).map(([key, state]) => [key, state === 'usable' ? state : 'unknown']),
       ),
       trusted,
-      folder: folder && { at: folder.at, sums: folder.sums, frozen: {} },
+      folder: folder && { ...folder, frozen: {} },
     }),
   );
 
@@ -148,7 +150,7 @@ export class Losses {
   /** A state folder without keys may be that of a known party on a new machine. */
   noteIfEmpty(now: Date): void {
     if (this.#file.folder === null && this.#store.list().length + this.#store.faults.length === 0)
-      this.#change({ folder: { at: now.getTime(), sums: {}, frozen: {} } });
+      this.#change({ folder: { at: now.getTime(), isHeld: true, sums: {}, frozen: {} } });
   }
 
   trust(peers: readonly PartyName[]): void {

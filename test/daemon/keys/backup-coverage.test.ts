@@ -119,12 +119,12 @@ test('a peer is told of the shares of the keys that it holds, too, in messages o
   const { coverage, posted } = coverageOf([...shared, keyOf(['alice', 'charlie'])]);
   coverage.linkUp('bob');
   assert.deepEqual(posted, [
-    ['bob', { anew: true, folder: 'ready' as const, shares: sharesOf(...shared.slice(0, -1)) }],
-    ['bob', { anew: false, folder: 'ready' as const, shares: sharesOf(shared.at(-1)!) }],
+    ['bob', { anew: true, folder: 'none', shares: sharesOf(...shared.slice(0, -1)) }],
+    ['bob', { anew: false, folder: 'none', shares: sharesOf(shared.at(-1)!) }],
   ]);
   posted.length = 0;
   coverage.linkUp('dave');
-  assert.deepEqual(posted, [['dave', { anew: true, folder: 'ready' as const, shares: [] }]]);
+  assert.deepEqual(posted, [['dave', { anew: true, folder: 'none', shares: [] }]]);
 });
 
 test('a claim counts only for a share of its sender that this party knows, until the sender tells anew', () => {
@@ -138,10 +138,10 @@ test('a claim counts only for a share of its sender that this party knows, until
   assert.deepEqual(missing(), none);
   const [share] = sharesOf(own);
   const claims = [{ ...share!, shid: randomBytes(32) }, ...sharesOf(foreign), ...sharesOf(keyOf(['bob']))];
-  coverage.told('bob', { anew: true, folder: 'ready' as const, shares: claims });
+  coverage.told('bob', { anew: true, folder: 'none', shares: claims });
   assert.deepEqual(missing(), none);
-  coverage.told('bob', { anew: false, folder: 'ready' as const, shares: [share!] });
+  coverage.told('bob', { anew: false, folder: 'none', shares: [share!] });
   assert.deepEqual(missing(), none.slice(1));
-  coverage.told('bob', { anew: true, folder: 'ready' as const, shares: [] });
+  coverage.told('bob', { anew: true, folder: 'none', shares: [] });
   assert.deepEqual(missing(), none);
 });

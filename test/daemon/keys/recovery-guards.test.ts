@@ -206,7 +206,7 @@ test('a file of losses of version 1 opens whole, one of a later version is refus
   assert.throws(() => losses.heard('charlie', [{ rule: 'pay', amount: '1', until: Number.NaN }]));
   losses.heard('charlie', [{ rule: 'x'.repeat(2 ** 24), amount: '1', until: 5 }]);
   const again = new Losses(store);
-  assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, sums, frozen: {} }]);
+  assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, isHeld: true, sums, frozen: {} }]);
 });
 
 test('a change of the state does not make the other attributes of an old manifest look current', () => {
