@@ -111,7 +111,15 @@ test('a status has the links, operations, requests, keys, presignatures and the 
           .map((each) => ({ ...describeKey(each), sharesSince: new Date(status.keys[0]!.sharesSince!) })),
       ),
     ),
-    backups: { keys: 1, complete: 0, missing: [{ key, parties: PARTIES }] },
+    backups: {
+      hints: [
+        'backups are not set up at alice, bob: run `ecdsa-mpc backup setup PUBLIC-KEY` there',
+        'no report on backups has come from charlie: run `ecdsa-mpc status` there',
+      ],
+      keys: 1,
+      complete: 0,
+      missing: [{ key, parties: PARTIES }],
+    },
     presignatures: [{ key, quorum: ['alice', 'bob'], ready: 0, wanted: 2 }],
     audit: { n, hash },
   });

@@ -63,7 +63,7 @@ test('without daemons: keys of an absent party are left, and the next run does o
     second.map(resultIn).map(({ done, skipped }) => [done, skipped]),
     ALL.map((self) => [MANY + 1, self === 'dave' ? 0 : 1]),
   );
-  assert.equal(readdirSync(folder).length, MANY + 1);
+  assert.equal(readdirSync(folder).filter((file) => file.endsWith('.backup')).length, MANY + 1);
   assert.match((await daemons.run('alice', 'reshare', '--all')).stderr, /only daemons can/);
 });
 

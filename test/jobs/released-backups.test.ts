@@ -1,0 +1,44 @@
+/** A quorum recovers from the backups that releases have written, without manifests, and signs. */
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { cpSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { assertSigned, DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { PARTIES } from '../support/released/release.js';
+import { FIXTURES } from '../support/released/released-formats.js';
+import { until } from '../support/until.js';
+
+reuseProcesses();
+const makeFolder = clusterFolders();
+
+for (const release of readdirSync(FIXTURES).filter((name) => name.startsWith('release-')))
+  test(release, async () => {
+    const { cwd } = await makeFolder(release, PARTIES, { multiplication: 'ot' });
+    const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({
+      approval: 'auto',
+      presignatures: 0,
+    }));
+    for (const [self, peer] of Object.entries({ alice: 'bob', bob: 'alice' })) {
+      cpSync(join(FIXTURES, release, `${self}.backup`), join(cwd, 'backups', `${self}.backup`));
+      const key = `--recovery-key=${join(FIXTURES, release, `${self}.key.pem`)}`;
+      const { status, stderr } = await daemons.run(
+        self,
+        'backup',
+        'recover',
+        'backups',
+        key,
+        `--trust=${peer}`,
+      );
+      assert.equal(status, 0, stderr);
+    }
+    await daemons.startAll();
+    await daemons.request('alice', 'terms', { name: 'restored', kinds: ['bytes'] });
+    for (const self of ['alice', 'bob'])
+      await until(async () => (await daemons.status(self)).recovery === undefined, 'the recovery');
+    const order = { key: 'restored', items: [{ message: Buffer.from('hello') }], quorum: ['alice', 'bob'] };
+    assertSigned(await daemons.request('alice', 'sign', order), 'hello');
+    await daemons.stopAll();
+  });
