@@ -73,6 +73,7 @@ export class BackupKeeper implements Disposable {
   async checkFolder(): Promise<void> {
     const { clock, store, backups } = this.#options.context;
     const folder = backups.auto?.folder;
+    if (folder === undefined) return await this.#probe();
     const isLate = this.#checking !== undefined && this.#folderError !== undefined;
     let timer: Disposable | undefined;
     await new Promise<void>((resolve) => {
