@@ -32,6 +32,11 @@ function holds(policy: ApprovalPolicy, id: string, rejection: PersonalApproval):
   }
 }
 
+interface RecordedDecision extends Pick<AuditEventOf<'decided'>, 'id' | 'by' | 'rule' | 'rules' | 'names'> {
+  readonly time: string;
+  readonly approvers?: readonly string[];
+}
+
 /** An open request. */
 interface Open {
   readonly request: ToldRequest['request'];
@@ -126,9 +131,8 @@ export class RecordedApprovals {
         this.#open.delete(record.id);
         return undefined;
       case 'signing':
-        return open?.rejectedBy === undefined || !hasId(open)
-          ? undefined
-          : `signs ${record.id}, which ${open.rejectedBy} has rejected`;
+      case 'committed':
+        return open && hasId(open) ? this.#faultOfGate(record, open) : undefined;
       case 'freeze':
       case 'unfreeze':
         return faultOfFreeze(this.#policy, record);
@@ -199,8 +203,20 @@ export class RecordedApprovals {
       : `approves ${id} by the lot ${lotId}, which does not name it`;
   }
 
+  /** A gate record that names a rule is judged like a decision, by the approvals of the approvers that it names. */
+  #faultOfGate(record: AuditRecord & { event: 'signing' | 'committed' }, open: Open): string | undefined {
+    const { event, id, rule, approvers = [] } = record;
+    if (event === 'signing' && open.rejectedBy !== undefined)
+      return `signs ${id}, which ${open.rejectedBy} has rejected`;
+    if (rule === undefined) return undefined;
+    const given = this.#open.get(open.request.lot ?? id)?.given ?? [];
+    const unproved = approvers.find((name) => !given.some(({ person }) => person === name));
+    if (unproved !== undefined) return `names ${unproved} as an approver of ${id}, without an approval`;
+    return this.#faultOfDecision({ ...record, by: 'policy', approvers }, open);
+  }
+
   #faultOfDecision(
-    { id, by, rule: name, rules: together, names, time }: AuditRecord & { event: 'decided' },
+    { id, by, rule: name, rules: together, names, time, approvers }: RecordedDecision,
     open: Open | undefined,
   ): string | undefined {
     if (by !== 'policy')
@@ -223,7 +239,9 @@ export class RecordedApprovals {
       return `approves ${id} by ${named}, which ${together ? 'do' : 'does'} not allow it: ${unmet.join(', ')}`;
     }
     const given = this.#open.get(open?.request.lot ?? id)?.given ?? [];
-    const counted = given.filter((each) => each.policy === policy.hash && each.until > Date.parse(time));
+    const counted = given
+      .filter((each) => each.policy === policy.hash && each.until > Date.parse(time))
+      .filter(({ person }) => approvers?.includes(person) ?? true);
     const judgeBy = (each: Rule): RuleJudgement =>
       judgeApprovals(each, { policy, request: { from }, given: counted });
     for (const rule of rules) {

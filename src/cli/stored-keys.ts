@@ -73,7 +73,7 @@ export async function withStoredKeys<T>(
     body({
       run: (name, order) => HANDLERS[name](store, order, access),
       async operate(name, order) {
-        const { backup } = readFiles(options, self).settings;
+        const { backup, approval } = readFiles(options, self).settings;
         const autoBackup =
           backup && MAKE_SHARES.has(name) ? new AutoBackup(backup, cluster, self) : undefined;
         // Only operations need the network.
@@ -84,6 +84,10 @@ export async function withStoredKeys<T>(
           autoBackup,
         };
         if (name === 'reshare-all') throw needsDaemon(self, 'give keys other holders');
+        if ((approval.by === 'policy' || approval.by === 'command') && !options.json)
+          process.stderr.write(
+            `warning: no daemon runs for ${self}, so no approval rules are applied; the audit log records this\n`,
+          );
         const outcome =
           name === 'refresh-all'
             ? await (await import('../party/lots/one-shot.js')).refreshAllOnce(order as LotOrder, party)

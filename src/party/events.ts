@@ -49,6 +49,8 @@ export type PartyEvent =
       /** The operation, and one line that says what it is to do. */
       readonly command: string;
       readonly summary: string;
+      /** Set when the command runs without a daemon, which applies no approval rules. */
+      readonly rulesApplied?: false | undefined;
       /** Who takes part, this party perhaps not among them. */
       readonly parties: readonly PartyName[];
       readonly address: string;

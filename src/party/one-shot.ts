@@ -13,6 +13,7 @@ import { formatPolicy } from '../crypto/access/policy.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { AutoBackup } from './backups/auto-backup.js';
 import { storedName } from './choose-key.js';
+import { withCommandGate } from './command-gate.js';
 import type { PartyEvent } from './events.js';
 import { CommandLog } from './key-log.js';
 import { KeyRing } from './key-ring.js';
@@ -62,6 +63,7 @@ export async function runOneShot<N extends OperationName>(
   const grave = all.length > 0 ? all : undefined;
   emit({
     ...commandEvent(options, name, participants, facts),
+    rulesApplied: false,
     contents,
     grave,
     warnings: grave && graveWords(grave),
@@ -76,21 +78,24 @@ export async function runOneShot<N extends OperationName>(
     party.prepareSetups(hasSetup ? 0 : 1);
     await party.connect(parties.filter((peer) => peer !== self));
     return await party.during(participants, (session) =>
-      operation.run(
-        {
-          session: {
-            ...session,
-            progress: (stage, done, total) =>
-              emit({ event: 'progress', party: self, step: name, stage, done, total }),
+      withCommandGate(log, { ...facts, operation: name, parties }, (gate) =>
+        operation.run(
+          {
+            gate,
+            session: {
+              ...session,
+              progress: (stage, done, total) =>
+                emit({ event: 'progress', party: self, step: name, stage, done, total }),
+            },
+            name: ONE_SHOT,
+            emit,
+            clock: systemClock,
+            keys: new KeyRing(store, log),
+            autoBackup: options.autoBackup,
+            backupTarget: backupTarget && (() => backupTarget),
           },
-          name: ONE_SHOT,
-          emit,
-          clock: systemClock,
-          keys: new KeyRing(store, log),
-          autoBackup: options.autoBackup,
-          backupTarget: backupTarget && (() => backupTarget),
-        },
-        request,
+          request,
+        ),
       ),
     );
   });

@@ -22,7 +22,7 @@ export interface Delivery<Share> {
    * Called once for all items before this party's shares of the signatures leave it, or are used here if nobody else gets
    * them. They wait until it resolves. If it rejects, the session ends, and nobody has received anything.
    */
-  readonly beforeShares?: (() => Promise<void> | undefined) | undefined;
+  readonly gate: () => Promise<void>;
   readonly keeper?: ShareKeeper<Share> | undefined;
 }
 
@@ -55,7 +55,7 @@ export async function deliverShares<Message>(
   // Stored shares that stay here count as used only when the others have come: until then this party can still sign with
   // another quorum.
   const isUsedLate = areStored && otherReceivers.length === 0;
-  if (!isUsedLate) await input.beforeShares?.();
+  if (!isUsedLate) await input.gate();
   throwIfAborted(run.signal);
   if (otherReceivers.length > 0) run.onFailure((failure) => undecided(otherReceivers, failure));
   const partials = await run.exchange(
@@ -63,7 +63,7 @@ export async function deliverShares<Message>(
     toEach(otherReceivers, message),
     isReceiver ? run.peers : [],
   );
-  if (isUsedLate) await input.beforeShares?.();
+  if (isUsedLate) await input.gate();
   const signatures = isReceiver ? await assemble(partials) : undefined;
   const storing = signatures && input.keeper?.signed(signatures);
   if (storing !== undefined) await storing;

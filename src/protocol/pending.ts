@@ -41,7 +41,7 @@ export interface StoredSharings {
   /** Whether this party has stored the sharing `shid`, confirmed or not. */
   readonly holds: (shid: Uint8Array) => boolean;
   /** Reads this party's share of a stored sharing. The caller disposes it. */
-  readonly loadShare: (shid: Uint8Array) => KeyShare;
+  readonly loadShare: (shid: Uint8Array) => KeyShare | Promise<KeyShare>;
 }
 
 /** A sharing that all parties have confirmed. */
@@ -69,6 +69,6 @@ export async function completePending(
     [ownHeld, ...held.values()].every(({ shids }) => shids.some((other) => equalBytes(other, shid))),
   );
   if (common === undefined) return undefined;
-  using share = stored.loadShare(common);
+  using share = await stored.loadShare(common);
   return { shid: common, confirmation: await confirmShare(run, rounds.confirm, 'holding', share) };
 }

@@ -24,6 +24,8 @@ import { checkSuccession, type KnownSharing, nextEpoch, type Succession } from '
 
 /** What a participant stores on the way. Each resolves when it is on disk. */
 export interface ReshareSteps {
+  /** The last chance to stop: the dealings alone give the key to a quorum of the new holders. */
+  readonly beforeDealing: () => Promise<void>;
   /** The new sharing, without a share. Before anybody has one. */
   readonly note: (sharing: Sharing) => void;
   /** The new share. */
@@ -106,6 +108,7 @@ export async function reshare(
   await confirmShare(run, rounds.old, 'holding', held ?? { sharing: old }, holders);
 
   // The old holders share the key among the new ones.
+  await steps.beforeDealing();
   const constants = publicSummands(curve, old.policy, holders, old.publicShares);
   const lambda = coefficients(curve, old.policy, holders).get(run.self);
   const secret = held && lambda !== undefined ? curve.mod(lambda * held.x.toBigint()) : 0n;

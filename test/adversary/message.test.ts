@@ -28,7 +28,7 @@ test('another message, told: both parties see both hashes, and nothing is signed
       message: messageOf(party),
       ...{ quorum: parties, receivers: parties },
     });
-    const context = { session: sessionOf(presigners, party), name: 'sign' };
+    const context = { gate: async () => {}, session: sessionOf(presigners, party), name: 'sign' };
     return await signWith(context, sharing, [presignature], request);
   });
   const [short, long] = [agreed, other].map((message) => toHex(messageDigest(message)).slice(-20));

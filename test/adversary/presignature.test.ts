@@ -47,7 +47,7 @@ async function race(
       const signed = orders[party.self]!.map((message) => {
         const request = signRequestOf(sharing.keyId, { message, quorum: parties, receivers: parties });
         const session = { ...sessionOf(presigners, party), signal: over.signal };
-        const context = { session, name: `sign ${Buffer.from(message)}` };
+        const context = { gate: async () => {}, session, name: `sign ${Buffer.from(message)}` };
         return outcomeOf(signWith(context, sharing, [presignature], request));
       });
       // If the parties start different requests, each waits for the other until it gives up.
@@ -150,7 +150,7 @@ test('a chosen digest gives a forgery with a plain presignature, and none with a
     presignature.reserve = () => reserved;
     attack ??= forgery(presignature.R, target);
     const item = { presignature, publicKey, digest: bigintToBytes(attack.h, 32) };
-    return (await signItemsAt(party, [item], { receivers: parties }))?.[0];
+    return (await signItemsAt(party, [item], { gate: async () => {}, receivers: parties }))?.[0];
   });
   for (const signature of valuesOf(outcomes))
     for (const either of [signature!.s, curve.q - signature!.s])

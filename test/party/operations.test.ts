@@ -77,7 +77,14 @@ const at = <T>(
     const { self } = party;
     const keys = new KeyRing(storeOf(self, held), NO_LOG);
     return act(
-      { session: homes.session(self, party), keys, name: 'test', emit: () => {}, clock: systemClock },
+      {
+        gate: async () => {},
+        session: homes.session(self, party),
+        keys,
+        name: 'test',
+        emit: () => {},
+        clock: systemClock,
+      },
       self,
     );
   });

@@ -149,10 +149,10 @@ describe('before a party gives out its share of a signature', () => {
     const told = new Map<PartyName, { facts: ShareFacts; sent: readonly string[] }>();
     const sign = (home: Home) => {
       const { self, keys, work } = home;
-      const beforeShares = async (facts: ShareFacts) => {
-        told.set(self, { facts, sent: [...sent] });
+      const gate = async (facts?: ShareFacts) => {
+        told.set(self, { facts: facts!, sent: [...sent] });
       };
-      return keys.signPrepared({ ...work, beforeShares }, 'sign', next(parts, home), request);
+      return keys.signPrepared({ ...work, gate }, 'sign', next(parts, home), request);
     };
     const [der] = valuesOf(await homes.command(sign, { parties: QUORUM, intercept }));
     assertSigned(request, der);
@@ -182,10 +182,10 @@ describe('before a party gives out its share of a signature', () => {
       const { sent, intercept } = recorder();
       const request = requestOf(receivers);
       const sign = ({ self, keys, work }: Home) => {
-        const beforeShares = async () => {
+        const gate = async () => {
           if (self === refusing) throw new MpcError('FILE', 'the record cannot be written');
         };
-        return keys.sign({ ...work, beforeShares }, 'sign', keyId, request);
+        return keys.sign({ ...work, gate }, 'sign', keyId, request);
       };
       const outcomes = await homes.command(sign, { parties: QUORUM, intercept });
       for (const self of QUORUM)

@@ -77,14 +77,14 @@ test('a session makes 1 to 64 presignatures', async () => {
 
 test('FROST refuses a quorum with a spare signer', async () => {
   const ended = await runParties(THREE, (party) =>
-    signSchnorrAt(party, shareOf(party.self), [item], { receivers: TWO }),
+    signSchnorrAt(party, shareOf(party.self), [item], { gate: async () => {}, receivers: TWO }),
   );
   assert.match(errorAt(ended, 'alice').message, /the quorum is not reduced/);
 });
 
 test('stored partial signatures of different nonces are not sent', async () => {
   const share = { R: item.K, z: 1n, peers: new Map() };
-  const delivery = { receivers: TWO, beforeShares: () => assert.fail('about to send') };
+  const delivery = { receivers: TWO, gate: async () => assert.fail('about to send') };
   const again = (run: Run) => signSchnorrAgain(run, [{ ...item, share, name: randomBytes(32) }], delivery);
   assert.match(await failureOf(again, { rounds: schnorrRoundsAgain(sharing.curve, 1) }), /nonces/);
 });
@@ -94,7 +94,7 @@ test('receivers send each other no answer', async () => {
   valuesOf(
     await runParties(
       TWO,
-      (party) => signSchnorrAt(party, shareOf(party.self), [item], { receivers: TWO }),
+      (party) => signSchnorrAt(party, shareOf(party.self), [item], { gate: async () => {}, receivers: TWO }),
       recording,
     ),
   );
@@ -120,7 +120,7 @@ for (const isStored of [false, true])
           signSchnorrAt(party, shareOf(party.self), [item], {
             receivers,
             keeper,
-            beforeShares: () => void used.add(party.self),
+            gate: async () => void used.add(party.self),
           }),
         { intercept },
       );
@@ -153,6 +153,7 @@ const resharing = (
     ({ self, session }) =>
       session({ rounds: reshareRounds(succession) }, (run) =>
         reshare(run, succession, shareOf(self), known(self), {
+          beforeDealing: async () => {},
           note: () => {},
           store: async () => {},
           confirm: () => confirm(self),
@@ -326,7 +327,12 @@ test('a quorum that lacks a holder does not confirm a sharing', async () => {
 
 test('a resharing refuses public shares that do not belong to the key', async () => {
   const wrong = { ...succession, old: { ...sharing, publicKey: sharing.curve.G } };
-  const steps = { note: () => assert.fail(), store: async () => {}, confirm: () => {} };
+  const steps = {
+    beforeDealing: async () => {},
+    note: () => assert.fail(),
+    store: async () => {},
+    confirm: () => {},
+  };
   const ended = await runParties(THREE, ({ self, session }) =>
     session({ rounds: reshareRounds(wrong) }, (run) => reshare(run, wrong, shareOf(self), [inForce], steps)),
   );
@@ -378,7 +384,7 @@ test('a record of a sharing with an invalid point is undecodable', () => {
 test('the limit of a resharing counts from the epoch that the holder has seen confirmed', async () => {
   const late = sharesAt(1500);
   const old = late[0]!.sharing;
-  const steps = { note: () => {}, store: async () => {}, confirm: () => {} };
+  const steps = { beforeDealing: async () => {}, note: () => {}, store: async () => {}, confirm: () => {} };
   const ended = await runParties(THREE, ({ self, session }) => {
     const known = [{ sharing: old, confirmed: self !== 'alice' }, inForce];
     return session({ rounds: reshareRounds(succession) }, (run) =>

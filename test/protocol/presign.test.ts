@@ -52,7 +52,10 @@ test('every presignature of a batch has its own name, and all sign in one sessio
       publicKey,
       digest: digests[b]!,
     }));
-    return { names, signatures: await signItemsAt(party, items, { receivers: ['alice'] }) };
+    return {
+      names,
+      signatures: await signItemsAt(party, items, { gate: async () => {}, receivers: ['alice'] }),
+    };
   });
   const expected = digests.map((_, b) => toHex(hash('batch', [sid!, BigInt(b)])));
   for (const party of parties) assert.deepEqual(valueAt(outcomes, party).names, expected);

@@ -56,7 +56,7 @@ test('what has been reserved signs once: a second message is refused before anyt
   const partials: string[] = [];
   const signAs = (party: TestParty, reserved: ReservedItems, operation: string) =>
     party.session({ operation, rounds: signRounds(curve, 1) }, (run) =>
-      sign(run, { reserved, receivers: quorum }),
+      sign(run, { gate: async () => {}, reserved, receivers: quorum }),
     );
   const outcomes = await runParties(
     quorum,
@@ -88,7 +88,7 @@ test('a signature takes two messages after the opening, and nothing heavy: no jo
     async (party) => {
       const presignature = presignatures[quorum.indexOf(party.self)]!;
       const item = { presignature, publicKey, digest: messageDigest(message) };
-      return await signItemsAt(party, [item], { receivers: ['alice'] });
+      return await signItemsAt(party, [item], { gate: async () => {}, receivers: ['alice'] });
     },
     {
       compute: async (job) => assert.fail(`${job.name} runs`),
@@ -112,7 +112,7 @@ test('a presignature dies with the sharing that it was made from', async () => {
     using share = anotherShare();
     const request = signRequestOf(share.sharing.keyId, { message, quorum, receivers: quorum });
     const signed = signWith(
-      { session: {} as SessionContext, name: 'sign' },
+      { gate: async () => {}, session: {} as SessionContext, name: 'sign' },
       share.sharing,
       [presignature],
       request,

@@ -81,7 +81,7 @@ for (const { name, curve, made } of keys) {
       (party) =>
         signSchnorrAt(party, shareOf(party.self), items, {
           receivers,
-          beforeShares: () => void (party.self === CHEAT || released.add(party.self)),
+          gate: async () => void (party.self === CHEAT || released.add(party.self)),
         }),
       { intercept },
     );
@@ -100,7 +100,7 @@ for (const { name, curve, made } of keys) {
       const items = offsets.map((offset) => schnorrItem(sharing, offset));
       const receivers = pair.split(' ');
       const outcomes = await runParties([...receivers, CHEAT], (party) =>
-        signSchnorrAt(party, shareOf(party.self), items, { receivers }),
+        signSchnorrAt(party, shareOf(party.self), items, { gate: async () => {}, receivers }),
       );
       for (const receiver of receivers) assertValid(valueAt(outcomes, receiver), items);
       assert.equal(valueAt(outcomes, CHEAT), undefined);
@@ -120,7 +120,11 @@ for (const { name, curve, made } of keys) {
     for (let round = 0; round < 2; round += 1)
       await runParties(
         QUORUM,
-        (party) => signSchnorrAt(party, shareOf(party.self), [item, item], { receivers: ['bob'] }),
+        (party) =>
+          signSchnorrAt(party, shareOf(party.self), [item, item], {
+            gate: async () => {},
+            receivers: ['bob'],
+          }),
         { intercept },
       );
     assert.equal(new Set(points).size, 8);
@@ -182,6 +186,7 @@ for (const { name, curve, made } of keys) {
     ]) {
       const outcomes = await runParties(QUORUM, (party) =>
         signSchnorrAt(party, shareOf(party.self), [party.self === 'bob' ? changed : item], {
+          gate: async () => {},
           receivers: ['alice'],
         }),
       );
@@ -218,7 +223,7 @@ for (const { name, curve, made } of keys) {
             names = given;
           },
           keeper: { made, signed: () => undefined },
-          beforeShares: () => Promise.reject(new MpcError('INTERRUPTED', 'cut off')),
+          gate: async () => Promise.reject(new MpcError('INTERRUPTED', 'cut off')),
         });
       },
       { intercept },
@@ -239,7 +244,9 @@ for (const { name, curve, made } of keys) {
           descriptor: storedSchnorrDescriptor(items),
           rounds: schnorrRoundsAgain(curve, items.length),
         };
-        return party.session(options, (run) => signSchnorrAgain(run, items, { receivers: ['alice'] }));
+        return party.session(options, (run) =>
+          signSchnorrAgain(run, items, { gate: async () => {}, receivers: ['alice'] }),
+        );
       },
       { intercept },
     );

@@ -83,7 +83,7 @@ for (const name of ['P-256', 'secp256k1'] as const)
     const items = itemsOf(key, MAX_ITEMS, offsets);
     const secretsBefore = Secret.live - 3 * MAX_ITEMS;
     const outcomes = await runParties(quorum, (party) =>
-      signItemsAt(party, items.of(party.self), { receivers: ['alice', 'bob'] }),
+      signItemsAt(party, items.of(party.self), { gate: async () => {}, receivers: ['alice', 'bob'] }),
     );
     assert.equal(valueAt(outcomes, 'charlie'), undefined);
     for (const receiver of ['alice', 'bob']) {
@@ -141,7 +141,7 @@ async function signing(
 test('a party that sends two hellos gets no share of a signature', async () => {
   const nonce = randomBytes(32);
   const { outcomes, partials } = await signing(
-    (party, items) => signItemsAt(party, items, { receivers: quorum }),
+    (party, items) => signItemsAt(party, items, { gate: async () => {}, receivers: quorum }),
     (from, to, bytes) => {
       const frame = decodeFrame(bytes);
       if (frame.kind !== 'hello' || from !== 'charlie' || to !== 'bob') return undefined;
@@ -158,7 +158,7 @@ test('the caller records all items before any share leaves; if it cannot, nobody
   const { outcomes, partials } = await signing((party, items) =>
     signItemsAt(party, items, {
       receivers: ['alice'],
-      beforeShares: async () => {
+      gate: async () => {
         called.push(party.self);
         if (party.self !== 'alice') throw new MpcError('FILE', 'the disk is full');
       },
@@ -175,7 +175,7 @@ test('a session that fails while a party records its items leaves no doubt there
     (party, items) =>
       signItemsAt(party, items, {
         receivers: ['alice'],
-        beforeShares: async () => {
+        gate: async () => {
           if (party.self === 'alice') throw new MpcError('FILE', 'the disk is full');
           await until(() => told.has(party.self), 'the abort of alice');
           // The network in memory delivers in the next turn.
@@ -193,7 +193,7 @@ test('a session that fails while a party records its items leaves no doubt there
 
 test('undecided: a party gave out its share and heard no answer', async () => {
   const { outcomes } = await signing(
-    (party, items) => signItemsAt(party, items, { receivers: ['alice'] }),
+    (party, items) => signItemsAt(party, items, { gate: async () => {}, receivers: ['alice'] }),
     (from, _to, bytes) => {
       const frame = decodeFrame(bytes);
       if (from !== 'alice' || frame.kind !== 'round' || frame.round !== 'answer') return undefined;
@@ -222,8 +222,9 @@ test('undecided: a receiver that cannot sign itself, because others may; not und
     const { outcomes } = await signing(
       async (party, items) => {
         // Charlie's share towards alice is missing.
-        if (party.self !== 'charlie') return await signItemsAt(party, items, { receivers });
-        return await outcomeOf(signItemsAt(party, items, { receivers }));
+        if (party.self !== 'charlie')
+          return await signItemsAt(party, items, { gate: async () => {}, receivers });
+        return await outcomeOf(signItemsAt(party, items, { gate: async () => {}, receivers }));
       },
       (from, to, bytes) => {
         const frame = decodeFrame(bytes);
@@ -250,7 +251,7 @@ test('δ is the hash of session, place, key id, derived key and nonce point', as
       sid = run.sid;
       return {};
     });
-    return signItemsAt(watched, items.of(party.self), { receivers: ['alice'] });
+    return signItemsAt(watched, items.of(party.self), { gate: async () => {}, receivers: ['alice'] });
   });
   const expected = items.of('alice').map(({ presignature: { binding, R }, publicKey }, b) => {
     const fields = [sid!, BigInt(b), binding.keyId, publicKey.toBytes(), R.toBytes()];
@@ -289,7 +290,7 @@ test('a wrong share of any signature of a session is noticed, and no signature c
       });
       const outcomes = await runParties(quorum, (party) => {
         const signer = party.self === 'charlie' ? altering(party, 'partial signature', wrong) : party;
-        return signItemsAt(signer, items.of(party.self), { receivers: ['alice'] });
+        return signItemsAt(signer, items.of(party.self), { gate: async () => {}, receivers: ['alice'] });
       });
       assertNobodyNamed(outcomes, /the assembled signature does not verify/, BY_CHARLIE);
     }
@@ -308,7 +309,10 @@ test('shares that add up to 0 are a peer’s fault, and no bug', async () => {
         return new Map(received).set('charlie', { items } as never);
       },
     }));
-    return signItemsAt(party.self === 'alice' ? cancelled : party, items, { receivers: quorum });
+    return signItemsAt(party.self === 'alice' ? cancelled : party, items, {
+      gate: async () => {},
+      receivers: quorum,
+    });
   });
   assert.match(errorAt(outcomes, 'alice').message, /the partial signatures add up to 0/);
 });
@@ -316,7 +320,10 @@ test('shares that add up to 0 are a peer’s fault, and no bug', async () => {
 test('a party is named that has another nonce point, and gets no share of a signature', async () => {
   const { outcomes, partials } = await signing((party, items) => {
     const other = altering(party, 'ready', () => ({ nonces: randomBytes(32) }));
-    return signItemsAt(party.self === 'charlie' ? other : party, items, { receivers: ['charlie'] });
+    return signItemsAt(party.self === 'charlie' ? other : party, items, {
+      gate: async () => {},
+      receivers: ['charlie'],
+    });
   });
   assertNamed(outcomes, /the check of nonce points fails/, BY_CHARLIE);
   assert.deepEqual(partials, []);
@@ -339,7 +346,7 @@ test('a presignature signs only in its own quorum', async () => {
   const outcomes = await runParties(pair, async ({ self, session }) => {
     using reserved = reserveItems(items.of(self));
     return await session({ rounds: signRounds(key.curve, 2) }, (run) =>
-      sign(run, { reserved, receivers: pair }),
+      sign(run, { gate: async () => {}, reserved, receivers: pair }),
     );
   });
   for (const self of pair)
@@ -353,11 +360,11 @@ test('presignatures are wiped before the shares wait for their record', async ()
     using reserved = reserveItems(items.of(self));
     const { bytes } = reserved.items[0]!.secret;
     let isWiped = false;
-    const beforeShares = async () => {
+    const gate = async () => {
       isWiped = bytes.every((byte) => byte === 0);
     };
     await session({ rounds: signRounds(key.curve, 1) }, (run) =>
-      sign(run, { reserved, receivers: quorum, beforeShares }),
+      sign(run, { reserved, receivers: quorum, gate }),
     );
     return isWiped;
   });

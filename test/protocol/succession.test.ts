@@ -41,6 +41,7 @@ const reshareAt = (
       party.session({ operation: 'reshare', rounds: reshareRounds(succession) }, async (run) => {
         let confirmation: Confirmation | undefined;
         const sharing = await reshare(run, succession, held(party), known(party), {
+          beforeDealing: async () => {},
           note: () => {},
           store: async () => {},
           confirm: (_sharing, made) => {
@@ -107,7 +108,7 @@ test('a resharing ends when a participant knows of a newer sharing', async () =>
 test('the chain code and the past of a key outlast a resharing', async () => {
   const whole = makeSharing(old, { ...old.history!, onceWhole: true });
   const from = { ...succession, old: whole };
-  const steps = { note() {}, async store() {}, confirm() {} };
+  const steps = { beforeDealing: async () => {}, note() {}, async store() {}, confirm() {} };
   const made = await runParties(PARTIES, (party) =>
     party.session({ operation: 'reshare', rounds: reshareRounds(from) }, (run) =>
       reshare(
@@ -134,7 +135,12 @@ test('no share is stored before all have noted the sharing, and a party leaves o
         if (party.self !== 'bob') done.push(`${party.self} ${name}`);
         else if (name === failing) throw new Error('the disk is full');
       };
-      const steps = { note: step('note'), store: async () => step('store')(), confirm: step('confirm') };
+      const steps = {
+        beforeDealing: async () => {},
+        note: step('note'),
+        store: async () => step('store')(),
+        confirm: step('confirm'),
+      };
       const known = [{ sharing: old, confirmed: true }];
       return outcomeOf(
         party.session({ operation: 'reshare', rounds: reshareRounds(to) }, (run) =>

@@ -14,6 +14,7 @@ import type { CeremonyDone, EventSink, PartyEvent, StepMillis, StepName } from '
 import { STEPS } from '../../party/events.js';
 import { NO_LOG } from '../../party/key-log.js';
 import { KeyRing } from '../../party/key-ring.js';
+import { EPHEMERAL_GATE } from '../../party/operations/gate.js';
 import { makeKey, setUpKey } from '../../party/operations/keygen.js';
 import type { RunContext } from '../../party/operations/operation.js';
 import { refresh } from '../../party/operations/refresh.js';
@@ -170,6 +171,7 @@ class Ceremony {
     };
     return {
       keys: this.keys,
+      gate: EPHEMERAL_GATE,
       session: this.#session,
       name: `ceremony ${name}`,
       emit,

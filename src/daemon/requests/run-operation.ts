@@ -134,9 +134,10 @@ export async function runOperation(
         messages: requests.flatMap(({ messages }) => messages),
         presignatures: presignatures.length > 0 ? presignatures : undefined,
         presigned,
-        beforeShares: async (shares) => {
+        gate: async (shares) => {
           // An approval may have been taken back at this moment.
           signal.throwIfAborted();
+          if (shares === undefined) return checkRules();
           checkUnfrozen(context.store, shares.keyId);
           if (isRepeated) policyApprovals.checkNotStopped(approved);
           else {

@@ -10,6 +10,7 @@ import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { printId } from '../../protocol/key-share.js';
 import { directRound, toEach } from '../../protocol/session/run.js';
+import { withCommandGate } from '../command-gate.js';
 import { CommandLog } from '../key-log.js';
 import { KeyRing } from '../key-ring.js';
 import { ONE_SHOT, type OneShotOptions } from '../one-shot.js';
@@ -92,9 +93,13 @@ export async function refreshAllOnce(order: LotOrder, options: OneShotOptions): 
             backupTarget,
             autoBackup,
           };
+          const command = { operation: 'refresh', key: key.keyId, parties: participants.parties } as const;
           const outcome = await party.during(
             participants,
-            (session) => refresh.run({ ...context, session: { ...session, progress() {} } }, request),
+            (session) =>
+              withCommandGate(log, command, (gate) =>
+                refresh.run({ ...context, gate, session: { ...session, progress() {} } }, request),
+              ),
             { timeoutMillis },
           );
           tally.done(key, outcome);

@@ -10,6 +10,7 @@ import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { openSession } from '../session.js';
 import { askedBy, askedFields, partiesField } from './fields.js';
+import { gated } from './gate.js';
 import { anyMajority, checkMajority, reachableMajority } from './majority.js';
 import type { ChangeablePolicy, KeyHolder, OrderedOperation, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
@@ -75,12 +76,16 @@ export const approvals: OrderedOperation<
     return [{ kind: 'approvals', path: [], message, summary, fields, facts: {}, digests: [] }];
   },
 
-  async run({ session, name, changePolicy }, { parties, text }) {
-    const plan = { id: name, operation: 'approvals', parties, rounds: [], terms: { file: digestOf(text) } };
-    await openSession(session, plan, async () => {});
-    changePolicy?.();
-    return {};
-  },
+  run: gated(
+    'before the change is applied',
+    async ({ session, name, gate, changePolicy }, { parties, text }) => {
+      const plan = { id: name, operation: 'approvals', parties, rounds: [], terms: { file: digestOf(text) } };
+      await openSession(session, plan, async () => {});
+      await gate();
+      changePolicy?.();
+      return {};
+    },
+  ),
 };
 
 const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex');

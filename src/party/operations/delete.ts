@@ -12,9 +12,10 @@ import { nameOf } from '../../storage/keystore/terms.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { inForce, newestOf } from '../key-ring.js';
 import { askedBy, keyField } from './fields.js';
+import { gated } from './gate.js';
 import type { OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
-import { changeFields, changeTerms, holdersOf, numberOf } from './terms.js';
+import { BEFORE_STORING, changeFields, changeTerms, holdersOf, numberOf } from './terms.js';
 
 const DAY_MILLIS = 24 * 3_600_000;
 const DEFAULT_DAYS = 30;
@@ -93,9 +94,9 @@ export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest, t
     return [{ kind: 'delete', path: [], message: new Uint8Array(), summary, fields, facts: {}, digests: [] }];
   },
 
-  run(context, { days, ...change }) {
+  run: gated(BEFORE_STORING, (context, { days, ...change }) => {
     const deletedAt = new Date(context.clock.now().getTime() + days * DAY_MILLIS).toISOString();
     const changed = { state: 'pending-deletion', deletedAt } as const;
     return changeTerms(context, change, `deleted after ${days} days`, changed);
-  },
+  }),
 };

@@ -35,6 +35,7 @@ import {
   refused,
   testNetworkField,
 } from './fields.js';
+import { gated } from './gate.js';
 import { complete, partiesUnder, setUpKey, termsText } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
 import type { ImportInputs, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
@@ -177,26 +178,29 @@ export const importKey: OrderedOperation<
     ];
   },
 
-  async run(context, asked) {
-    const { keyId } = keyOf(asked);
-    const { keys, emit } = context;
-    const terms = { ...DEFAULT_TERMS, name: asked.name, kinds: asked.kinds };
-    const isAsked = (sharing: Sharing): boolean => isAskedFor(asked, sharing, terms);
-    const sharing = await keys.confirming(
-      keyId,
-      async () =>
-        (await complete(context, terms, {
-          operation: 'import',
-          keyId,
-          network: asked.network,
-          isWanted: isAsked,
-        })) ?? (await share(context, asked, terms)),
-    );
-    // Here all parties tell that they have seen all confirmations. Before that, nobody may destroy the original.
-    await setUpKey(context, sharing);
-    emit({ event: 'key', party: keys.self, ...factsOf(sharing), imported: true });
-    return { sharing };
-  },
+  run: gated(
+    'before the private key is dealt out, or a pending share is confirmed',
+    async (context, asked) => {
+      const { keyId } = keyOf(asked);
+      const { keys, emit } = context;
+      const terms = { ...DEFAULT_TERMS, name: asked.name, kinds: asked.kinds };
+      const isAsked = (sharing: Sharing): boolean => isAskedFor(asked, sharing, terms);
+      const sharing = await keys.confirming(
+        keyId,
+        async () =>
+          (await complete(context, terms, {
+            operation: 'import',
+            keyId,
+            network: asked.network,
+            isWanted: isAsked,
+          })) ?? (await share(context, asked, terms)),
+      );
+      // Here all parties tell that they have seen all confirmations. Before that, nobody may destroy the original.
+      await setUpKey(context, sharing);
+      emit({ event: 'key', party: keys.self, ...factsOf(sharing), imported: true });
+      return { sharing };
+    },
+  ),
 };
 
 const TWINS: Readonly<Partial<Record<CurveName, CurveName>>> = {
@@ -302,6 +306,7 @@ async function share(
   };
   using made = await openSession(session, plan, async (run) => {
     if (importer === self && privateKey === undefined) throw notAsked(self);
+    await context.gate();
     return await importSession(run, params, { privateKey, epoch }, async (pending) => {
       // An earlier attempt may have been made under other terms.
       if (stored !== undefined) store.changeTerms(keyId, terms);

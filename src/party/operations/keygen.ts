@@ -30,6 +30,7 @@ import {
   refused,
   testNetworkField,
 } from './fields.js';
+import { gated } from './gate.js';
 import { backUpNewShare } from './new-share.js';
 import type { KeyContext, KeygenInputs, OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
@@ -107,7 +108,7 @@ export const keygen: OrderedOperation<
     summary: `make a key${name === null ? '' : ` named ${name}`} on ${curve}, policy ${formatPolicy(policy)}, which signs ${kinds.join(', ')}${networkText(asked)}`,
   }),
 
-  run: async (context, asked) => {
+  run: gated('before a new share is stored, or a pending one is confirmed', async (context, asked) => {
     const sharing = await makeKey(context, { ...DEFAULT_TERMS, name: asked.name, kinds: asked.kinds }, asked);
     try {
       await setUpKey(context, sharing);
@@ -116,7 +117,7 @@ export const keygen: OrderedOperation<
       if (asMpcError(error).code !== 'PEER_LEFT') throw error;
     }
     return { sharing };
-  },
+  }),
 };
 
 /** The parties of a policy, in the order of their names. */
@@ -162,7 +163,7 @@ export interface Completable {
 
 /** Has all parties confirm a key that all of them have stored already, under these terms. `undefined`: there is none. */
 export async function complete(
-  { keys, session, name }: KeyContext,
+  { keys, session, name, gate }: KeyContext,
   terms: KeyTerms,
   { operation, keyId, network, ...wanted }: Completable,
 ): Promise<Sharing | undefined> {
@@ -191,7 +192,10 @@ export async function complete(
     completePending(run, session.curve, {
       pending: made(keyId ? () => true : isPending).map(({ sharing }) => sharing.shid),
       holds: (wanted) => find(wanted) !== undefined,
-      loadShare: (wanted) => keys.store.loadShare(find(wanted)!.sharing.keyId, wanted),
+      loadShare: async (wanted) => {
+        await gate();
+        return keys.store.loadShare(find(wanted)!.sharing.keyId, wanted);
+      },
     }),
   );
   if (done === undefined) return undefined;
@@ -217,6 +221,7 @@ async function generate(
   using share = await openSession(session, plan, (run) =>
     dkg(run, { ...session, network }, async (pending) => {
       maker?.begins(pending.sharing.keyId);
+      await context.gate();
       keys.store.addSharing(pending, 'keygen', undefined, terms);
       await backUpNewShare(context, pending);
     }),

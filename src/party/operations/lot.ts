@@ -13,6 +13,7 @@ import { LotTree } from '../../storage/audit/lot-tree.js';
 import { backupField } from '../backups/backup-field.js';
 import { entryField, type LotEntry, MAX_LOT_KEYS, readEntries } from '../lots/entry.js';
 import { askedFields, keyField, refused } from './fields.js';
+import { gated } from './gate.js';
 import { holderFields } from './holder-changes.js';
 import type { KeyHolder, OrderedOperation, Outcome, Participants, ReadMessage } from './operation.js';
 import { resultOf } from './results.js';
@@ -83,7 +84,10 @@ const shared = {
     return [{ kind: 'lot', path: [], message: new Uint8Array(), summary, fields, facts: {}, digests: [] }];
   },
 
-  run: (): Promise<never> => Promise.reject(refused('a lot has no session of its own')),
+  run: gated(
+    'in the request for each key',
+    (): Promise<never> => Promise.reject(refused('a lot has no session of its own')),
+  ),
 } as const;
 
 export const refreshAll: OrderedOperation<

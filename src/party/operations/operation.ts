@@ -24,6 +24,7 @@ import type { PartyEvent } from '../events.js';
 import type { KeyRing, OperationContext } from '../key-ring.js';
 import type { PeerState } from '../quorum.js';
 import type { KeyKind } from '../session.js';
+import type { Gate, GatedRun } from './gate.js';
 
 /** A request is what all participants get from the initiator, and approve. */
 interface NamedRequest {
@@ -72,7 +73,7 @@ export interface Operation<
   /** Merges requests that have key, quorum and receivers in common. Without this member each request runs alone. */
   together?(requests: readonly Request[]): Request;
   /** Runs the operation, together with all other participants. */
-  run(context: KeyContext & Inputs, request: Request): Promise<Made>;
+  readonly run: GatedRun<KeyContext & Inputs, Request, Made>;
 }
 
 /** How the parties of a request are chosen. They are outside its id, so `facts` must tell everything else. */
@@ -175,6 +176,7 @@ export interface PresignatureKind {
 /** The context of one run of any operation at one party. */
 export interface KeyContext extends OperationContext {
   readonly keys: KeyRing;
+  readonly gate: Gate;
   /** Whether other operations may be using the key at the same time: see `KeyUse`. */
   readonly shared?: boolean | undefined;
 }
@@ -186,8 +188,6 @@ export interface SignInputs {
   readonly presignatures?: readonly Presignature[] | undefined;
   /** Called when the presignatures have been made that a signing needs. */
   readonly presigned?: (() => void) | undefined;
-  /** Called before shares of signatures leave this party. The shares wait for the promise, and none leaves if it rejects. */
-  readonly beforeShares?: ((facts: ShareFacts) => Promise<void>) | undefined;
   /** Gives the store for the shares with these facts. Only daemons have this function. */
   readonly keeperOf?: ((facts: ShareFacts) => ShareKeeper<SignatureShare>) | undefined;
   /** The shares of an earlier attempt. The run finishes that attempt, and makes no share. */

@@ -33,7 +33,7 @@ export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store 
 
 /** Makes `count` presignatures, 1 to 64, which the caller disposes. */
 export async function makePresignatures(
-  context: KeyContext,
+  context: Omit<KeyContext, 'gate'>,
   { keyId, quorum }: PresignatureKind,
   count: number,
 ): Promise<{ readonly presignatures: Presignature[]; readonly epoch: number }> {

@@ -12,6 +12,7 @@ import { agreedEvent, newestOf, toStore } from '../key-ring.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
 import { askedBy, askedFields, keyField, keyIdField, refused } from './fields.js';
+import { gated } from './gate.js';
 import { backUpNewShare } from './new-share.js';
 import type { BackupInputs, BackupOutcome, KeyContext, OrderedOperation } from './operation.js';
 import { knownOf, outsidersOf } from './reshare.js';
@@ -93,7 +94,9 @@ export const refresh: OrderedOperation<
     return { summary: `refresh the key ${key}`, key };
   },
 
-  run: (context, asked) => context.keys.confirming(asked.key, () => refreshKey(context, asked)),
+  run: gated('before the new share is stored', (context, asked) =>
+    context.keys.confirming(asked.key, () => refreshKey(context, asked)),
+  ),
 };
 
 async function refreshKey(
@@ -111,6 +114,7 @@ async function refreshKey(
 
   // An earlier attempt may have been cut off when all had stored the new shares. Then they have just confirmed them.
   const isMade = sharing.epoch > before;
+  if (isMade) await context.gate();
   const { refreshed, backup } = isMade ? { refreshed: sharing } : await renewShares(context, sharing);
   const { epoch, publicKey } = factsOf(refreshed);
   const backedUp = keys.stored(keyId).backups.some(({ shid }) => equalBytes(shid, refreshed.shid));
@@ -141,6 +145,7 @@ async function renewShares(
   const store = async ({ share, setup }: SharingState): Promise<void> => {
     // Once stored, a share may come into force by any later use of the key: its backup must exist before.
     backup = await backUpNewShare(context, share, { isRequired: true });
+    await context.gate();
     using stored = toStore(session, setup);
     keys.store.addSharing(share, 'refresh', stored);
   };

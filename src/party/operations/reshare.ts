@@ -39,6 +39,7 @@ import {
   partiesField,
   refused,
 } from './fields.js';
+import { gated } from './gate.js';
 import { checkChanges, checkHeld, holderFields, lostBy, policyAfter } from './holder-changes.js';
 import { setUpKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
@@ -201,7 +202,9 @@ export const reshare: OrderedOperation<
     ];
   },
 
-  run: (context, asked) => context.keys.confirming(asked.sharing.keyId, () => change(context, asked)),
+  run: gated('before this party deals out its share, or takes part in the dealing', (context, asked) =>
+    context.keys.confirming(asked.sharing.keyId, () => change(context, asked)),
+  ),
 };
 
 /** Whether the terms for new holders allow nothing that a holder's own terms do not. After a change that was cut off they differ. */
@@ -345,6 +348,7 @@ async function change(context: KeyContext & BackupInputs, asked: ReshareRequest)
   using held = holders.includes(self) ? store.loadShare(keyId, shid) : undefined;
   const sharing = await openSession(session, plan, (run) =>
     reshareSession(run, succession, held, toldOfKey(store, keyId), {
+      beforeDealing: () => context.gate(),
       note: (successor) => {
         if (stored !== undefined) store.addSuccessor(successor);
       },

@@ -32,6 +32,7 @@ import {
   partyField,
   refused,
 } from './fields.js';
+import { gated } from './gate.js';
 import type { OrderedOperation, ReadMessage, SignInputs } from './operation.js';
 import { signersOf } from './presign.js';
 import { resultOf, sharingFields } from './results.js';
@@ -181,12 +182,12 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
 
   together: (requests) => ({ ...requests[0]!, items: requests.flatMap(({ items }) => items) }),
 
-  run(context, asked) {
+  run: gated('before the partial signatures are sent or used', (context, asked) => {
     const scheme = schemeFor(context.session.curve);
     return context.stored === undefined
       ? scheme.sign(context, asked)
       : signStored(context, scheme, context.stored, asked);
-  },
+  }),
 };
 
 const receiversOf = (quorum: readonly PartyName[], receiver: string): PartyName[] =>

@@ -22,6 +22,7 @@ import {
   nameTaken,
   refused,
 } from './fields.js';
+import { gated } from './gate.js';
 import { termsText } from './keygen.js';
 import type { KeyContext, KeyHolder, KeyOutcome, OrderedOperation, Participants } from './operation.js';
 import { keyResult } from './results.js';
@@ -90,6 +91,9 @@ export async function agreeOnNumber(run: Run, proposed: number, limit: number): 
 export const textOf = (terms: Pick<KeyTerms, 'name' | 'kinds' | 'state'>): string =>
   `${termsText(terms)}, ${terms.state}`;
 
+export const BEFORE_STORING =
+  'before this party agrees on the number of the change, with which all parties store it';
+
 export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeof keyResult> = {
   name: 'terms',
   words: 'change what a key may be used for',
@@ -137,8 +141,9 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
     return { summary: `change the terms of the key ${key}: ${textOf(wanted)}`, key };
   },
 
-  run: (context, { name, kinds, state, ...change }) =>
+  run: gated(BEFORE_STORING, (context, { name, kinds, state, ...change }) =>
     changeTerms(context, change, textOf({ name, kinds, state }), { name, kinds, state, deletedAt: null }),
+  ),
 };
 
 /** Throws `USAGE` for a recovered key that waits for its terms: the default terms would replace those of all holders. */
@@ -199,7 +204,7 @@ export function holdersOf(
  * all have stored it.
  */
 export async function changeTerms(
-  { keys, session, name: id, clock }: Pick<KeyContext, 'keys' | 'session' | 'name' | 'clock'>,
+  { keys, session, name: id, clock, gate }: Pick<KeyContext, 'gate' | 'keys' | 'session' | 'name' | 'clock'>,
   { key, number }: Pick<Change, 'key' | 'number'>,
   text: string,
   changed: Partial<KeyTerms>,
@@ -226,6 +231,7 @@ export async function changeTerms(
         ({ shid }) => run.sharing !== undefined && equalBytes(shid, run.sharing.shid),
       );
       invariant(sharing, 'the session chose a sharing that this party does not hold');
+      await gate();
       const highest = await agreeOnNumber(run, number, highestNumber(clock.now()));
       if (changed.kinds === undefined) keys.changeState(key, { ...changed, number: highest });
       else keys.changeTerms(key, { ...stored.terms, ...changed, number: highest });

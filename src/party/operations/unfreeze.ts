@@ -15,6 +15,7 @@ import { chooseKey } from '../choose-key.js';
 import { freezesOf } from '../freezes/freezes.js';
 import { openSession } from '../session.js';
 import { askedBy, askedFields, keyField, keyIdField, needsDaemon, partiesField } from './fields.js';
+import { gated } from './gate.js';
 import { anyMajority, checkMajority, reachableMajority } from './majority.js';
 import type { OrderedOperation, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
@@ -106,13 +107,14 @@ export const unfreeze: OrderedOperation<
     return [{ kind: 'unfreeze', path: [], message, summary, fields, facts: {}, digests: [] }];
   },
 
-  async run({ session, name, liftFreeze }, asked) {
+  run: gated('before the freeze is lifted', async ({ session, name, gate, liftFreeze }, asked) => {
     const terms = { freeze: textOfName(freezeOf(asked)) };
     const plan = { id: name, operation: 'unfreeze', parties: asked.parties, rounds: [], terms };
     await openSession(session, plan, async () => {});
+    await gate();
     liftFreeze?.();
     return {};
-  },
+  }),
 };
 
 /** The freeze on the key whose id begins with `digits`. Throws `USAGE`, listing the freezes, unless exactly one fits. */

@@ -82,10 +82,10 @@ export async function signWith(
   {
     session,
     name,
-    beforeShares,
+    gate,
     keeperOf,
     messages,
-  }: Pick<KeyContext & SignInputs, 'session' | 'name' | 'beforeShares' | 'keeperOf' | 'messages'>,
+  }: Pick<KeyContext & SignInputs, 'session' | 'name' | 'gate' | 'keeperOf' | 'messages'>,
   sharing: Sharing,
   presignatures: readonly Presignature[],
   asked: Asked,
@@ -127,7 +127,7 @@ export async function signWith(
       signSession(run, {
         reserved,
         receivers,
-        beforeShares: () => beforeShares?.(facts),
+        gate: () => gate(facts),
         keeper: keeperOf?.(facts),
       }),
     );

@@ -24,7 +24,7 @@ export const schnorr: Scheme = {
   hasPresignatures: false,
 
   async sign(context, asked) {
-    const { keys, session, name, beforeShares, keeperOf } = context;
+    const { keys, session, name, gate, keeperOf } = context;
     const { key: keyId, quorum, receivers } = asked;
     const sharings = await sharingsOffered(context, asked);
     // All sharings of a key have the same public key and chain code.
@@ -48,7 +48,7 @@ export const schnorr: Scheme = {
       const { sharing } = share;
       const signatures = await signSchnorr(run, share, items, (names) => {
         const facts = { keyId, epoch: sharing.epoch, quorum, receivers, digests, presignatures: names };
-        return { receivers, beforeShares: () => beforeShares?.(facts), keeper: keeperOf?.(facts) };
+        return { receivers, gate: () => gate(facts), keeper: keeperOf?.(facts) };
       });
       return { sharing, receivers, signatures };
     });

@@ -12,7 +12,7 @@ import { type Asked, type Scheme, type SignOutcome, signingTerms } from './schem
  * The shares need no share of the key, so they outlast a refresh.
  */
 export async function signStored(
-  { keys, session, name, beforeShares, keeperOf, messages = [] }: KeyContext & SignInputs,
+  { keys, session, name, gate, keeperOf, messages = [] }: KeyContext & SignInputs,
   scheme: Scheme,
   stored: StoredSigning,
   asked: Asked,
@@ -27,7 +27,7 @@ export async function signStored(
   const again = scheme.again(sharing, messages, stored);
   const terms = { ...signingTerms(asked), ...again.terms };
   const plan = { id: name, operation: 'sign again', parties: quorum, keyId, rounds: again.rounds, terms };
-  const delivery = { receivers, beforeShares: () => beforeShares?.(stored), keeper: keeperOf?.(stored) };
+  const delivery = { receivers, gate: () => gate(stored), keeper: keeperOf?.(stored) };
   const signatures = await openSession(session, plan, (run) => again.run(run, delivery));
   return { sharing: { ...sharing, epoch: stored.epoch }, receivers, signatures };
 }

@@ -77,6 +77,10 @@ export class Agreement {
 
   /** Notes a record in the log of `party`. Returns in words what it does not agree with. */
   take(record: AuditRecord, party: PartyName, place: Place): string | undefined {
+    if (record.event === 'command' || record.event === 'command-signed') {
+      const signing = asRequestRecord(record);
+      return signing && this.take(signing, party, place);
+    }
     // Whoever rejects can name a request that nobody has made.
     if (!('id' in record) || record.event === 'rejection') return undefined;
     const { id, time } = record;
@@ -146,6 +150,15 @@ export class Agreement {
       return [{ party, what, until: last.time }];
     });
   }
+}
+
+/** A signing without daemons has no request. Its first presignature, which all signers record, serves as the id. */
+function asRequestRecord(
+  record: AuditRecord & { event: 'command' | 'command-signed' },
+): AuditRecord | undefined {
+  if (record.event === 'command-signed') return { ...record, event: 'done', id: record.presignature };
+  const { presignatures: [id] = [], key = '', epoch = 0, parties: quorum, receivers = [] } = record;
+  return id === undefined ? undefined : { ...record, event: 'signing', id, key, epoch, quorum, receivers };
 }
 
 /**

@@ -154,7 +154,7 @@ export class AuditLog implements Disposable {
    * `audit verify` would report as a fault. A file that is full is written at once, after a call of `beforeWriting`.
    */
   append(event: AuditEvent, beforeWriting?: () => void): void {
-    const fault = this.#requests.faultOf(event);
+    const fault = this.#requests.whyNotWritten(event);
     invariant(fault === undefined, `audit log: the record ${fault}`);
     invariant(event.event !== 'opened' || event.party === this.party, 'audit log: of another party');
     if (this.#isFull()) {

@@ -56,9 +56,10 @@ export { FAILED_STATES, personalApproval, personalDecision, request } from './fi
  * Format 1 is that of version 0.1.0, where `opened` names none. Format 2 added `done`, operations of any name, files
  * that continue an earlier one, and approvals of people. Format 3 added every erasure of a share with its reason, void set-ups,
  * suspensions, and the client that decides. Format 4 added all that the id of a request is computed from, several quorums for one id,
- * lasting requests, final ends, settings, facts, the terms and holders of keys, and clients.
+ * lasting requests, final ends, settings, facts, the terms and holders of keys, and clients. Format 5 added a gate record for every
+ * operation, with the rule and the approvers that counted, and commands without a daemon.
  */
-export const FORMAT_VERSION = 4;
+export const FORMAT_VERSION = 5;
 
 /** Longest line. The longest record holds an approval policy of 128 KiB, and the approvals of its change. */
 export const MAX_RECORD_BYTES = 1024 * 1024;
@@ -75,6 +76,13 @@ const record = <E extends string, Shape extends z.ZodRawShape>(event: E, shape: 
     previous: digest,
     hash: digest,
   });
+
+/** What allowed a request at the gate, if the approval policy decided. */
+const verdict = {
+  rule: rule.optional(),
+  rules: rules.optional(),
+  approvers: z.array(personalApproval.person).max(MAX_ITEMS).optional(),
+};
 
 export const recordSchema = z.discriminatedUnion('event', [
   /** The daemon has started. The first record of a log. */
@@ -171,6 +179,26 @@ export const recordSchema = z.discriminatedUnion('event', [
     // In format 1 there was one signature.
     messageHash: digest.optional(),
     presignature: digest.optional(),
+    ...verdict,
+  }),
+  /** This party has passed the gate of an operation other than signing. From here on the request may take effect. */
+  record('committed', { id, ...verdict }),
+  /** A command without a daemon has passed its gate. The last five fields are those of a signing. */
+  record('command', {
+    operation: request.operation,
+    rulesApplied: z.literal(false),
+    parties,
+    key: key.optional(),
+    items: request.items,
+    epoch: epoch.optional(),
+    receivers: parties.optional(),
+    digests: z.array(digest).max(MAX_ITEMS).optional(),
+    presignatures: z.array(digest).max(MAX_ITEMS).optional(),
+  }),
+  /** The signing of the command with this first presignature has succeeded. */
+  record('command-signed', {
+    presignature: digest,
+    signatures: z.array(signature).max(MAX_ITEMS).optional(),
   }),
   /** The request has succeeded: with which key, and in which epoch. `unneeded`: without this party, as its initiator says. */
   record('done', {
@@ -192,8 +220,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     state: z.enum(FAILED_STATES).optional(),
   }),
   /**
-   * This party has given out its share, and cannot know whether a receiver has the signature. It counts as signed. `unneeded`:
-   * other parties have given out theirs, as the initiator says.
+   * This party has passed the gate, and cannot know whether the request has taken effect. A signing counts as signed. `unneeded`:
+   * only other parties have passed theirs, as the initiator says.
    */
   record('undecided', { id, reason, unneeded: z.literal(true).optional() }),
   /** All holders have confirmed their shares of a new key, or of a key that was reshared. This party is one of them. */
@@ -282,6 +310,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     rule: rule.optional(),
     rules: rules.optional(),
     lasts: z.literal(true).optional(),
+    committed: z.literal(true).optional(),
   }),
   /**
    * Requests of one initiator in earlier files that must not begin again: half of the id, when it was made, and its end unless

@@ -70,6 +70,8 @@ export interface UnfinishedRequest {
   readonly approvals: readonly AuditEventOf<'approval'>[];
   /** Whether this party may have sent its share of the signature. */
   readonly hasBegun: boolean;
+  /** Whether this party has passed the gate, of any operation. */
+  readonly isCommitted: boolean;
 }
 
 interface Open extends UnfinishedRequest {
@@ -80,6 +82,7 @@ interface Open extends UnfinishedRequest {
   rules?: string[] | undefined;
   read?: UnfinishedRequest['read'];
   lasts: boolean;
+  isCommitted: boolean;
   hasBegun: boolean;
   readonly facts: Facts;
   readonly approvals: AuditEventOf<'approval'>[];
@@ -95,7 +98,7 @@ const AT_ANY_TIME: ReadonlySet<AuditEvent['event']> = new Set(['failed', 'approv
 const OPERATIONS: Readonly<Partial<Record<AuditEvent['event'], string>>> = {
   signing: SIGN,
   signed: SIGN,
-  undecided: SIGN,
+
   refreshed: 'refresh',
   generated: 'keygen',
 };
@@ -148,7 +151,18 @@ export class RequestTracker {
   /** The records with which the next file of the log begins. A tracker that takes them knows all that is needed of this one. */
   continued(party: PartyName): AuditEvent[] {
     const carried = [...this.#unfinished.values()].flatMap(
-      ({ request, isApproved, hasBegun, by, rule, rules, read, lasts, approvals }): AuditEvent[] => [
+      ({
+        request,
+        isApproved,
+        hasBegun,
+        isCommitted,
+        by,
+        rule,
+        rules,
+        read,
+        lasts,
+        approvals,
+      }): AuditEvent[] => [
         {
           ...request,
           event: 'carried',
@@ -158,6 +172,7 @@ export class RequestTracker {
           rule,
           rules,
           lasts: lasts || undefined,
+          committed: (isCommitted && !hasBegun) || undefined,
         },
         ...(read === undefined ? [] : [read]),
         ...approvals,
@@ -179,6 +194,14 @@ export class RequestTracker {
       ...carried,
       ...begun,
     ];
+  }
+
+  /** Why this version must not write `event` now. Logs of early versions may have a signing after a rejection. */
+  whyNotWritten(event: AuditEvent): string | undefined {
+    const decisions = event.event === 'signing' ? this.#unfinished.get(event.id)?.approvals : undefined;
+    return decisions?.some(({ decision }) => decision === 'rejected')
+      ? 'is signing after a rejection'
+      : this.faultOf(event);
   }
 
   /** Why `event` must not come now, in words. */
@@ -210,7 +233,10 @@ export class RequestTracker {
     if ((OPERATIONS[event.event] ?? operation) !== operation)
       return `is ${event.event}, and ${id} asks for ${operation}`;
     // An initiator whose folder is an old image may learn from a peer that its share has left.
-    if (event.event === 'undecided' && open.lasts) return undefined;
+    if (event.event === 'undecided' && (open.lasts || open.isCommitted)) return undefined;
+    if (event.event === 'undecided' && operation !== SIGN)
+      return `is undecided, and ${id} has not passed the gate`;
+    if (event.event === 'committed' && operation === SIGN) return `is committed, and ${id} asks for ${SIGN}`;
     if (!open.isApproved) return `is ${event.event}, and ${id} is not approved`;
     if (event.event === 'signing') return this.#faultOfSigning(event, open);
     if (operation === SIGN)
@@ -237,11 +263,13 @@ export class RequestTracker {
       for (const rejection of event.rejections ?? []) this.begun(event.from).addRejection(rejection);
     }
     if (event.event === 'approval-policy') this.#approvalPolicy = event;
+    if (event.event === 'command-signed') this.#signatures += 1;
     if (event.event === 'setup-void' && !event.erased) this.#void.set(event.setup, event);
     if (!('id' in event)) return;
     if (event.event === 'signing') for (const name of presignaturesOf(event)) this.#presignatures.add(name);
-    if (event.event === 'undecided' && !event.unneeded) this.#undecided += 1;
     const open = this.#unfinished.get(event.id);
+    if (event.event === 'undecided' && !event.unneeded && open?.request.operation === SIGN)
+      this.#undecided += 1;
     if (event.event === 'requested' || event.event === 'carried') this.#open(event);
     else if (event.event === 'rejection') this.#rejected(event, event);
     else if (open !== undefined) this.#takeWithin(event, open);
@@ -253,6 +281,7 @@ export class RequestTracker {
       if (event.decision === 'rejected') this.#rejected(open.request, event);
     } else if (event.event === 'lasting') open.lasts = true;
     else if (event.event === 'facts') open.read = event;
+    else if (event.event === 'committed') takeGate(event, open);
     else if (event.event === 'proposed') {
       takeQuorum(event, open);
       open.isApproved = false;
@@ -263,6 +292,7 @@ export class RequestTracker {
       this.#neverAgain(open.request, 'signing');
       takeQuorum(event, open);
       open.hasBegun = true;
+      takeGate(event, open);
       Object.assign(open.facts, factsOf(event));
     } else if (event.event === 'decided' && event.decision === 'approved') {
       open.isApproved = true;
@@ -301,6 +331,7 @@ export class RequestTracker {
       rules: carried?.rules,
       lasts: carried?.lasts ?? false,
       hasBegun: carried?.signing ?? false,
+      isCommitted: carried?.committed ?? carried?.signing ?? false,
       approvals: [],
     });
   }
@@ -324,6 +355,13 @@ function bindingFacts({ event }: AuditEvent, { request, facts, by }: Open): Fact
   if (!isFree) return facts;
   const { quorum: _, receivers: _all, ...others } = facts;
   return request.receiver === 'all' ? others : { ...others, receivers: request.receiver };
+}
+
+function takeGate({ rule, rules }: AuditEventOf<'signing' | 'committed'>, open: Open): void {
+  open.isCommitted = true;
+  if (rule === undefined) return;
+  open.rule = rule;
+  open.rules = rules;
 }
 
 function takeQuorum({ quorum, receivers }: AuditEventOf<'proposed' | 'signing'>, open: Open): void {

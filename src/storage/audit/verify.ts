@@ -203,7 +203,9 @@ class FileReader {
         break;
       }
       case 'signing': {
-        const { by, rule, rules } = this.#requests.unfinished.get(record.id) ?? {};
+        const open = this.#requests.unfinished.get(record.id);
+        const by = open?.by;
+        const { rule, rules } = (record.rule === undefined && open) || record;
         const name = JSON.stringify([by, rule, rules]);
         const count = (this.#approved.get(name)?.count ?? 0) + 1;
         this.#approved.set(name, rules === undefined ? { by, rule, count } : { by, rule, rules, count });

@@ -201,6 +201,13 @@ function complete(draft: Draft, record: AuditRecord): void {
   }
   if (record.event === 'decided')
     Object.assign(draft, { by: record.by, rule: record.rule, rules: record.rules });
+  if ((record.event === 'signing' || record.event === 'committed') && record.rule !== undefined) {
+    const { rule, rules, approvers = [] } = record;
+    const people = draft.people?.filter(
+      ({ person, decision }) => decision === 'rejected' || approvers.includes(person),
+    );
+    Object.assign(draft, { rule, rules, people: people?.length ? people : undefined });
+  }
   if (record.event === 'proposed' || record.event === 'signing') {
     draft.quorum = record.quorum ?? draft.quorum;
     draft.receivers = record.receivers ?? draft.receivers;

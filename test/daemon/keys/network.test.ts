@@ -213,7 +213,7 @@ test('an imported key is on the network of its file, and on one network only', a
   // Nobody is asked for the second import.
   const asked = daemons
     .records('bob')
-    .flatMap((each) => ('operation' in each && each.operation === 'import' ? each.id : []));
+    .flatMap((each) => (each.event === 'requested' && each.operation === 'import' ? each.id : []));
   assert.equal(new Set(asked).size, 1);
 });
 

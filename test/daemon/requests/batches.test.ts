@@ -137,14 +137,14 @@ test('while a session signs, the next one makes its presignatures', async (conte
   context.mock.method(sign, 'run', (given: RunContext, request: SignRequest) => {
     // bob is not told.
     if (given.presigned === undefined) return run.call(sign, given, request);
-    const told: Pick<RunContext, 'presigned' | 'beforeShares'> = {
+    const told: Pick<RunContext, 'presigned' | 'gate'> = {
       presigned: () => {
         presigned += 1;
         given.presigned?.();
       },
-      beforeShares: async (facts) => {
+      gate: async (facts) => {
         await until(() => presigned === 2, 'the presignatures of the other session');
-        await given.beforeShares?.(facts);
+        await given.gate(facts);
       },
     };
     return run.call(sign, { ...given, ...told }, request);
@@ -307,11 +307,11 @@ test('a user who gives up once shares have left takes no signature from the othe
   const { run } = sign;
   const gone: Asked[] = [];
   context.mock.method(sign, 'run', (given: RunContext, request: SignRequest) => {
-    const beforeShares: RunContext['beforeShares'] = async (facts) => {
-      await given.beforeShares?.(facts);
+    const gate: RunContext['gate'] = async (facts) => {
+      await given.gate(facts);
       for (const { user } of gone) user.abort(new MpcError('INTERRUPTED', 'the user has gone'));
     };
-    return run.call(sign, { ...given, beforeShares }, request);
+    return run.call(sign, { ...given, gate }, request);
   });
   const asking = askTogether(alice, sharing, 5);
   void asking.then(([first]) => gone.push(first!));

@@ -23,7 +23,7 @@ const IN_A_ROW = either(300, 1000);
 test(`300 requests at once, and ${IN_A_ROW} one after the other, are all signed`, async (context) => {
   const { daemons, sharing } = await shared.make();
   context.mock.method(sign, 'run', async (run: RunContext, request: SignRequest) => {
-    await run.beforeShares?.(shareFacts(sharing, request));
+    await run.gate(shareFacts(sharing, request));
     return { sharing };
   });
   await daemons.startAll();

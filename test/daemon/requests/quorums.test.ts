@@ -78,7 +78,7 @@ test('when a party is lost and does not come back, another one is asked', async 
 test('once the share has left, nobody else is asked: there could be two signatures', async (context) => {
   const { daemons, sharing } = await shared.make();
   context.mock.method(sign, 'run', async (run: RunContext, request: SignRequest) => {
-    await run.beforeShares?.(shareFacts(sharing, request));
+    await run.gate(shareFacts(sharing, request));
     throw new MpcError('PEER_LEFT', 'bob has left', { culprits: ['bob'] });
   });
   await daemons.startAll();

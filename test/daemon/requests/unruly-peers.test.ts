@@ -294,7 +294,7 @@ describe('a request that was approved', () => {
     const { bob, id, sharing, begin } = await approved();
     const ending = new AbortController();
     context.mock.method(sign, 'run', async (run: RunContext, request: SignRequest) => {
-      await run.beforeShares?.(shareFacts(sharing, request));
+      await run.gate(shareFacts(sharing, request));
       await new Promise((resolve) => ending.signal.addEventListener('abort', resolve));
       return { sharing };
     });

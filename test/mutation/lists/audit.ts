@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rejected request is signed',
     file: 'approvals/recorded-approvals',
-    edits: [['open?.rejectedBy === undefined', 'true']],
+    edits: [["event === 'signing' && open.rejectedBy !== undefined", 'false']],
     test: 'approvals/rewritten-logs',
     named: 'after a person has rejected',
   },

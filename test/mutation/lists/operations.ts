@@ -140,7 +140,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'shares leave without a last word of the daemon',
     file: 'party/signing/ecdsa',
-    edits: [['beforeShares?.(facts)', 'undefined']],
+    edits: [['gate(facts)', 'undefined']],
     test: 'party/presignatures',
     named: 'it is told so, once all have said hello',
   },

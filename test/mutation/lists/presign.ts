@@ -237,9 +237,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'shares leave before they are recorded',
     file: 'protocol/deliver-shares',
-    edits: [
-      ['if (!isUsedLate) await input.beforeShares?.();', 'void input.beforeShares?.()?.catch(() => {});'],
-    ],
+    edits: [['if (!isUsedLate) await input.gate();', 'void input.gate()?.catch(() => {});']],
     test: 'protocol/sign',
     named: 'the caller records all items before any share leaves',
   },

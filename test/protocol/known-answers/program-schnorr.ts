@@ -70,6 +70,7 @@ export async function runSchnorr(
       return await signSchnorr(run, share, items, (given) => {
         names = given;
         return {
+          gate: async () => {},
           receivers: quorum,
           keeper: { made: (made) => void kept.set(run.self, made), signed: () => undefined },
         };

@@ -199,7 +199,7 @@ export async function runProgram(
       sharings,
       rounds: signRounds(curve, count),
     }),
-    (run) => sign(run, { reserved: reserved[run.self]!, receivers: quorum }),
+    (run) => sign(run, { gate: async () => {}, reserved: reserved[run.self]!, receivers: quorum }),
   );
   const partialOf = (self: string, b: number) =>
     signing.sent<{ items: Record<'w' | 'u', Uint8Array>[] }>(self, 'partial signature', 'direct').items[b]!;

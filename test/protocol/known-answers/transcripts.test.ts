@@ -95,7 +95,7 @@ test('an import for a test network sends the recorded bytes', async () => {
 
 test('a resharing sends the recorded bytes', async () => {
   const succession = { old: shareOf('alice').sharing, policy, holders: parties, lost: [] };
-  const steps = { note: () => {}, store: async () => {}, confirm: () => {} };
+  const steps = { beforeDealing: async () => {}, note: () => {}, store: async () => {}, confirm: () => {} };
   await replay('reshare', reshareRounds(succession), (run) =>
     reshare(run, succession, shareOf(run.self), [{ sharing: succession.old, confirmed: true }], steps),
   );

@@ -181,6 +181,7 @@ function resharing(shares: Shares): Scenario<Sharing> {
     act: (party, kept) =>
       party.session({ operation: 'reshare', rounds }, (run) =>
         reshare(run, succession, shares.get(party.self)!, [{ sharing: old, confirmed: true }], {
+          beforeDealing: async () => {},
           note: () => {},
           store: async (share) => keep(kept, party.self, share.sharing),
           confirm: () => {},
@@ -367,7 +368,7 @@ async function signing({
       const own = multiplication(curve, parties.indexOf(party.self));
       const presignatures = await presignBatchAt(party, parties, state, own, 'presign', digests.length);
       const items = digests.map((digest, b) => ({ digest, publicKey, presignature: presignatures[b]! }));
-      return await signItemsAt(party, items, { receivers: ['alice', CHEAT] });
+      return await signItemsAt(party, items, { gate: async () => {}, receivers: ['alice', CHEAT] });
     },
     settle: (ended) => {
       for (const [party, signatures] of ended) {
@@ -391,7 +392,11 @@ async function signingBySchnorr(
     name: `signing (${name})`,
     parties: three,
     rounds: schnorrRounds(group, items.length),
-    act: (party) => signSchnorrAt(party, valueAt(made, party.self), items, { receivers: ['alice', CHEAT] }),
+    act: (party) =>
+      signSchnorrAt(party, valueAt(made, party.self), items, {
+        gate: async () => {},
+        receivers: ['alice', CHEAT],
+      }),
     settle: (ended) => {
       for (const [party, signatures] of ended) {
         if (party === 'alice') assert.ok(signatures, 'a receiver ended well without signatures');

@@ -155,7 +155,7 @@ export const signAt = async (
 ): Promise<Uint8Array | undefined> => {
   const { publicKey } = share.sharing;
   const item = { presignature, publicKey, digest: messageDigest(message) };
-  const signatures = await signItemsAt(party, [item], { receivers }, operation);
+  const signatures = await signItemsAt(party, [item], { gate: async () => {}, receivers }, operation);
   return signatures?.[0]?.der;
 };
 

@@ -44,7 +44,7 @@ export interface KeyKind {
 }
 
 /** What the operations of one command have in common. */
-export type Work = Pick<RunContext, 'session' | 'emit' | 'beforeShares' | 'backupTarget'>;
+export type Work = Pick<RunContext, 'session' | 'emit' | 'gate' | 'backupTarget'>;
 
 /** What is signed, by whom and for whom. */
 export interface SigningRequest {
@@ -211,7 +211,7 @@ export class Homes {
         const outcome = await outcomeOf(
           act({
             ...{ self: party.self, keystore: seen, keys: new TestKeys(seen) },
-            work: { session: this.session(party.self, party), emit: () => {} },
+            work: { gate: async () => {}, session: this.session(party.self, party), emit: () => {} },
           }),
         );
         if ('error' in outcome) {

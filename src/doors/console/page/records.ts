@@ -47,13 +47,19 @@ function sentence(record: AuditRecord, words: Words): string {
       return `the freeze of the key ${record.key.slice(0, 8)} by ${record.person ?? 'the operator'} is lifted`;
     case 'signing':
       return 'this party gives out its share of the signature';
+    case 'committed':
+      return 'this party commits to the operation';
+    case 'command':
+      return `the operator has run the command to ${words[record.operation] ?? record.operation} without a daemon: no rules were applied`;
+    case 'command-signed':
+      return 'the command has signed';
     case 'done':
       if (record.unneeded) return 'done without this party';
       return record.signatures === undefined ? 'done' : 'done, and signed';
     case 'failed':
       return `ended without result${because(record)}`;
     case 'undecided':
-      return `perhaps signed${because(record)}`;
+      return `outcome unknown, perhaps signed or done${because(record)}`;
     case 'settings':
       return `the approval mode is ${record.approval}, and facts are ${record.facts ? '' : 'not '}recorded`;
     case 'facts':

@@ -1,0 +1,46 @@
+/** The gate of commands that run without a daemon. Each party's operator starts the command, so no approval rules apply. */
+import type { OperationName } from '../config/operations.js';
+import { toHex } from '../core/bytes.js';
+import type { PartyName } from '../core/errors.js';
+import type { AuditEventOf } from '../storage/audit/record.js';
+import type { KeyLog } from './key-log.js';
+import type { Gate } from './operations/gate.js';
+import type { Outcome, RequestFacts } from './operations/operation.js';
+
+interface Command extends Pick<RequestFacts, 'key' | 'items'> {
+  readonly operation: OperationName;
+  readonly parties: readonly PartyName[];
+}
+
+/** Runs an operation with a gate that records it. A signing gets a second record when it has succeeded. */
+export async function withCommandGate<Made extends Outcome>(
+  log: KeyLog,
+  { operation, parties, key, items }: Command,
+  run: (gate: Gate) => Promise<Made>,
+): Promise<Made> {
+  let committed: AuditEventOf<'command'> | undefined;
+  const outcome = await run(async (signing) => {
+    committed = {
+      event: 'command',
+      operation,
+      rulesApplied: false,
+      parties: [...parties],
+      key,
+      items,
+      epoch: signing?.epoch,
+      receivers: signing && [...signing.receivers],
+      digests: signing?.digests.map(toHex),
+      presignatures: signing?.presignatures.map(toHex),
+    };
+    log.record(committed);
+    log.sync();
+  });
+  const presignature = committed?.presignatures?.[0];
+  if (presignature !== undefined)
+    log.record({
+      event: 'command-signed',
+      presignature,
+      signatures: outcome.signatures?.map(({ bytes }) => toHex(bytes)),
+    });
+  return outcome;
+}
