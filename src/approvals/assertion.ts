@@ -113,8 +113,18 @@ export function checkAssertion(
 export const checkRejection = (policy: ApprovalPolicy, id: string, rejection: PersonalApproval): PartyName =>
   checkPersonalApproval({ ...policy, hash: rejection.policy }, id, rejection);
 
-const refused = (person: string, what: string): MpcError =>
-  new MpcError('FORBIDDEN', `the approval of ${person} does not count: ${person} ${what}`);
+/** A passkey's signature that does not count. */
+export class InvalidAssertion extends MpcError {
+  constructor(
+    person: string,
+    readonly problem: string,
+    what = 'approval',
+  ) {
+    super('FORBIDDEN', `the ${what} of ${person} does not count: ${person} ${problem}`);
+  }
+}
+
+const refused = (person: string, problem: string): MpcError => new InvalidAssertion(person, problem);
 
 type Encoded = 'clientData' | 'authenticatorData' | 'signature';
 

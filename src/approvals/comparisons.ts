@@ -78,7 +78,7 @@ function allowedBy(condition: readonly string[], lists: Lists, { allowed }: Comp
 const seen = new WeakMap<readonly string[], ReadonlySet<string>>();
 
 /** Each value once. All rules judge the same list of recipients, as long as the request waits. */
-function distinct(values: readonly string[]): ReadonlySet<string> {
+export function distinct(values: readonly string[]): ReadonlySet<string> {
   const once = seen.get(values) ?? new Set(values);
   seen.set(values, once);
   return once;

@@ -6,7 +6,7 @@ import type { Judged } from './condition.js';
 import { CONTENT_ROWS } from './conditions.js';
 import { type Part, partsOf, Tally, type Totals, totalsOf } from './parts.js';
 import type { Rule } from './policy.js';
-import { contentRefusals, isEmpty, type Refusal } from './refusals.js';
+import { contentRefusals, type Failure, isEmpty } from './refusals.js';
 
 /** What is the same for all rules. */
 export type Setting = Omit<Judged, 'rule' | 'parts' | 'totals'>;
@@ -20,7 +20,7 @@ export interface Share {
 export interface Division {
   readonly shares: ReadonlyMap<Rule, Share>;
   /** The first part that no rule takes, with the reasons of each rule. */
-  readonly left?: { readonly part: Part; readonly reasons: (rule: Rule) => Iterable<Refusal> } | undefined;
+  readonly left?: { readonly part: Part; readonly reasons: (rule: Rule) => Iterable<Failure> } | undefined;
 }
 
 /** A rule with all parts of a request. */
@@ -73,7 +73,7 @@ export class Divider {
     const shares = (): Division['shares'] =>
       new Map(Array.from(taken, ([rule, { parts, tally }]) => [rule, { parts, totals: tally.totals }]));
     for (const { part, rules } of choices) {
-      const reasons = (rule: Rule): Iterable<Refusal> => this.#refusals(rule, part, takenBy(rule).tally);
+      const reasons = (rule: Rule): Iterable<Failure> => this.#refusals(rule, part, takenBy(rule).tally);
       const rule = rules.find((each) => isEmpty(reasons(each)));
       if (rule === undefined) return { shares: shares(), left: { part, reasons } };
       const own = takenBy(rule);
@@ -89,7 +89,7 @@ export class Divider {
     return this.#parts.filter((part) => this.#takers.get(part)!.includes(rule));
   }
 
-  #refusals(rule: Rule, part: Part, tally: Tally): Iterable<Refusal> {
+  #refusals(rule: Rule, part: Part, tally: Tally): Iterable<Failure> {
     const { request, lists, chains, now, spent } = this.setting;
     const judged = {
       request,

@@ -2,6 +2,7 @@
  * A person's freeze of a key, and the lifting of that freeze (docs/freeze.md). Both prove themselves by passkeys: whoever has the
  * approval policy can check them.
  */
+
 import { z } from 'zod';
 import { fromHex } from '../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
@@ -9,7 +10,12 @@ import { hash } from '../core/transcript.js';
 import { personalAssertion, request, shortId } from '../storage/audit/fields.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import { hashOfContent, requestId } from '../storage/audit/request-id.js';
-import { checkAssertion, checkPersonalApproval, personalApprovalSchema } from './assertion.js';
+import {
+  checkAssertion,
+  checkPersonalApproval,
+  InvalidAssertion,
+  personalApprovalSchema,
+} from './assertion.js';
 import type { ApprovalPolicy } from './policy.js';
 import type { Given } from './rules.js';
 
@@ -54,8 +60,9 @@ export function checkFreeze(policy: ApprovalPolicy, freeze: PersonalFreeze): voi
   try {
     checkAssertion(policy, freeze, freezeChallenge(freeze));
   } catch (error) {
-    if (!(error instanceof MpcError && error.code === 'FORBIDDEN')) throw error;
-    throw new MpcError('FORBIDDEN', error.message.replace('the approval of', 'the freeze of'));
+    throw error instanceof InvalidAssertion
+      ? new InvalidAssertion(freeze.person, error.problem, 'freeze')
+      : error;
   }
 }
 

@@ -17,8 +17,8 @@ import {
   contentRefusals,
   type Explanation,
   explain,
+  type Failure,
   isEmpty,
-  type Refusal,
   remoteness,
   requestRefusals,
 } from './refusals.js';
@@ -68,8 +68,12 @@ export interface Judgement {
   /** Where those rules have limits per day. */
   readonly counts: readonly Count[];
   readonly verdicts: readonly RuleVerdict[];
-  /** The verdicts of the rules that come nearest to allowing the request, the nearest first. Rules about other requests are left out. */
-  readonly nearest: readonly RuleVerdict[];
+  /** The rules that come nearest to allowing the request, the nearest first. Never a rule for another key or operation. */
+  readonly nearest: readonly { readonly rule: string; readonly failures: readonly Failure[] }[];
+  /** The key for which a lot is not approved. */
+  readonly key?: string;
+  /** The people whose approvals have counted for `rules`, and for the names that rules guard. */
+  readonly approvers: readonly string[];
   /** People who could still approve the request. */
   readonly people: readonly string[];
 }
@@ -106,15 +110,27 @@ export function judge(
     : notApproved(judged);
 }
 
-export type RuleJudgement = Omit<RuleVerdict, 'rule'> & {
+/** A rule whose conditions do not hold has an `Explanation`. */
+export interface RuleJudgement extends Omit<RuleVerdict, 'rule'>, Partial<Explanation> {
   readonly people: readonly string[];
-  /** Of a rule whose conditions do not hold: see `Explanation`. */
-  readonly distance?: number;
-};
+  /** Of a rule that allows. */
+  readonly approvers?: readonly string[];
+}
 type Verdict = RuleJudgement & { readonly rule: Rule };
 
 const verdictsOf = (judged: readonly Verdict[]): readonly RuleVerdict[] =>
   judged.map(({ rule: { name }, state, reasons }) => ({ rule: name, state, reasons }));
+
+const failuresOf = ({ failures, reasons }: RuleJudgement): readonly Failure[] =>
+  failures ?? reasons.map((reason) => ({ field: 'approvals', reason }));
+
+const refusing = ({ failures, distance }: Explanation): RuleJudgement => ({
+  state: 'refuses',
+  reasons: failures.map(({ reason }) => reason),
+  failures,
+  distance,
+  people: [],
+});
 
 function approvedBy(
   shares: readonly (readonly [Rule, () => Totals])[],
@@ -133,6 +149,9 @@ function approvedBy(
     counts,
     verdicts: verdictsOf(judged),
     nearest: [],
+    approvers: [
+      ...new Set(judged.flatMap(({ rule, approvers = [] }) => (rules.includes(rule.name) ? approvers : []))),
+    ],
     people: [],
   };
 }
@@ -145,14 +164,14 @@ function notApproved(judged: readonly Verdict[]): Judgement {
     .toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
   // A rule that differs in one way, such as its function, may still be the rule that the asker had in mind.
   const most = Math.max(1, remoteness(sorted[0]?.distance ?? 0));
-  const nearest =
-    sorted.length === 0 ? judged : sorted.filter(({ distance = 0 }) => remoteness(distance) <= most);
+  const nearest = sorted.filter(({ distance = 0 }) => remoteness(distance) <= most);
   return {
     decision,
     rules: [],
     counts: [],
     verdicts: verdictsOf(judged),
-    nearest: verdictsOf(nearest),
+    nearest: nearest.map((each) => ({ rule: each.rule.name, failures: failuresOf(each) })),
+    approvers: [],
     people,
   };
 }
@@ -174,11 +193,12 @@ function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
     const own = people.get(rule);
     if (own === undefined || verdict.state !== 'refuses') return verdict;
     if (left !== undefined) {
-      const { reasons, distance } = explain(rule, left.reasons(rule));
-      const told = (reasons.length > 0 ? reasons : own.reasons).map(
-        (reason) => `${placeOf(left.part, asked)}: ${reason}`,
-      );
-      return { ...verdict, reasons: told, distance };
+      const { failures, distance } = explain(rule, left.reasons(rule));
+      const placed = (failures.length > 0 ? failures : failuresOf(own)).map((failure) => ({
+        ...failure,
+        reason: `${placeOf(left.part, asked)}: ${failure.reason}`,
+      }));
+      return { rule, ...refusing({ failures: placed, distance }) };
     }
     const parts = now.left === undefined ? (now.shares.get(rule)?.parts ?? []) : divider.partsFor(rule);
     return parts.length === 0
@@ -212,7 +232,7 @@ const settingOf = ({ policy: { lists, chains }, request, now, spent }: Case): Se
 });
 
 /** Why the conditions of `rule` do not hold. */
-function* refusals(rule: Rule, asked: Case): Generator<Refusal> {
+function* refusals(rule: Rule, asked: Case): Generator<Failure> {
   const judged = judgedBy(rule, settingOf(asked));
   yield* requestRefusals(rule, judged);
   if (rule.operation !== 'sign' || asked.request.operation !== 'sign') return;
@@ -232,13 +252,12 @@ function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
     allow.length === 0
       ? 'the rule sees too little of the message: it has no allow'
       : `the rule does not allow ${allow.join(', ')}`;
-  return { reasons: [reason], distance: 1 };
+  return { failures: [{ field: 'allow', reason }], distance: 1 };
 }
 
 function judgeBy(rule: Rule, asked: Case): RuleJudgement {
   const refused = explain(rule, refusals(rule, asked));
-  if (refused.reasons.length > 0)
-    return { state: 'refuses', ...(lackOfAllow(rule, asked) ?? refused), people: [] };
+  if (refused.failures.length > 0) return refusing(lackOfAllow(rule, asked) ?? refused);
   const own = judgeApprovals(rule, asked);
   const names = guardedNames(asked.policy, rule, asked.request.names);
   if (names.length === 0) return own;
@@ -259,7 +278,10 @@ export function withNames(
   const changes = rules.flatMap((rule) =>
     rule.operation === 'approvals' ? [{ name: rule.name, ...judgeChange(rule) }] : [],
   );
-  if (own.state === 'refuses' || changes.some(({ state }) => state === 'allows')) return own;
+  if (own.state === 'refuses') return own;
+  const allowing = changes.find(({ state }) => state === 'allows');
+  if (allowing !== undefined)
+    return { ...own, approvers: [own, allowing].flatMap(({ approvers = [] }) => approvers) };
   const waiting = changes.filter(({ state }) => state === 'waits');
   const told = (waiting.length > 0 ? waiting : changes).map(
     ({ name, state, reasons }) => `"${name}" ${state === 'waits' ? '' : 'refuses: '}${reasons.join(', ')}`,
@@ -291,7 +313,7 @@ export function judgeApprovals(
   const morePlaces = consoles - places.size;
   const isIndependent = independent(counted) >= Math.min(approvals, consoles);
   if (morePeople <= 0 && morePlaces <= 0 && isIndependent)
-    return { state: 'allows', reasons: [], people: [] };
+    return { state: 'allows', reasons: [], people: [], approvers: approvals === 0 ? [] : [...people] };
 
   const who = rule.of === undefined ? '' : ` of ${rule.of.join(', ')}`;
   const others = able.filter((person) => !people.has(person));

@@ -57,6 +57,20 @@ const LONGEST_WORD = 70;
 export const terminalSafe = (line: string): string =>
   line.replace(/[^ -~✓✗…]+/gu, (hidden) => spelled(hidden, Number.POSITIVE_INFINITY));
 
+/** Latin, Greek and Cyrillic letters, dashes, quotation marks and currency signs: visible, one column wide, left to right. */
+const LEGIBLE = /^[¡-¬®-ɏΆ-ώЀ-џ‐-‧₠-₿]$/u;
+
+/** {@link printable} text with its legible characters restored. Only for an approver's own words, by which nobody decides. */
+export const unescaped = (text: string): string =>
+  text.replace(/\\u\{([0-9a-f]{2,4})(?:\*([2-9]))?\}/g, (all, code: string, count = '1') => {
+    const character = String.fromCodePoint(Number.parseInt(code, 16));
+    return LEGIBLE.test(character) ? character.repeat(Number(count)) : all;
+  });
+
+/** {@link terminalSafe} for a line that may have {@link unescaped} text. */
+export const legible = (line: string): string =>
+  line.replace(/[^ -~]/gu, (character) => (LEGIBLE.test(character) ? character : terminalSafe(character)));
+
 /** `value` as JSON in printable ASCII: a terminal shows it as it is, and all programs read the same. */
 export const asciiJson = (value: unknown): string => asciiOnly(JSON.stringify(value));
 

@@ -24,6 +24,7 @@ import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
 import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
 import { request as recorded } from '../storage/audit/fields.js';
+import { refusalSchema } from './approvals/why-not.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
 import { SURVEY_SCHEMAS } from './lots/survey-messages.js';
 import { BusyError } from './requests/key-lock.js';
@@ -127,8 +128,8 @@ export const CONTROL_SCHEMAS = {
     reason,
     /** The only quorum that the approval is for. */
     quorum: partiesField.exactOptional(),
-    /** The sender's rules or settings have refused, and no operator or program. */
-    byRules: z.literal(true).exactOptional(),
+    /** Why the sender does not approve. */
+    refusal: refusalSchema.exactOptional(),
   }),
   /** The receiver's request has ended at the sender for ever. */
   withdrawn: z.strictObject({ id, end: z.enum(FINAL_ENDS), reason }),

@@ -443,22 +443,22 @@ test('a refusal begins with the rule that is about the request, however many oth
   ]);
   assert.match(
     whyNot(judgeBy(policy, [call({ value: '2' })])),
-    /^rule 2: the attached coin 2 is above 1, there is no argument to; rule 1: the contract \w+ is not \w+$/,
+    /^closest rule "rule 2": the attached coin 2 is above 1; there is no argument to\. Next rule "rule 1": the contract \w+ is not \w+$/,
   );
   assert.equal(
     whyNot(judgeBy(policyOf([{ operation: 'refresh' }]), [call()])),
-    'rule 0: the rule is for refresh',
+    'no rule covers this operation and key',
   );
 });
 
-test('a refusal leaves out the rules for other kinds and keys, unless no rule is nearer', () => {
+test('a refusal leaves out the rules for other keys, and those for other kinds unless no rule is nearer', () => {
   const others = [
     { ...CALLS, kind: 'text' },
     { ...CALLS, key: 'other' },
   ];
   const named = (rules: object[]) => whyNot(judgeBy(policyOf(rules), [call()])).match(/rule \d/g);
   assert.deepEqual(named([...others, { ...CALLS, contract: SAFE }]), ['rule 2']);
-  assert.deepEqual(named(others), ['rule 0', 'rule 1']);
+  assert.deepEqual(named(others), ['rule 0']);
 });
 
 test('a test of the policy needs no signer to speak of @own', () => {
@@ -500,7 +500,7 @@ test('a refusal names the rule for the contract first, and says what its entry l
   ]);
   assert.match(
     whyNot(judgeBy(policy, [call()])),
-    /^rule 1: the asset is not known: the entry of deposit in contracts names none, there is no recipient; rule 0/,
+    /^closest rule "rule 1": the asset is not known: the entry of deposit in contracts names none; there is no recipient\. Next rule "rule 0"/,
   );
   assert.equal(
     said({ ...CALLS, ...limited }, call({ asset: 'ETH', amount: '5' })),

@@ -285,11 +285,11 @@ test('the reason of a rejection names no other key', async () => {
     announcements: new Announcements(systemClock),
   };
   const asked = { items: [{ message: 'aGk=' }] };
-  assert.match((await failure(order(commands, { do: 'sign', ...asked }))).message, /treasury.*vault/);
+  assert.doesNotMatch((await failure(order(commands, { do: 'sign', ...asked }))).message, /treasury|vault/);
   const { code, message } = await failure(
     (await new ClientSession(context, client).ask('sign', asked)).outcome,
   );
   assert.equal(code, 'REJECTED');
-  assert.match(message, /^bob does not take part: .*texts: the kind bytes is not text/);
+  assert.match(message, /^bob does not take part: .*"texts": the kind bytes is not text/);
   assert.doesNotMatch(message, /treasury|vault|reserve/);
 });

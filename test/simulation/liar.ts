@@ -22,7 +22,7 @@ const REMEMBERED = 64;
 /** Fields that a message may lack. */
 const OPTIONAL: Partial<Record<ControlMessage['subject'], object>> = {
   request: { lasts: false, toAll: false },
-  answer: { quorum: [], byRules: false },
+  answer: { quorum: [], refusal: { type: 'check', reason: '' } },
   begin: { again: false, early: false },
 };
 

@@ -1,8 +1,11 @@
 /** A request as an approver gets it, and the decision on it. */
+import type { Judgement } from '../../approvals/rules.js';
 import type { OperationName } from '../../config/operations.js';
 import { type GraveReading, graveOf } from '../../content/grave.js';
 import type { PartyName } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
+import { policyRefusal, type Refusal, reasonOf } from './why-not.js';
 
 export interface ApprovalRequest {
   /** 64 hex digits: the hash of the initiator and of the whole request. */
@@ -45,7 +48,28 @@ export interface Decision {
   readonly names?: string[] | undefined;
   /** Printable ASCII of bounded length. */
   readonly reason?: string | undefined;
+  /** Where `by` and `reason` do not say all; see {@link refusalOf}. Records and events do not have this field. */
+  readonly refusal?: Refusal | undefined;
 }
+
+export const rejecting = (by: Decision['by'], refusal: Refusal): Decision => ({
+  decision: 'rejected',
+  by,
+  reason: reasonOf(refusal),
+  refusal,
+});
+
+/** The decision on a request that the approval policy does not allow. */
+export const denial = (judgement: Judgement): Decision => rejecting('policy', policyRefusal(judgement));
+
+const REFUSERS = { user: 'operator', command: 'hook', rule: 'check', policy: 'check' } as const;
+
+/** Why a decision rejects. */
+export const refusalOf = ({ refusal, by, reason = '' }: Decision): Refusal =>
+  refusal ?? { type: REFUSERS[by], reason: printable(reason) };
+
+/** A decision as the audit log and events have it. */
+export const recorded = ({ refusal: _, ...fields }: Decision): Omit<Decision, 'refusal'> => fields;
 
 /** Decides on a request. Rejects with the reason of `signal` when the decision is not needed any more. */
 export type Approval = (request: ApprovalRequest, signal: AbortSignal) => Promise<Decision>;

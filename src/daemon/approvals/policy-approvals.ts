@@ -24,7 +24,7 @@ import type { SecretFolder } from '../../storage/files/folder.js';
 import { encodeRequest } from '../control-messages.js';
 import { judgeLot } from '../lots/judge-lot.js';
 import type { ValidRequest } from '../requests/validate-request.js';
-import type { ApprovalRequest, Decision } from './approval-request.js';
+import { type ApprovalRequest, type Decision, denial } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { type CheckedApproval, isGivenUnder, type Open, OpenDecisions } from './open-decisions.js';
 import { PolicyChanges } from './policy-changes.js';
@@ -331,7 +331,7 @@ export class PolicyApprovals {
     const { decision, rule, rules } = judgement;
     // People have decided on the lot, and are not asked for its keys.
     if (decision === 'waiting' && request.lot === undefined) return undefined;
-    if (decision !== 'approved') return { decision: 'rejected', by, reason: whyNot(judgement) };
+    if (decision !== 'approved') return denial(judgement);
     if (rules.length > 1) return { decision, by, rule, rules: [...rules] };
     const { names } = this.#namesOf(request);
     return names.length === 0 ? { decision, by, rule } : { decision, by, rule, names: [...names] };

@@ -1,9 +1,156 @@
-/** Says in one line why the approval policy does not allow a request. */
+/** Why a party refuses a request. A refusal travels as bounded data, and becomes a message and a hint only here. */
+import { z } from 'zod';
+import { personName, title } from '../../approvals/fields.js';
+import type { Failure } from '../../approvals/refusals.js';
 import type { Judgement } from '../../approvals/rules.js';
-import { printable } from '../../core/untrusted.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { printable, quoted, unescaped } from '../../core/untrusted.js';
+import type { ReadMessage } from '../../party/operations/operation.js';
 
-const MAX_REASON = 300;
+const MAX_TEXT = 300;
+const MAX_RULES = 3;
+const MAX_FAILURES = 5;
 
-/** The line has room for few rules, so the nearest come first. */
-export const whyNot = ({ nearest }: Judgement): string =>
-  printable(nearest.map(({ rule, reasons }) => `${rule}: ${reasons.join(', ')}`).join('; '), MAX_REASON);
+const PROPOSE = 'to change the rules: ecdsa-mpc approvals propose FILE';
+
+const each = <F extends string>(remedy: string, ...fields: F[]): Record<F, string> =>
+  Object.fromEntries(fields.map((field) => [field, remedy])) as Record<F, string>;
+
+/** What the requester can do about each field of a rule. */
+const REMEDIES: Readonly<Record<Failure['field'], string>> = {
+  ...each('ask as a party and client that the rule names', 'from', 'client'),
+  ...each('ask again during the hours of the rule', 'hours'),
+  ...each('check the recipient', 'to'),
+  ...each('ask for a smaller amount', 'amount', 'value'),
+  ...each('lower the fee', 'fee'),
+  ...each('wait until earlier requests have left the 24-hour limit', 'perDay', 'feesPerDay'),
+  ...each('ask for a shorter lifetime', 'days', 'minutes'),
+  ...each('see who can approve: ecdsa-mpc approvals show', 'approvals'),
+  ...each(
+    'see what the rule allows: ecdsa-mpc approvals show',
+    ...(['operation', 'key', 'kind', 'path', 'allow', 'chain', 'asset', 'account', 'function'] as const),
+    ...(['contract', 'arguments', 'codeHash', 'domain', 'type', 'names', 'wildcards', 'purposes'] as const),
+    ...(['ca', 'statuses', 'user', 'host', 'claimedHost', 'criticalOptions', 'forceCommand'] as const),
+    ...(['sourceAddress', 'extensions', 'namespace', 'issuer', 'subject', 'audience'] as const),
+  ),
+};
+
+const reason = z.string().max(MAX_TEXT);
+/** These two become words of a command. */
+const payee = z.strictObject({ address: z.string().regex(/^[0-9A-Za-z]{1,100}$/), list: personName });
+const failure = z.strictObject({
+  field: z.enum(Object.keys(REMEDIES) as Failure['field'][]),
+  reason,
+  payee: payee.exactOptional(),
+});
+
+export const refusalSchema = z.discriminatedUnion('type', [
+  /** No rule allows the request. The closest rule comes first. */
+  z.strictObject({
+    type: z.literal('policy'),
+    /** Which key of a lot. */
+    key: reason.exactOptional(),
+    rules: z
+      .array(z.strictObject({ rule: title, failures: z.array(failure).max(MAX_FAILURES) }))
+      .max(MAX_RULES),
+  }),
+  z.strictObject({ type: z.literal('person'), person: personName, reason }),
+  /**
+   * `not-holder`: the party does not know the key, or the requester as a holder of it. `check`: the request fails another check of
+   * settings, keys or content. `not-admitted`: the request is too old or has ended before, or too many are open.
+   */
+  z.strictObject({ type: z.enum(['operator', 'hook', 'not-holder', 'check', 'not-admitted']), reason }),
+]);
+export type Refusal = z.output<typeof refusalSchema>;
+type Denial = Extract<Refusal, { type: 'policy' }>;
+
+/** Whether other rules or settings could allow the same request. */
+export const isByRules = ({ type }: Refusal): boolean =>
+  type === 'policy' || type === 'check' || type === 'not-holder';
+
+export const policyRefusal = ({ nearest, key }: Judgement): Denial => ({
+  type: 'policy',
+  ...(key && { key }),
+  rules: nearest.slice(0, MAX_RULES).map(({ rule, failures }) => ({
+    rule,
+    failures: failures.slice(0, MAX_FAILURES).map((failed) => ({
+      field: failed.field,
+      // The other clients of a rule may be those of other keys.
+      reason:
+        failed.field === 'client' ? 'the rule is for other clients' : printable(failed.reason, MAX_TEXT),
+      ...(failed.payee && payee.safeParse(failed.payee).success && { payee: failed.payee }),
+    })),
+  })),
+});
+
+export const personRefusal = (rejection: {
+  readonly person: string;
+  readonly reason?: string | undefined;
+}): Refusal => ({
+  type: 'person',
+  person: rejection.person,
+  reason: rejection.reason ?? '',
+});
+
+/** One line of printable ASCII, for records and events. */
+export const reasonOf = (refusal: Refusal): string => printable(textOf(refusal), MAX_TEXT);
+
+/** The end of a sentence which says that the approval policy does not allow something. */
+export const whyNot = (judgement: Judgement): string =>
+  printable(rulesText(policyRefusal(judgement)), MAX_TEXT);
+
+function textOf(refusal: Refusal): string {
+  if (refusal.type === 'person')
+    return `${refusal.person} has rejected the request${refusal.reason && `: ${refusal.reason}`}`;
+  return refusal.type === 'policy' ? `denied by the approval policy: ${rulesText(refusal)}` : refusal.reason;
+}
+
+function rulesText({ key, rules }: Denial): string {
+  if (rules.length === 0) return `no rule covers this operation and ${key ? `the key ${key}` : 'key'}`;
+  const texts = rules.map(
+    ({ rule, failures }) => `${quoted(rule)}: ${failures.map((failed) => failed.reason).join('; ')}`,
+  );
+  return `closest rule ${key ? `for the key ${key}, ` : ''}${texts.join('. Next rule ')}`;
+}
+
+/** A request as the party that has made it has decoded it. */
+interface Refused {
+  readonly from: PartyName;
+  readonly facts: { readonly key?: string | undefined };
+  readonly messages: readonly Pick<ReadMessage, 'facts' | 'calls'>[];
+}
+
+/** The error for a request of this party that `party` refuses. A peer's word for an approver is no proof, so it stays the peer's. */
+export function refusalError(party: PartyName, refusal: Refusal, request: Refused): MpcError {
+  const text = printable(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
+  const isProven = refusal.type === 'person' && party === request.from;
+  return new MpcError('REJECTED', isProven ? unescaped(text) : `${party} does not take part: ${text}`, {
+    culprits: [party],
+    hint: hintOf(party, refusal, request),
+  });
+}
+
+function hintOf(party: PartyName, refusal: Refusal, { from, facts: { key }, messages }: Refused): string {
+  const ask = `ask those who run ${party}`;
+  if (refusal.type === 'person' && party === from)
+    return refusal.reason === ''
+      ? `ask ${refusal.person} why`
+      : `talk to ${refusal.person} before you ask again`;
+  if (refusal.type === 'hook') return `${ask} about its approval hook`;
+  // A peer gains nothing by lying: `keys forget` erases nothing without a proof.
+  if (refusal.type === 'not-holder' && key !== undefined)
+    return `if the key was reshared without ${from}, erase the old share: ecdsa-mpc keys forget ${key}; otherwise ${ask}`;
+  if (refusal.type !== 'policy') return ask;
+  const failures = refusal.rules[0]?.failures ?? [];
+  // A peer must not get an address of its own choice recommended.
+  const recipients = messages
+    .flatMap((read) => [read, ...(read.calls ?? [])])
+    .flatMap(({ facts }) => facts.to ?? []);
+  const unlisted = failures.find(
+    (failed) => failed.payee && recipients.includes(failed.payee.address),
+  )?.payee;
+  const change = unlisted
+    ? `to allow the recipient: ecdsa-mpc approvals add-payee ${unlisted.address} NAME --list ${unlisted.list}`
+    : PROPOSE;
+  return [...new Set(failures.map(({ field }) => REMEDIES[field])), change].join('; ');
+}

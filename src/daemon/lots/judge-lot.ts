@@ -15,13 +15,15 @@ export function judgeLot(
   }));
   const open = judged.filter(({ decision }) => decision !== 'approved');
   const { name, ...worst } = open.find(({ decision }) => decision === 'rejected') ?? open[0] ?? judged[0]!;
-  if (open.length === 0) return { ...worst, rules: [...new Set(judged.flatMap(({ rules }) => rules))] };
-  const about = (verdicts: Judgement['verdicts']): Judgement['verdicts'] =>
-    verdicts.map((verdict) => ({ ...verdict, reasons: [`for the key ${name}`, ...verdict.reasons] }));
+  const all = (field: 'rules' | 'approvers'): string[] => [...new Set(judged.flatMap((each) => each[field]))];
+  if (open.length === 0) return { ...worst, rules: all('rules'), approvers: all('approvers') };
   return {
     ...worst,
-    verdicts: about(worst.verdicts),
-    nearest: about(worst.nearest),
+    verdicts: worst.verdicts.map((verdict) => ({
+      ...verdict,
+      reasons: [`for the key ${name}`, ...verdict.reasons],
+    })),
+    key: name,
     people: worst.decision === 'waiting' ? [...new Set(open.flatMap(({ people }) => people))] : [],
   };
 }

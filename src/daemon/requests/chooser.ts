@@ -7,7 +7,6 @@ import { withOtherQuorum } from '../../party/quorum.js';
 import type { Announcer } from './announcer.js';
 import { Canvass, type CanvassContext, type Withheld } from './canvass.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
-import { withRemovalHint } from './request-errors.js';
 import { requestEvent, type ValidRequest } from './validate-request.js';
 
 /** How long a lost peer may take to come back before another one is asked. */
@@ -134,12 +133,11 @@ export class Chooser {
   withHints({ request, canvass }: OwnRequest, error: MpcError): MpcError {
     const { self, isUp } = this.#context;
     const { sharing } = request.participants;
-    const hinted = withRemovalHint(error, self, request.facts.key);
-    if (request.facts.quorum === undefined || sharing === undefined) return hinted;
+    if (request.facts.quorum === undefined || sharing === undefined) return error;
     const present = sharing.parties.filter(
       (name) => name === self || (isUp(name) && !canvass.withheld.has(name)),
     );
-    return withOtherQuorum(hinted, sharing, self, present);
+    return withOtherQuorum(error, sharing, self, present);
   }
 
   #choose(own: OwnRequest, isLate: boolean): ValidRequest | undefined {

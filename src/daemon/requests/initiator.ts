@@ -13,16 +13,17 @@ import type { Outcome } from '../../party/operations/operation.js';
 import type { Request } from '../../party/operations/table.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
-import type { Decision } from '../approvals/approval-request.js';
+import { type Decision, recorded, refusalOf, rejecting } from '../approvals/approval-request.js';
+import { isByRules, personRefusal, refusalError } from '../approvals/why-not.js';
 import { MAX_REASON, MAX_REQUEST_BYTES } from '../control-messages.js';
 import { Announcer } from './announcer.js';
 import { Chooser } from './chooser.js';
 import { CutOffAttempts } from './cut-off-attempts.js';
-import { rejectionReason, restoreDecisions } from './logged-decisions.js';
+import { restoreDecisions } from './logged-decisions.js';
 import { at, expiryOf, tooLateTo } from './open-request.js';
 import { type Caller, type InitiatorContext, OwnRequest, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
-import { cancelled, expired, rejected, tooLong, unfinished } from './request-errors.js';
+import { cancelled, expired, tooLong, unfinished } from './request-errors.js';
 import { recordFacts, recordRequested } from './request-records.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
 import { byCaller, stateAfter } from './states.js';
@@ -221,10 +222,10 @@ export class Initiator {
     if (own === undefined) return;
     if (own.isReleased || own.state === 'done') throw tooLateTo('rejection', id, own.isReleased);
     if (own.hasEnded) return;
-    const reason = printable(rejectionReason(rejection), MAX_REASON);
-    const error = rejected(self, reason, rejection.person);
-    if (audit.unfinished().get(id)?.isApproved) own.end({ error, state: 'rejected' });
-    else this.#decide(own, { decision: 'rejected', by: 'policy', reason }, error);
+    const refusal = personRefusal(rejection);
+    if (audit.unfinished().get(id)?.isApproved)
+      own.end({ error: refusalError(self, refusal, own.request), state: 'rejected' });
+    else this.#decide(own, rejecting('policy', refusal));
   }
 
   /** Takes what the audit log has of a request of an earlier daemon. The log may be an old image, so the holders are asked. */
@@ -277,22 +278,23 @@ export class Initiator {
     }
   }
 
-  /** This party has decided on its own request. `byPerson` is the error for a person's rejection. */
-  #decide(own: OwnRequest, decided: Decision, byPerson?: MpcError): void {
+  /** This party has decided on its own request. */
+  #decide(own: OwnRequest, decided: Decision): void {
     const { self, record } = this.#context;
     const { id } = own.request;
-    const event = { event: 'decided', id, ...decided } as const;
+    const event = { event: 'decided', id, ...recorded(decided) } as const;
     if (decided.decision === 'approved') {
       record(event);
       own.canvass.approvals.set(self, 'any');
       this.#chooser.consider(own);
       this.#hurry(own);
     } else {
-      const error = byPerson ?? rejected(self, decided.reason);
-      this.#record(own, { state: 'rejected', error, isByRules: !byPerson && decided.by !== 'user' }, event);
+      const refusal = refusalOf(decided);
+      const error = refusalError(self, refusal, own.request);
+      this.#record(own, { state: 'rejected', error, isByRules: isByRules(refusal) }, event);
       own.end({ error, state: 'rejected' });
     }
-    this.#tell(own, { event: 'decision', party: self, id, ...decided });
+    this.#tell(own, { event: 'decision', party: self, id, ...recorded(decided) });
   }
 
   async #carryOutLot(own: OwnRequest): Promise<Outcome> {

@@ -1,7 +1,9 @@
 /** The decisions of people on a request that goes on after a restart of this party or of a peer. */
+
 import type { PersonalApproval } from '../../approvals/assertion.js';
 import { asMpcError } from '../../core/errors.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
+import { personRefusal, reasonOf } from '../approvals/why-not.js';
 import type { DaemonContext } from '../context.js';
 
 type Context = Pick<DaemonContext, 'policyApprovals' | 'clock'>;
@@ -44,5 +46,4 @@ export function decisionIn(record: PersonalApproval): PersonalApproval {
 }
 
 /** The words for a person's rejection. */
-export const rejectionReason = ({ person, reason }: PersonalApproval): string =>
-  `${person} has rejected the request${reason === undefined ? '' : `: ${reason}`}`;
+export const rejectionReason = (rejection: PersonalApproval): string => reasonOf(personRefusal(rejection));

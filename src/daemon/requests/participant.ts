@@ -6,9 +6,17 @@ import type { PersonalApproval } from '../../approvals/assertion.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
+import { NotHolderError } from '../../party/operations/fields.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
-import type { Approval, Decision } from '../approvals/approval-request.js';
+import {
+  type Approval,
+  type Decision,
+  recorded,
+  refusalOf,
+  rejecting,
+} from '../approvals/approval-request.js';
+import { personRefusal, type Refusal } from '../approvals/why-not.js';
 import {
   type ControlBody,
   failureToTell,
@@ -164,7 +172,7 @@ export class Participant implements Disposable {
     if (open === undefined) this.dormant.fail(id, error, 'rejected');
     else {
       this.#requests.end(open, { error, state: 'rejected' });
-      this.#refuse(open.request, why);
+      this.#refuse(open.request, { type: 'operator', reason: why });
     }
     return true;
   }
@@ -172,10 +180,10 @@ export class Participant implements Disposable {
   /** Ends the request `id`, which a person has rejected, however far it is. Throws `USAGE` when it is too late. */
   refuse(id: string, rejection: PersonalApproval): void {
     const open = this.find(id);
-    const reason = printable(rejectionReason(rejection), MAX_REASON);
-    if (open === undefined || this.withdraw(id, reason)) return;
+    const decision = rejecting('policy', personRefusal(rejection));
+    if (open === undefined || this.withdraw(id, decision.reason)) return;
     this.#requests.record(open);
-    this.#decide(open, { decision: 'rejected', by: 'policy', reason });
+    this.#decide(open, decision);
   }
 
   /** Accepts nothing more. Requests that do not last end with `error`, unless their running attempt succeeds. */
@@ -230,12 +238,13 @@ export class Participant implements Disposable {
     const isForgotten =
       logged === undefined && asked.facts.lot === undefined && made <= audit.begun(from).forgotten;
     if (isForgotten || expiryOf(asked, this.#context) <= clock.now().getTime())
-      return this.#refuse(
-        asked,
-        'the request was made too long ago: see that your clock is right, and ask again',
-      );
+      return this.#refuse(asked, {
+        type: 'not-admitted',
+        reason: 'the request was made too long ago: see that your clock is right, and ask again',
+      });
     const open = this.#requests.add(asked, isToAll);
-    if (open === undefined) return this.#refuse(asked, 'too many requests are open here');
+    if (open === undefined)
+      return this.#refuse(asked, { type: 'not-admitted', reason: 'too many requests are open here' });
     if (logged === undefined) return open;
     this.dormant.forget(id);
     open.lasts = true;
@@ -329,7 +338,8 @@ export class Participant implements Disposable {
     } catch (cause) {
       if (signal.aborted) return;
       this.#options.failed(open.request.from, asMpcError(cause));
-      decision = { decision: 'rejected', by: 'rule', reason: toldOf(asMpcError(cause), MAX_REASON) };
+      const type = cause instanceof NotHolderError ? 'not-holder' : 'check';
+      decision = rejecting('rule', { type, reason: toldOf(asMpcError(cause), MAX_REASON) });
     }
     // The initiator has given the request up in the meantime, or is lost.
     if (signal.aborted) return;
@@ -378,13 +388,13 @@ export class Participant implements Disposable {
     if (open.isReleased) {
       // No decision follows the record `signing`.
       this.#requests.end(open, { error: new MpcError('REJECTED', decided.reason ?? ''), state: 'rejected' });
-      this.#refuse(open.request, printable(decided.reason ?? '', MAX_REASON));
+      this.#refuse(open.request, refusalOf(decided));
       return;
     }
     // A request that is refused after a restart may have an approval in the log.
     if (audit.unfinished().get(id)?.isApproved) record({ event: 'proposed', id });
-    record({ event: 'decided', id, ...decided });
-    emit({ event: 'decision', party: self, id, ...decided });
+    record({ event: 'decided', id, ...recorded(decided) });
+    emit({ event: 'decision', party: self, id, ...recorded(decided) });
     const reason = printable(decided.reason ?? '', MAX_REASON);
     if (isApproved) {
       this.#approved(open, decided.by === 'policy', reason);
@@ -394,7 +404,7 @@ export class Participant implements Disposable {
     this.#requests.remove(open);
     open.end({ error: new MpcError('REJECTED', reason), state: 'rejected' });
     this.#requests.pacing.failed(open.request);
-    this.#refuse(open.request, reason, decided.by === 'rule' || decided.by === 'policy');
+    this.#refuse(open.request, refusalOf(decided));
   }
 
   /** From now on the initiator may begin the request, until it expires. */
@@ -413,13 +423,8 @@ export class Participant implements Disposable {
     this.#context.post(request.from, 'answer', { id, approved: true, reason, ...quorum });
   }
 
-  #refuse({ id, from }: AnyRequest, reason: string, byRules = false): undefined {
-    this.#context.post(from, 'answer', {
-      id: fromHex(id)!,
-      approved: false,
-      reason,
-      ...(byRules && { byRules }),
-    });
+  #refuse({ id, from }: AnyRequest, refusal: Refusal): undefined {
+    this.#context.post(from, 'answer', { id: fromHex(id)!, approved: false, reason: '', refusal });
   }
 }
 

@@ -1,17 +1,19 @@
 /** What peers say about the requests of this party, and what happens to these requests when a peer comes or goes. */
+
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
+import { isByRules, reasonOf, refusalError } from '../approvals/why-not.js';
 import { type ControlBody, failureAt, MAX_REASON } from '../control-messages.js';
 import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
 import { AT_ONCE_MILLIS } from './head-start.js';
 import { BusyError } from './key-lock.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
-import { mayBeSigned, oldCopyHint, rejected } from './request-errors.js';
+import { mayBeSigned, oldCopyHint } from './request-errors.js';
 import { type Ending, type EndState, isEnd, stateAfter } from './states.js';
 import { failureRecord, holdersOf } from './validate-request.js';
 
@@ -86,7 +88,8 @@ export class PeerAnswers {
     this.#absences.set(peer, timer);
   }
 
-  answer(from: PartyName, id: string, { approved, reason, quorum, byRules }: ControlBody<'answer'>): void {
+  answer(from: PartyName, id: string, body: ControlBody<'answer'>): void {
+    const { approved, reason, quorum, refusal = { type: 'operator', reason } } = body;
     const own = this.#own.get(id);
     if (!own?.told.has(from) || own.canvass.withheld.has(from)) return;
     const { approvals, asked } = own.canvass;
@@ -95,9 +98,13 @@ export class PeerAnswers {
     const approval = quorum ?? 'any';
     if (approved && String(approvals.get(from)) === String(approval)) return;
     this.#noteSpeed(own, from, approved);
-    const said = reason === '' ? undefined : printable(reason, MAX_REASON);
+    const said = (approved ? printable(reason, MAX_REASON) : reasonOf(refusal)) || undefined;
     if (approved) approvals.set(from, approval);
-    else this.#chooser.withhold(own, from, { error: rejected(from, said), by: byRules ? 'rules' : 'others' });
+    else
+      this.#chooser.withhold(own, from, {
+        error: refusalError(from, refusal, own.request),
+        by: isByRules(refusal) ? 'rules' : 'others',
+      });
     const { self: party, emit } = this.#context;
     const decision = approved ? 'approved' : 'rejected';
     for (const tell of [own.caller.emit, emit])
@@ -127,11 +134,10 @@ export class PeerAnswers {
     const own = this.#own.get(id);
     if (own === undefined || !(own.told.has(from) || own.unrecalled?.has(from))) return;
     const ending = own.unrecalled?.has(from) ? endingAfterRecall(own, from, end) : undefined;
-    const why = printable(reason, MAX_REASON);
     if (ending !== undefined) own.end(ending);
     else if (end === 'expired' || end === 'refused' || end === 'rejected')
       this.#chooser.withhold(own, from, {
-        error: rejected(from, why),
+        error: refusalError(from, { type: 'not-admitted', reason }, own.request),
         by: end === 'expired' ? 'time' : 'others',
       });
     else

@@ -27,20 +27,6 @@ export function timedOut(
   });
 }
 
-/**
- * `error` with the hint for a party that a resharing has removed in its absence, if a peer's refusal sounds like that. A peer
- * gains nothing by lying: `keys forget` erases nothing without a proof.
- */
-export function withRemovalHint(error: MpcError, self: PartyName, key: string | undefined): MpcError {
-  const { code, message, culprits } = error;
-  // Peers send these words, so they must stay as they are.
-  const signs = [` has no key ${key}`, `: ${self} takes no part in it`];
-  const isOfPeer = culprits.some((name) => name !== self);
-  if (key === undefined || !isOfPeer || !signs.some((sign) => message.includes(sign))) return error;
-  const hint = `if the key was reshared without ${self}, erase the old share: ecdsa-mpc keys forget ${key}; otherwise ask those who run ${culprits.join(', ')}`;
-  return new MpcError(code, message, { culprits, hint, cause: error });
-}
-
 export function expired(
   {
     waitingFor,
@@ -57,12 +43,6 @@ export function expired(
 export const tooLong = (): MpcError =>
   new MpcError('USAGE', 'a daemon signs messages of at most 1 MiB, since every approver gets all of them', {
     hint: `${TOO_LARGE_HINT}; or stop the daemons and run \`sign\` at all parties of the quorum: that signs longer messages`,
-  });
-
-export const rejected = (peer: PartyName, reason = 'no reason is given', person?: string): MpcError =>
-  new MpcError('REJECTED', `${peer} does not take part: ${reason}`, {
-    culprits: [peer],
-    hint: person === undefined ? `ask those who run ${peer}` : `ask ${person} why`,
   });
 
 /** The hint for a resumed request of `initiator`, of which `peer` knows more than the initiator does. */

@@ -6,7 +6,7 @@ import { checkReleased, lossesOf } from '../../party/backups/losses.js';
 import type { PartyEvent } from '../../party/events.js';
 import type { LotEntry } from '../../party/lots/entry.js';
 import { hashFields } from '../../party/one-message.js';
-import { refused, timeOf } from '../../party/operations/fields.js';
+import { NotHolderError, refused, timeOf } from '../../party/operations/fields.js';
 import type {
   KeyHolder,
   Operation,
@@ -103,8 +103,8 @@ export async function validateRequest(
   const participants = operation.participants(content, party);
   const { parties } = participants;
   const shownAt = isToAll ? holdersOf({ operation, participants }, party) : parties;
-  if (!parties.includes(from)) throw takesNoPart(from, parties);
-  if (!shownAt.includes(party.store.party)) throw takesNoPart(party.store.party, parties);
+  if (!parties.includes(from)) throw new NotHolderError(takesNoPart(from, parties));
+  if (!shownAt.includes(party.store.party)) throw refused(takesNoPart(party.store.party, parties));
   const messages = (await operation.read?.(content, party)) ?? [];
   return { id, from, made, content, operation, facts, bytes, participants, shownAt, messages };
 }
@@ -129,7 +129,7 @@ export function withParties(
   if (parties.join() === request.participants.parties.join()) return request;
   const content = operation.choice?.with(request.content, parties);
   if (content === undefined) throw refused(`the request is not for ${parties.join(', ')}`);
-  if (!parties.includes(from)) throw takesNoPart(from, parties);
+  if (!parties.includes(from)) throw new NotHolderError(takesNoPart(from, parties));
   const { id, made, bytes, messages, shownAt } = request;
   const { quorum, receivers } = operation.facts(content);
   const facts = Object.assign({}, request.facts, { quorum, receivers });
@@ -143,8 +143,8 @@ export const holdersOf = (
   party: KeyHolder,
 ): readonly PartyName[] => operation.choice?.holders(participants, party) ?? participants.parties;
 
-const takesNoPart = (name: PartyName, parties: readonly PartyName[]): MpcError =>
-  refused(`${name} takes no part in it: ${parties.join(', ')} do`);
+const takesNoPart = (name: PartyName, parties: readonly PartyName[]): string =>
+  `${name} takes no part in it: ${parties.join(', ')} do`;
 
 /** How many signatures a request needs. */
 export const signaturesOf = ({ messages }: ValidRequest): number =>

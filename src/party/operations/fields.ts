@@ -109,6 +109,13 @@ export const base64Field = z.codec(z.base64(), z.custom<Uint8Array>(), {
 export const refused = (message: string): MpcError =>
   new MpcError('DISAGREEMENT', message, { hint: 'start every party with the same configuration and keys' });
 
+/** This party does not know the key of a request, or its initiator as a holder of that key. */
+export class NotHolderError extends MpcError {
+  constructor(message: string) {
+    super('DISAGREEMENT', message, refused(message));
+  }
+}
+
 /** A request for a name that another key has. */
 export const nameTaken = (message: string): MpcError =>
   new MpcError('DISAGREEMENT', message, { hint: 'choose another name' });

@@ -1,4 +1,5 @@
 /** Makes presignatures (docs/protocol.md §8): for a signature at once, or for a daemon's pool. */
+
 import { reduceQuorum } from '../../crypto/access/policy.js';
 import { isEcdsa } from '../../crypto/curve/names.js';
 import { printId } from '../../protocol/key-share.js';
@@ -9,13 +10,13 @@ import { checkEnabled, checkParties } from '../choose-key.js';
 import { isPending, newestOf } from '../key-ring.js';
 import { serves } from '../loaded-setups.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
-import { refused } from './fields.js';
+import { NotHolderError, refused } from './fields.js';
 import type { KeyContext, KeyHolder, Participants, PresignatureKind } from './operation.js';
 
 /** Throws `DISAGREEMENT` or `CONFIG` unless the quorum is one of the key's policy, and can use the key at this party. */
 export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store }: KeyHolder): Participants {
   const stored = store.key(keyId);
-  if (stored === undefined) throw refused(`${store.party} has no key ${printId(keyId)}`);
+  if (stored === undefined) throw new NotHolderError(`${store.party} has no key ${printId(keyId)}`);
   const newest = newestOf(stored);
   const { sharing, setups } = newest;
   const { policy, curve } = sharing;

@@ -11,7 +11,7 @@ import { checkParties, chooseKey } from '../choose-key.js';
 import { agreedEvent, newestOf, toStore } from '../key-ring.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
-import { askedBy, askedFields, keyField, keyIdField, refused } from './fields.js';
+import { askedBy, askedFields, keyField, keyIdField, NotHolderError, refused } from './fields.js';
 import { gated } from './gate.js';
 import { backUpNewShare } from './new-share.js';
 import type { BackupInputs, BackupOutcome, KeyContext, OrderedOperation } from './operation.js';
@@ -76,7 +76,7 @@ export const refresh: OrderedOperation<
 
   participants({ key }, { cluster, store }) {
     const stored = store.key(key);
-    if (stored === undefined) throw refused(`${store.party} has no key ${printId(key)}`);
+    if (stored === undefined) throw new NotHolderError(`${store.party} has no key ${printId(key)}`);
     const { sharing } = newestOf(stored);
     checkParties(cluster, sharing);
     const { parties, curve, policy } = sharing;

@@ -1,4 +1,5 @@
 /** Changes the terms of a key: its name, the kinds of content that it signs, and whether it signs at all. */
+
 import { z } from 'zod';
 import { checkKinds } from '../../content/content.js';
 import { equalBytes } from '../../core/bytes.js';
@@ -19,6 +20,7 @@ import {
   keyIdField,
   keyNameField,
   kindsField,
+  NotHolderError,
   nameTaken,
   refused,
 } from './fields.js';
@@ -189,7 +191,7 @@ export function holdersOf(
   isMade: (terms: KeyTerms) => boolean,
 ): Participants {
   const stored = store.key(key);
-  if (stored === undefined) throw refused(`${store.party} has no key ${printId(key)}`);
+  if (stored === undefined) throw new NotHolderError(`${store.party} has no key ${printId(key)}`);
   const { sharing } = newestOf(stored);
   checkParties(cluster, sharing);
   const own = numberOf(stored.terms, clock);

@@ -73,7 +73,7 @@ test('an approval ends with its time, its file and the suspension of its person'
     policyApprovals.confirm([request]);
     end();
     assert.throws(() => policyApprovals.confirm([request]), {
-      message: /does not allow the request any more: two people: waits/,
+      message: /does not allow the request any more: closest rule "two people": waits/,
     });
   }
 });

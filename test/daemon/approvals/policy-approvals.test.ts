@@ -56,7 +56,10 @@ test('what no rule allows is refused, first of all by the daemon of whoever asks
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith({ ...TWO_PEOPLE, kind: 'text' }) });
   const { message } = await failure(askFor(daemons, sharing).signed);
-  assert.match(message, /^alice does not take part: two people: the kind bytes is not text$/);
+  assert.match(
+    message,
+    /^alice does not take part: denied by the approval policy: closest rule "two people": the kind bytes is not text$/,
+  );
   assert.match(reasonAt(daemons, 'alice'), /the kind bytes is not text/);
 });
 
@@ -69,7 +72,7 @@ test('a person who rejects a request ends it everywhere, also after others have 
   const id = await waitingAt(bob);
   bob.daemon.exchange.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
   const { code, message } = await failure(signed);
-  assert.deepEqual([code, message], ['REJECTED', 'alice does not take part: cleo has rejected the request']);
+  assert.deepEqual([code, message], ['REJECTED', 'cleo has rejected the request']);
   for (const self of ['alice', 'bob']) assert.equal(reasonAt(daemons, self), 'cleo has rejected the request');
   await assertAgreement(daemons);
 });
@@ -189,7 +192,7 @@ test('what was approved under an earlier file is judged again before it begins',
   assert.equal(subject, 'failed');
   assert.match(
     JSON.stringify(body),
-    /the approval policy does not allow the request any more: the same: waits for 2 more/,
+    /the approval policy does not allow the request any more: closest rule "the same": waits for 2 more/,
   );
   assert.deepEqual(recordsOf(daemons, 'bob', 'signing'), []);
   await settled();

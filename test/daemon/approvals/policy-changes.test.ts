@@ -104,7 +104,10 @@ test('a file that does not follow the one in force, or that nobody may change, i
     /^the new approval policy does not follow [0-9a-f]{64}, which is in force at alice$/,
   );
   const { message } = await failure(propose(alice, nextAt(alice)));
-  assert.match(message, /^alice does not take part: two people: the rule is for sign$/);
+  assert.match(
+    message,
+    /^alice does not take part: denied by the approval policy: no rule covers this operation and key$/,
+  );
   assert.equal(policyOf(alice).text, policyWith(TWO_PEOPLE));
 });
 

@@ -44,7 +44,7 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
 const POLICY = policyWith(TWO_PEOPLE);
-const REJECTED = ['REJECTED', 'alice does not take part: cleo has rejected the request', 'ask cleo why'];
+const REJECTED = ['REJECTED', 'cleo has rejected the request', 'ask cleo why'];
 
 async function started(settings: DaemonSettings = { policy: POLICY }) {
   const { daemons, sharing } = await shared.make();

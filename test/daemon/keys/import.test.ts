@@ -131,7 +131,7 @@ test('an order that fails leaves no copy of the private key, whatever it fails f
     assert.equal(Secret.live, before);
     return error;
   };
-  assert.equal((await fails(/new keys: the rule is for keygen/)).code, 'REJECTED');
+  assert.equal((await fails(/no rule covers this operation/)).code, 'REJECTED');
   await fails(/would get no share/, { policy: { and: ['bob', 'charlie'] } });
   await fails(/private key is not valid on P-256/, { privateKey: 'ff'.repeat(32) });
   await fails(/private key is not valid on P-256/, { privateKey: '00'.repeat(32) });

@@ -226,7 +226,10 @@ test('the approval policy allows a lot only if it allows every key', async () =>
   });
   const alice = holders.at('alice');
   assert.match((await failure(orderLot(alice, 'refresh-all'))).message, /for the key two/);
-  assert.match((await failure(orderLot(alice, 'reshare-all'))).message, /the rule is for refresh/);
+  assert.match(
+    (await failure(orderLot(alice, 'reshare-all'))).message,
+    /no rule covers this operation and the key /,
+  );
   assert.deepEqual(epochsAt(alice), { one: 0, two: 0 });
   await orderLot(alice, 'refresh-all', { except: ['two'] });
   assert.deepEqual(epochsAt(alice), { one: 1, two: 0 });

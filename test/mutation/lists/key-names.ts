@@ -12,7 +12,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the people for approvals replace those of the operation',
     file: 'approvals/rules',
-    edits: [["state === 'allows')) return own;", "state === 'allows')) return { ...own, state: 'allows' };"]],
+    edits: [['return { ...own, approvers:', "return { ...own, state: 'allows', approvers:"]],
     test: 'approvals/key-names',
     named: 'do not replace the rule for the operation',
   },

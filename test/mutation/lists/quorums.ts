@@ -24,7 +24,12 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a quorum lacks the initiator',
     file: 'daemon/requests/validate-request',
-    edits: [['if (!parties.includes(from)) throw takesNoPart(from, parties); const {', 'const {']],
+    edits: [
+      [
+        'if (!parties.includes(from)) throw new NotHolderError(takesNoPart(from, parties)); const {',
+        'const {',
+      ],
+    ],
     test: 'daemon/requests/one-id',
     named: 'no attempt begins with',
   },

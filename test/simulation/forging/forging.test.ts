@@ -61,9 +61,14 @@ describe('the forger', () => {
   });
 
   test('adds optional fields, and leaves them out', () => {
-    const answer = { id: new Uint8Array(32), approved: true, reason: '', byRules: true };
+    const answer = {
+      id: new Uint8Array(32),
+      approved: true,
+      reason: '',
+      refusal: { type: 'check', reason: '' },
+    };
     const forged = Array.from({ length: 200 }, () => forger.vary(CONTROL_SCHEMAS.answer, answer, 'answer'));
-    assert.ok(forged.some((each) => isFields(each) && 'reason' in each && !('byRules' in each)));
+    assert.ok(forged.some((each) => isFields(each) && 'reason' in each && !('refusal' in each)));
     assert.ok(forged.some((each) => isFields(each) && 'quorum' in each));
   });
 

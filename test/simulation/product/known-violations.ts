@@ -117,7 +117,7 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
   },
   /** A payment that was allowed, and needs approvers by the time it runs, fails. */
   'burst-fails-instead-of-waiting': {
-    symptoms: { 'G8 early end': /does not allow the request any more: large: waits/ },
+    symptoms: { 'G8 early end': /does not allow the request any more: closest rule "large": waits/ },
     after: [],
     seed: 2,
   },
