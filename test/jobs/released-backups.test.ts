@@ -1,4 +1,4 @@
-/** A quorum recovers from the backups that releases have written, without manifests, and signs. */
+/** A quorum recovers from the backups that releases have written, without manifests, signs, and gives the third party a share. */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { cpSync, readdirSync } from 'node:fs';
@@ -14,15 +14,19 @@ import { until } from '../support/until.js';
 reuseProcesses();
 const makeFolder = clusterFolders();
 
-for (const release of readdirSync(FIXTURES).filter((name) => name.startsWith('release-')))
+const FIRST = 'backups-0.1.0';
+
+for (const release of [FIRST, ...readdirSync(FIXTURES).filter((name) => name.startsWith('release-'))])
   test(release, async () => {
     const { cwd } = await makeFolder(release, PARTIES, { multiplication: 'ot' });
     const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({
       approval: 'auto',
+      approveAlso: ['reshare'],
       presignatures: 0,
     }));
     for (const [self, peer] of Object.entries({ alice: 'bob', bob: 'alice' })) {
-      cpSync(join(FIXTURES, release, `${self}.backup`), join(cwd, 'backups', `${self}.backup`));
+      const source = release === FIRST ? self : `${self}.backup`;
+      cpSync(join(FIXTURES, release, source), join(cwd, 'backups', source), { recursive: true });
       const key = `--recovery-key=${join(FIXTURES, release, `${self}.key.pem`)}`;
       const { status, stderr } = await daemons.run(
         self,
@@ -40,5 +44,7 @@ for (const release of readdirSync(FIXTURES).filter((name) => name.startsWith('re
       await until(async () => (await daemons.status(self)).recovery === undefined, 'the recovery');
     const order = { key: 'restored', items: [{ message: Buffer.from('hello') }], quorum: ['alice', 'bob'] };
     assertSigned(await daemons.request('alice', 'sign', order), 'hello');
+    await daemons.request('alice', 'reshare', { lost: ['charlie'] });
+    assertSigned(await daemons.request('alice', 'sign', { ...order, quorum: ['alice', 'charlie'] }), 'hello');
     await daemons.stopAll();
   });
