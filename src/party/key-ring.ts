@@ -117,12 +117,8 @@ export class KeyRing {
 
   /** Runs what may erase this party's last share of a key. */
   #erasing(keyId: Uint8Array, erase: () => void): void {
-    const before = this.store.key(keyId);
     erase();
-    if (before !== undefined && this.store.key(keyId) === undefined) {
-      lossesOf(this.store).setStage(printId(keyId), undefined);
-      manifestsOf(this.store).left(before);
-    }
+    if (this.store.key(keyId) === undefined) lossesOf(this.store).setStage(printId(keyId), undefined);
     this.#changed(keyId);
   }
 

@@ -172,4 +172,11 @@ test('a party that has left a key does not recover its old share', async () => {
   await holders.order('alice', 'reshare', { remove: ['bob'] });
   const { keys, skipped } = readBackupFolder(bob, 'bob');
   assert.deepEqual([keys, skipped.map(({ reason }) => reason)], [[], ['bob no longer holds this key']]);
+  assert.deepEqual(
+    holders
+      .at('bob')
+      .keystore.departed()[0]!
+      .backups.map(({ epoch }) => epoch),
+    [1],
+  );
 });

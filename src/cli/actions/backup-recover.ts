@@ -5,7 +5,12 @@ import { loadCluster } from '../../config/cluster.js';
 import { equalBytes, type Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { lossesOf } from '../../party/backups/losses.js';
-import { type BackupManifest, manifestName, readManifest } from '../../party/backups/manifest-file.js';
+import {
+  type BackupManifest,
+  hasLeft,
+  manifestName,
+  readManifest,
+} from '../../party/backups/manifest-file.js';
 import { type BackupFile, restoreManifest, restoreShare } from '../../party/backups/restore.js';
 import { checkOwner } from '../../party/backups/stored-backup.js';
 import { CommandLog } from '../../party/key-log.js';
@@ -118,6 +123,8 @@ async function manifestBeside({ file, backup }: BackupFile): Promise<BackupManif
     if (read.party === party && equalBytes(read.sharing.keyId, keyId)) return read;
     throw new MpcError('BACKUP', 'the manifest is of another party or key', { hint: 'move the file away' });
   });
+  if (hasLeft(manifest) && isSuperseded(backup.subject, manifest))
+    warn(`this backup is superseded: its manifest says that ${party} no longer holds the key`);
   return manifestFor([{ file, backup }], manifest);
 }
 

@@ -8,6 +8,7 @@ import { asMpcError, type MpcError } from '../../core/errors.js';
 import { manifestsOf, revisionOf } from '../../party/backups/manifests.js';
 import { storedName } from '../../party/choose-key.js';
 import { printId } from '../../protocol/key-share.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { FolderState } from './backup-coverage.js';
 
@@ -60,9 +61,8 @@ export class BackupKeeper implements Disposable {
   changed(keyId: Uint8Array): void {
     const { store, backups } = this.#options.context;
     const [key] = store.list([keyId]);
-    if (key === undefined && manifestsOf(store).leftKeys.includes(printId(keyId)))
-      this.#enqueue([printId(keyId)]);
-    if (key === undefined || (backups.auto === undefined && key.backups.length === 0)) return;
+    if (key === undefined && store.departed([keyId]).some(hasBackups)) this.#enqueue([printId(keyId)]);
+    if (key === undefined || (backups.auto === undefined && !hasBackups(key))) return;
     const revision = revisionOf(key);
     if (this.#revisions.get(printId(keyId)) === revision) return;
     this.#revisions.set(printId(keyId), revision);
@@ -131,8 +131,8 @@ export class BackupKeeper implements Disposable {
 
   #enqueueAll(): void {
     const { store, backups } = this.#options.context;
-    const keys = store.list().filter((key) => backups.auto !== undefined || key.backups.length > 0);
-    this.#enqueue([...keys.map(({ keyId }) => printId(keyId)), ...manifestsOf(store).leftKeys]);
+    const keys = store.list().filter((key) => backups.auto !== undefined || hasBackups(key));
+    this.#enqueue([...keys, ...store.departed().filter(hasBackups)].map(({ keyId }) => printId(keyId)));
   }
 
   #enqueue(keys: readonly string[]): void {
@@ -188,6 +188,8 @@ export class BackupKeeper implements Disposable {
     });
   }
 }
+
+const hasBackups = ({ backups }: Pick<ListedKey, 'backups'>): boolean => backups.length > 0;
 
 const textOf = ({ message, hint }: MpcError): string =>
   hint === undefined ? message : `${message}: ${hint}`;

@@ -30,8 +30,6 @@ export class Manifests {
   readonly problems = new Map<string, string>();
   /** A folder whose file system does not answer. Touching it would block the process. */
   hanging: string | undefined;
-  /** The keys that this party has left, as they were before. */
-  readonly #left = new Map<string, StoredKey>();
   readonly #store: Keystore;
   readonly #revisions = new Map<string, string>();
 
@@ -52,8 +50,14 @@ export class Manifests {
     const key = this.#store.key(keyId);
     this.problems.delete(id);
     if (key === undefined) {
-      const [before, proved] = [this.#left.get(id), this.#store.lastConfirmed(keyId)];
-      if (before && proved) this.#write(before, { ...proved, attributes: null, pending: null, siblings: [] });
+      // No recovery may bring back the old share of a party that has left.
+      for (const left of this.#store.departed([keyId]))
+        this.#write(left, {
+          ...this.#store.lastConfirmed(keyId)!,
+          attributes: null,
+          pending: null,
+          siblings: [],
+        });
       return;
     }
     this.#revisions.set(id, revisionOf(key));
@@ -64,33 +68,22 @@ export class Manifests {
       .filter((each) => each.sharing !== sharing && each.sharing.epoch === sharing.epoch)
       .map((each) => printId(each.sharing.shid));
     const pending = confirmed || origin === 'refresh' || origin === 'backup' ? null : origin;
-    this.#write(key, { sharing, confirmation, attributes, pending, siblings });
+    const backups = key.backups.filter(({ shid }) => equalBytes(shid, sharing.shid));
+    this.#write({ ...key, backups }, { sharing, confirmation, attributes, pending, siblings });
   }
 
-  /** This party has left the key, which was `before`. The next update notes that, so that no recovery brings the old share back. */
-  left(before: StoredKey): void {
-    this.#left.set(printId(before.keyId), before);
-  }
-
-  /** The ids of the keys that this party has left since it started. */
-  get leftKeys(): readonly string[] {
-    return [...this.#left.keys()];
-  }
-
-  #write(key: StoredKey, content: Omit<BackupManifest, 'party' | 'written'>): void {
+  #write(
+    key: Pick<StoredKey, 'keyId' | 'terms' | 'backups'>,
+    content: Omit<BackupManifest, 'party' | 'written'>,
+  ): void {
     const { party, clock } = this.#store;
     const manifest = { ...content, party, written: clock.now().toISOString() };
     const { keyId, shid, parties } = manifest.sharing;
-    const backups = key.backups.filter(
-      (backup) =>
-        equalBytes(backup.shid, inForce(key).sharing.shid) &&
-        dirname(backup.file) !== this.hanging &&
-        isPlainFile(backup.file),
-    );
+    const backups = key.backups.filter(({ file }) => dirname(file) !== this.hanging && isPlainFile(file));
     for (const folder of new Set(backups.map(({ file }) => dirname(file)))) {
       const file = join(folder, manifestName(party, keyId));
       try {
-        if (!this.#replaces(manifest, key, file)) continue;
+        if (!this.#replaces(manifest, file)) continue;
         using share = parties.includes(party) ? this.#store.loadShare(keyId, shid) : undefined;
         putInPlace(file, manifestText(manifest, share), PUBLIC);
       } catch (error) {
@@ -104,24 +97,27 @@ export class Manifests {
   }
 
   /** Whether `file` is to be written. Throws `BACKUP` if it knows more than this party, whose state may come from an old copy. */
-  #replaces(manifest: BackupManifest, key: StoredKey, file: string): boolean {
+  #replaces(manifest: BackupManifest, file: string): boolean {
+    const { keyId } = manifest.sharing;
+    const key = this.#store.key(keyId);
+    const own = key && inForce(key);
     const present = validManifest(file);
-    if (present?.party !== manifest.party || !equalBytes(present.sharing.keyId, key.keyId)) return true;
+    if (present?.party !== manifest.party || !equalBytes(present.sharing.keyId, keyId)) return true;
     if (isDeepStrictEqual(contentOf(present), contentOf(manifest))) return false;
     if (present.confirmation !== null && manifest.confirmation === null) {
-      if (!inForce(key).confirmed) return false;
+      if (!own?.confirmed) return false;
       throw new MpcError('BACKUP', 'the sharing in force has no confirmation', {
         hint: 'refresh or reshare the key',
       });
     }
     // A key that was deleted and imported again starts with low numbers.
-    const { origin, madeAt = '' } = inForce(key);
+    const { origin, madeAt = '' } = own ?? {};
     if (origin !== 'backup' && Date.parse(present.written) < Date.parse(madeAt)) return true;
     const changesOf = ({ attributes }: BackupManifest): number =>
       attributes === null ? -1 : numberOf(attributes, this.#store.clock);
     const ahead =
       confirmedEpoch(present) - confirmedEpoch(manifest) || changesOf(present) - changesOf(manifest);
-    if (ahead <= 0) return ahead < 0 || !lossesOf(this.#store).awaitsTerms(printId(key.keyId));
+    if (ahead <= 0) return ahead < 0 || !lossesOf(this.#store).awaitsTerms(printId(keyId));
     throw new MpcError('BACKUP', `${displayPath(file)} is newer than the state folder`, {
       hint: `stop the daemon, and run \`ecdsa-mpc backup recover ${displayPath(dirname(file))}\``,
     });

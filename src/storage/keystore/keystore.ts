@@ -154,7 +154,14 @@ export class Keystore implements Disposable {
       .toSorted((a, b) => Buffer.compare(a.keyId, b.keyId));
   }
 
-  /** All keys, in the same order. Reading a key takes up to a millisecond. */
+  /** The keys that this party has left, or those of them with these ids. {@link lastConfirmed} has the proof. */
+  departed(keyIds?: readonly Uint8Array[]): readonly Pick<ListedKey, 'keyId' | 'terms' | 'backups'>[] {
+    return this.#files
+      .list(keyIds?.map(toHex))
+      .filter(({ sharings, departure }) => sharings.length === 0 && departure !== null);
+  }
+
+  /** All keys, sorted by key id. Reading a key takes up to a millisecond. */
   keys(): readonly StoredKey[] {
     return this.list().flatMap(({ keyId }) => this.key(keyId) ?? []);
   }
@@ -290,7 +297,14 @@ export class Keystore implements Disposable {
         each === info ? { ...info, confirmed: true, confirmation: confirmation ?? info.confirmation } : each,
       );
     const departure = info === undefined && confirmation ? { record: recordOf(sharing), confirmation } : null;
-    this.#files.drop({ ...manifest, sharings, successors, departure }, obsolete.flatMap(filesOf));
+    // A party that leaves remembers only its latest backups: their folders get the manifest of its departure.
+    const backups = manifest.backups.filter(
+      (backup) =>
+        sharings.length > 0 ||
+        backup === manifest.backups.at(-1) ||
+        obsolete.some((each) => equalBytes(each.sharing.shid, backup.shid)),
+    );
+    this.#files.drop({ ...manifest, sharings, successors, departure, backups }, obsolete.flatMap(filesOf));
   }
 
   /**

@@ -2,13 +2,13 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { BackupKeeper } from '#src/daemon/keys/backup-keeper.js';
 import { Backups } from '#src/daemon/keys/backups.js';
-import { manifestName } from '#src/party/backups/manifest-file.js';
+import { hasLeft, manifestName } from '#src/party/backups/manifest-file.js';
 import { validManifest } from '#src/party/backups/manifests.js';
 import { operationOf } from '#src/party/operations/table.js';
 import { recoverShare } from '#src/protocol/backup/backup.js';
@@ -140,3 +140,28 @@ test('a folder that hangs is reported and not touched, and another folder can re
   await until(() => context.backups.auto!.find(context.store, sharing), 'the backup');
   assert.deepEqual(keeper.problems(), []);
 });
+
+for (const restarts of [false, true])
+  test(`a party that is removed while its folder is away notes that when it is back${restarts ? ', after a restart' : ''}`, async () => {
+    const { daemons, sharing } = await shared.make();
+    const mount = mkdtempSync(join(folder, 'mount-'));
+    const settings = { backup: { to, folder: mount } };
+    const { daemon, context } = await daemons.start('alice');
+    await daemons.start('bob', settings);
+    await daemons.start('charlie');
+    const manifest = () => validManifest(join(mount, manifestName('bob', sharing.keyId)));
+    await until(manifest, 'the first manifest');
+    renameSync(mount, `${mount}.away`);
+    await daemon.ask(
+      operationOf('reshare').requestOf({ remove: ['bob'] }, { ...context, client: undefined }),
+      nobody(),
+    );
+    await until(() => daemons.at('bob').keystore.list().length === 0, 'the erasure');
+    if (restarts) await daemons.restart('bob', settings);
+    const { backups } = daemons.at('bob').daemon;
+    await until(() => backups.problems().length > 0, 'the report');
+    renameSync(`${mount}.away`, mount);
+    await backups.checkFolder();
+    await until(() => hasLeft(manifest()!), 'the manifest of the departure');
+    assert.deepEqual(backups.problems(), []);
+  });
