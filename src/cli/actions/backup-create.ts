@@ -13,6 +13,7 @@ import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import type { KeyDescription } from '../../service/schemas.js';
 import { checkWritable, displayPath, exists, makeFolder } from '../../storage/files/files.js';
+import { warn } from '../backup-warnings.js';
 import { keyLabel } from '../brief.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -72,7 +73,12 @@ export async function create(options: CreateOptions, context: CommandContext): P
 
 function configuredFolder(options: SharedOptions, self: PartyName): string {
   const { cluster, settings } = readFiles(options, self);
-  return (settings.backup ?? missing('--out', 'backup.folder')).folder ?? defaultBackupFolder(cluster, self);
+  const { folder } = settings.backup ?? missing('--out', 'backup.folder');
+  if (folder !== undefined && !exists(folder) && !options.json)
+    warn(
+      `the backup folder ${displayPath(folder)} is missing, and will be created: if it belongs on another disk, mount that and repeat the command`,
+    );
+  return folder ?? defaultBackupFolder(cluster, self);
 }
 
 function missing(flag: string, setting: string): never {

@@ -1,5 +1,5 @@
 /**
- * Keeps the backup folder of a daemon complete: at its start, after a reload, when a key changes, and when a missing folder is back.
+ * Keeps the backup folder of a daemon complete: at its start, after a reload, when a key changes, and when the folder is back or replaced.
  * What fails is reported by {@link BackupKeeper.problems}, and tried again.
  */
 import { fromHex } from '../../core/bytes.js';
@@ -8,6 +8,7 @@ import { asMpcError, type MpcError } from '../../core/errors.js';
 import { manifestsOf, revisionOf } from '../../party/backups/manifests.js';
 import { storedName } from '../../party/choose-key.js';
 import { printId } from '../../protocol/key-share.js';
+import { folderIdentity } from '../../storage/files/files.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { FolderState } from './backup-coverage.js';
@@ -39,6 +40,7 @@ export class BackupKeeper implements Disposable {
   #isWorking = false;
   #checking: Promise<void> | undefined;
   #probed: string | undefined;
+  #identity: string | undefined;
   #retry: Disposable | undefined;
   #retries = 0;
 
@@ -118,7 +120,10 @@ export class BackupKeeper implements Disposable {
       if (this.#signal.aborted) return;
       try {
         context.backups.auto?.prepareFolder();
-        if (this.#folderError !== undefined) this.#enqueueAll();
+        // A mount point stays when its disk comes or goes.
+        const identity = folder && folderIdentity(folder);
+        if (this.#folderError !== undefined || identity !== (this.#identity ?? identity)) this.#enqueueAll();
+        this.#identity = identity;
         this.#folderError = undefined;
       } catch (error) {
         this.#folderError = textOf(asMpcError(error));

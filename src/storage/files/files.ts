@@ -315,6 +315,12 @@ export const checkWritable = (folder: string): void =>
     fs.accessSync(folder, fs.constants.W_OK | fs.constants.X_OK),
   );
 
+/** A text that changes when another folder or disk takes the place of `folder`. Throws `FILE`. */
+export function folderIdentity(folder: string): string {
+  const { dev, ino } = withFile(folder, 'check its mount', () => fs.statSync(folder));
+  return `${dev}:${ino}`;
+}
+
 /** Resolves when the file system of `folder` answers, whatever it says. A hanging mount blocks only a worker thread. */
 export const reachFolder = (folder: string): Promise<unknown> => fs.promises.statfs(folder).catch(() => {});
 

@@ -165,3 +165,20 @@ for (const restarts of [false, true])
     await until(() => hasLeft(manifest()!), 'the manifest of the departure');
     assert.deepEqual(backups.problems(), []);
   });
+
+test('a folder that takes the place of another gets all backups, and the first is updated when it is back', async () => {
+  const { daemons, sharing } = await shared.make();
+  const mount = mkdtempSync(join(folder, 'mount-'));
+  const { daemon, context, keystore } = await daemons.start('alice', { backup: { to, folder: mount } });
+  const manifest = () => validManifest(join(mount, manifestName('alice', sharing.keyId)));
+  await until(manifest, 'the first manifest');
+  renameSync(mount, `${mount}.away`);
+  mkdirSync(mount);
+  await daemon.backups.checkFolder();
+  await until(manifest, 'a backup in the empty mount point');
+  context.keys.changeTerms(sharing.keyId, { ...keystore.list()[0]!.terms, name: 'renamed', number: 1 });
+  rmSync(mount, { recursive: true });
+  renameSync(`${mount}.away`, mount);
+  await daemon.backups.checkFolder();
+  await until(() => manifest()!.attributes!.name === 'renamed', 'the new name');
+});
