@@ -42,6 +42,10 @@ groups:
       - alert: SharesWithoutBackup
         expr: sum without (state) (ecdsa_mpc_keys) > ecdsa_mpc_keys_backed_up
         for: 1d
+      # A scheduled refresh has skipped a key, or has failed. `ecdsa-mpc status` names the key and the reason.
+      - alert: RefreshSkipped
+        expr: ecdsa_mpc_refresh_problems > 0
+        for: 15m
       # The shares are older than `refreshEvery` allows. `ecdsa-mpc status` says why.
       - alert: SharesTooOld
         expr: ecdsa_mpc_key_share_age_seconds > ignoring (key) group_left () (ecdsa_mpc_refresh_every_seconds > 0)

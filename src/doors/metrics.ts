@@ -1,5 +1,6 @@
 /** Metrics of a daemon in the format of Prometheus. They hold no message and no signature. */
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { NO_BACKUPS } from '../daemon/keys/refresh-schedule.js';
 import type { PartyEvent } from '../party/events.js';
 import type { KeyState } from '../service/describe.js';
 import type { Status } from '../service/schemas.js';
@@ -156,6 +157,13 @@ export class Metrics {
     );
     gauge('refresh_every_seconds', 'The setting refreshEvery; 0 for none', [], ({ refresh }, set) =>
       set(refresh?.everySeconds ?? 0, {}),
+    );
+    gauge(
+      'refresh_problems',
+      'Reasons why keys that are due for a scheduled refresh were skipped or have failed',
+      [],
+      ({ refresh }, set) =>
+        set(refresh?.problems.filter((problem) => problem !== NO_BACKUPS).length ?? 0, {}),
     );
     gauge('audit_records', 'Records in the audit log', [], ({ audit }, set) => set(audit.n, {}));
   }

@@ -1,6 +1,7 @@
 // What a monitor reads of a daemon: the names, labels and values of all metrics.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { NO_BACKUPS } from '#src/daemon/keys/refresh-schedule.js';
 import { type Measured, Metrics } from '#src/doors/metrics.js';
 
 const KEY = 'ab'.repeat(16);
@@ -74,6 +75,7 @@ const TYPES = {
   key_backup_timestamp_seconds: 'gauge',
   key_share_age_seconds: 'gauge',
   refresh_every_seconds: 'gauge',
+  refresh_problems: 'gauge',
   audit_records: 'gauge',
 };
 const GAUGES = [
@@ -99,6 +101,7 @@ const GAUGES = [
   `key_backup_timestamp_seconds{key="${KEY}"} 1893542400`,
   `key_share_age_seconds{key="${KEY}"} 90`,
   'refresh_every_seconds 0',
+  'refresh_problems 0',
   'audit_records 42',
 ];
 
@@ -127,6 +130,12 @@ test('every metric has its type and a word on what it is, and every gauge its va
 test('a key without a valid backup has the time 0, which an alert can ask for', async () => {
   const metrics = new Metrics(() => ({ ...STATUS, allKeys: [{ ...KEYS[0]!, backedUp: undefined }] }));
   assert.ok(samplesIn(await metrics.text()).includes(`key_backup_timestamp_seconds{key="${KEY}"} 0`));
+});
+
+test('a skipped refresh counts as a problem, and a schedule without backups does not', async () => {
+  const problems = [NO_BACKUPS, 'not refreshed, since bob is down: treasury'];
+  const metrics = new Metrics(() => ({ ...STATUS, refresh: { everySeconds: 60, due: 1, problems } }));
+  assert.ok(samplesIn(await metrics.text()).includes('refresh_problems 1'));
 });
 
 test('a metric forgets what the status does not tell any more', async () => {
