@@ -162,6 +162,15 @@ test('the drill passes for current folders of a quorum, also without manifests, 
   await assert.rejects(drill(alice, old[1]!), /do not rebuild treasury.*cannot use .*1\.backup/);
 });
 
+test('the drill names the files of a party that has only damaged ones', async () => {
+  const all = copyOf();
+  for (const [party, folder] of Object.entries({ alice, bob, charlie: copyOf() }))
+    cpSync(folder, join(all, party), { recursive: true });
+  await verifyFolders([all], {});
+  writeFileSync(join(all, 'charlie', manifestName('charlie', keyId)), '');
+  await assert.rejects(verifyFolders([all], {}), /cannot use .*charlie-/);
+});
+
 test('a state folder from an old copy does not overwrite a newer manifest', () => {
   context.keys.changeTerms(keyId, { ...manifest.attributes!, name: 'older', number: 0 });
   assert.equal(readFileSync(join(alice, NAME), 'utf8'), text);

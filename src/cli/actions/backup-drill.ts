@@ -21,6 +21,7 @@ import {
   isNewer,
   isSuperseded,
   manifestFacts,
+  ownerInName,
   readBackupFolder,
 } from './backup-folder.js';
 
@@ -114,7 +115,8 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
         { file: displayPath(folder), reason: 'it holds no valid backup' },
       ])
         problems.set(each.file, each);
-    for (const party of parties) {
+    // All files of a party may be damaged.
+    for (const party of new Set([...parties, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])])) {
       const found = readBackupFolder(folder, party);
       for (const each of found.damaged) problems.set(each.file, each);
       for (const manifest of found.manifests) keyOf(manifest.sharing).manifests.push(manifest);

@@ -71,9 +71,8 @@ function filesIn(folder: string, party: PartyName): string[] {
 
 /** The backups of `party` in `folder`. Throws `FILE` when the folder cannot be listed. */
 export function readBackupFolder(folder: string, party: PartyName): BackupFolder {
-  const entries = filesIn(folder, party);
   // Reading a pipe would never end.
-  const files = entries.filter((file) => isPlainFile(file));
+  const files = filesIn(folder, party).filter((file) => isPlainFile(file));
   const unread: FileProblem[] = [];
   const read = <T>(file: string, reader: (file: string) => T): T | undefined => {
     try {
@@ -140,7 +139,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     damaged,
     skipped,
     others: [...others.keys()].toSorted(),
-    ignored: entries.length - used,
+    ignored: files.length - used,
   };
 }
 
@@ -148,7 +147,7 @@ export const epochOf = ({ backup }: BackupFile): number => backup.subject.epoch;
 
 export const allOf = ({ newest, earlier }: KeyBackups): BackupFile[] => [...newest, ...earlier];
 
-const ownerInName = (file: string): string | undefined => DAEMON_NAME.exec(basename(file))?.[1];
+export const ownerInName = (file: string): string | undefined => DAEMON_NAME.exec(basename(file))?.[1];
 
 export function isNewer(one: BackupManifest, other: BackupManifest | undefined): boolean {
   if (other === undefined) return true;
@@ -200,7 +199,7 @@ export function describeManifest({ written, attributes, pending }: BackupManifes
   const unfinished = pending === null ? '' : `; its ${pending} was not finished`;
   if (attributes === null) return `manifest of ${written}, without attributes`;
   const { name, kinds, state } = attributes;
-  return `manifest of ${written}: ${name ?? 'no name'}, signs ${kinds.join(' ')}, ${state}${unfinished}`;
+  return `manifest of ${written}: ${name ?? 'no name'}, signs ${kinds.join(', ')}, ${state}${unfinished}`;
 }
 
 /** The same in JSON. */

@@ -63,7 +63,7 @@ function termsOf({ reports }: Evidence, peer: PartyName): KeyTerms | undefined {
 }
 
 const textOf = ({ name, kinds, state }: KeyTerms): string =>
-  `${name ?? 'no name'}, signs ${kinds.toSorted().join(' ')}, ${state}`;
+  `${name ?? 'no name'}, signs ${kinds.toSorted().join(', ')}, ${state}`;
 
 const holds = ({ reports }: Evidence, peer: PartyName, { shid }: Sharing): boolean =>
   reports.get(peer)?.sharings?.some((each) => equalBytes(each, shid)) ?? false;

@@ -2,6 +2,7 @@
 import { equalBytes, Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy, reduceQuorum } from '../../crypto/access/policy.js';
+import { policyWords } from '../../crypto/access/policy-words.js';
 import { coefficients } from '../../crypto/access/sharing.js';
 import { SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { printId } from '../key-share.js';
@@ -20,7 +21,7 @@ export function quorumOf(backups: readonly Backup[]): PartyName[] {
   if (quorum !== undefined) return quorum;
   throw new MpcError(
     'BACKUP',
-    `too few backups to rebuild the key: ${[...present].join(' + ')} do not satisfy ${formatPolicy(policy)}`,
+    `too few backups to rebuild the key: it needs ${policyWords(formatPolicy(policy))}, and these are only of ${[...present].join(', ')}`,
     { hint: `add the backups of ${missing(policy, present).join(' and ')}, of epoch ${epoch}, for example` },
   );
 }

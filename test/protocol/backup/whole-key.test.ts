@@ -35,10 +35,10 @@ test('any quorum of backups gives the key, and those that are too few are told w
   const [alice, bob, charlie, dave] = subjectsOf(shares);
   assert.deepEqual(quorumOf(backupsOf(dave, alice, charlie)), ['alice', 'charlie', 'dave']);
   assert.deepEqual(quorumOf(backupsOf(alice, bob, charlie, dave)), ['alice', 'bob', 'charlie']);
-  refuses([alice, bob], /alice \+ bob do not satisfy Threshold\(3, /, /the backups of charlie, of epoch 1/);
-  refuses([alice, alice, alice], /: alice do not satisfy/, /the backups of bob and charlie,/);
+  refuses([alice, bob], /needs 3 of alice, .* only of alice, bob$/, /the backups of charlie, of epoch 1/);
+  refuses([alice, alice, alice], /only of alice$/, /the backups of bob and charlie,/);
   const [, ben, , dan] = subjectsOf(allShares('P-256', PAIRS));
-  refuses([ben], /bob do not satisfy And\(/, /the backups of charlie,/);
+  refuses([ben], /needs all of .* only of bob$/, /the backups of charlie,/);
   assert.deepEqual(quorumOf(backupsOf(ben, dan)), ['bob', 'dave']);
 });
 

@@ -157,7 +157,7 @@ const badges = ({
   share === 'complete' ? undefined : badge(share, 'caution'),
   network === 'mainnet' ? undefined : badge(`Bitcoin's ${network}`),
   onceWhole ? badge('imported') : undefined,
-  awaitsTerms && badge('waits for its name and kinds', 'caution'),
+  awaitsTerms && badge('recovery not complete', 'caution'),
 ];
 
 /** The addresses on the chains whose messages the key signs. A bare digest can be of any chain. */
