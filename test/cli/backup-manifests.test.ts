@@ -130,6 +130,35 @@ test('an unlisted sharing of the same epoch is superseded, and so is a later one
   assert.ok(!isSuperseded(sibling, { ...manifest, siblings: [printId(sibling.shid)] }));
 });
 
+test('of two manifests with one name, that of a key in use gets it, and then the newer one', async () => {
+  using second = new HoldersOfKey();
+  const others = await second.start({}, ['alice']);
+  const other = others.sharing;
+  using otherShare = others.at('alice').keystore.loadShare(other.keyId, other.shid);
+  const both = copyOf(alice);
+  await backUpStored(otherShare, { recipient, file: join(both, 'other.backup') }, others.at('alice').context);
+  others.daemons.kill('alice');
+  const name = manifestName('alice', other.keyId);
+  const deleted = { state: 'pending-deletion', deletedAt: '2099-02-01T00:00:00.000Z' } as const;
+  for (const [year, changed, names] of [
+    [2021, {}, ['treasury', null]],
+    [2099, {}, [null, 'treasury']],
+    [2099, deleted, ['treasury', null]],
+  ] as const) {
+    const folder = copyOf(both);
+    const attributes = { ...manifest.attributes!, ...changed };
+    const written = `${year}-01-01T00:00:00.000Z`;
+    writeFileSync(
+      join(folder, name),
+      manifestText({ ...readManifest(join(both, name)), attributes, written }, otherShare),
+    );
+    const { store, left } = await recover(folder);
+    assert.deepEqual([[keyId, other.keyId].map((id) => store.key(id)!.terms.name), left], [names, []]);
+    for (const each of [NAME, name])
+      assert.equal(readManifest(join(folder, each)).attributes!.name, 'treasury');
+  }
+});
+
 test('a folder without the backup in force is no success', async () => {
   const folder = copyOf(alice);
   rmSync(join(folder, '1.backup'));

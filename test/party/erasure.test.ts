@@ -85,6 +85,21 @@ test('nothing is erased unless the record is on the disk', async () => {
   assert.equal(holders.epochs('alice'), '1? 0');
 });
 
+test('an unconfirmed sharing that a recovered quorum uses erases the confirmed one, on the word of the operator', async () => {
+  const holders = await key.start({}, ['alice']);
+  const [used] = [1, 2].map((epoch) => holders.attempt(epoch, ['alice']));
+  const { keys, store } = holders.at('alice').context;
+  keys.useUnconfirmed(used!);
+  assert.equal(holders.epochs('alice'), '2? 1');
+  assert.equal(store.lastConfirmed(used!.keyId), undefined);
+  assert.deepEqual(
+    holders
+      .erasures('alice')
+      .map(({ event, epoch, why, by, successor }) => [event, epoch, why, by, successor]),
+    [['share-erased', 0, 'replaced', 'operator', printId(used!.shid)]],
+  );
+});
+
 test('no key is erased that nobody has deleted', async () => {
   const holders = await key.start({}, ['alice']);
   assert.throws(() => holders.at('alice').context.keys.erase(holders.sharing.keyId, 'operator'), {
