@@ -7,7 +7,7 @@ import type { EventSink } from '../party/events.js';
 import type { OperationName } from '../party/operations/table.js';
 import { splitOrder } from './asking.js';
 import { recognise } from './idempotency.js';
-import { recentLasting, resultOfLasting } from './lasting.js';
+import { resultOfLasting } from './lasting.js';
 import type { Asked, Asker, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 
@@ -38,7 +38,7 @@ export async function askLasting<N extends OperationName>(
   using _turn = repetition && (await daemon.lasting.turnOf(owner, repetition, signal));
   const found =
     key === undefined
-      ? (recentLasting(parts, owner, repetition) ?? { orders: [] })
+      ? { orders: [] }
       : recognise(parts, name, key, { ...fields, note: asking.note || undefined }, asker);
   const events = relayTo(asker.emit);
   const { id } =

@@ -65,7 +65,8 @@ const hashOf = (name: OperationName, order: Order): string =>
     .update(JSON.stringify([name, sorted(order, 0)]))
     .digest('hex');
 
-function sorted(value: unknown, depth: number): unknown {
+/** `value` with the fields of all its objects in alphabetical order. */
+export function sorted(value: unknown, depth: number): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (depth > MAX_DEPTH)
     throw new MpcError('USAGE', 'the order is nested too deeply', { hint: 'see docs/api.md' });

@@ -81,16 +81,23 @@ function toldResult(
   return isForClient ? { ...result, voided: undefined } : result;
 }
 
-function toldError({ end, facts, state }: LastingRequest, isForClient: boolean): MpcError | undefined {
+/** `hasOwnKeys`: the caller chooses its idempotency keys, which a client of JSON-RPC does not. */
+function toldError(
+  { end, facts, state }: LastingRequest,
+  isForClient: boolean,
+  hasOwnKeys = true,
+): MpcError | undefined {
   const error = end && errorOf(end);
   if (error === undefined) return undefined;
   if (isForClient && error.code === 'BUG') return new MpcError('BUG', INTERNAL);
-  const told = isForClient ? withoutOtherKeys(error) : error;
+  const told = isForClient ? withoutOtherKeys(error, end?.isByRules) : error;
   // An undecided request may be signed: nothing must suggest a second one.
-  return facts.idempotencyKey === undefined || state === 'undecided' ? told : withNewKeyHint(told);
+  return !hasOwnKeys || facts.idempotencyKey === undefined || state === 'undecided'
+    ? told
+    : withNewKeyHint(told);
 }
 
-export const NEW_KEY_ADVICE = 'to ask again, take a new idempotency key: the same key gives this end';
+const NEW_KEY_ADVICE = 'to ask again, take a new idempotency key: the same key gives this end';
 
 function withNewKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
   const advice = hint === undefined ? NEW_KEY_ADVICE : `${hint}; ${NEW_KEY_ADVICE}`;
@@ -104,13 +111,17 @@ function withNewKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
 export async function resultOfLasting(
   { context, daemon }: Parts,
   id: string,
-  { client, signal }: Partial<Pick<User, 'client' | 'signal'>>,
+  {
+    client,
+    signal,
+    hasOwnKeys,
+  }: Partial<Pick<User, 'client' | 'signal'>> & { readonly hasOwnKeys?: boolean },
   millis?: number,
 ): Promise<OperationResult | undefined> {
   const request = await daemon.lasting.wait(id, { signal, millis });
   await context.synced();
   if (request === undefined) throw notKept();
-  const error = toldError(request, client !== undefined);
+  const error = toldError(request, client !== undefined, hasOwnKeys);
   if (error !== undefined) throw error;
   return toldResult(context.self, request, client !== undefined);
 }

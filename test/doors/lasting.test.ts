@@ -7,7 +7,10 @@ import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { MpcError } from '#src/core/errors.js';
 import { serveApplications } from '#src/doors/http/server.js';
+import { printId } from '#src/protocol/key-share.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
+import { repeatable } from '#src/service/clients/requests.js';
+import { ClientSession } from '#src/service/clients/session.js';
 import { freePort, HOST } from '../network/node.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
 import { APPROVED, LastingPair, orderOf } from '../support/daemons/lasting.js';
@@ -164,9 +167,71 @@ test('a client cancels its request, and learns the state from each error', async
   for (const more of [{}, { idempotencyKey: 'b' }]) {
     const refused = await call('POST /v1/sign', orderOf('4', more));
     assert.equal(brief(refused), '403 rejected REJECTED');
-    assert.doesNotMatch(String(refused.message), /treasury/);
+    // Only a stored end can have such a text of 0.3.0.
+    if ('idempotencyKey' in more) assert.doesNotMatch(String(refused.message), /treasury/);
     assert.deepEqual(await call(`GET /v1/requests/${refused.request}`), refused);
   }
+});
+
+test('a repeated order is one request, however each call waits for it, and also when both come at once', async () => {
+  const pair = await LastingPair.of(shared);
+  const call = (await serve(pair))(pair.addClient('shop'));
+  pair.decide(APPROVED);
+  const signed = async (order: object): Promise<unknown> => {
+    const answer = await call('POST /v1/sign', order);
+    const { signatures } =
+      answer.status === 202 ? await call(`GET /v1/requests/${answer.request}?wait=30`) : answer;
+    assert.ok(signatures);
+    return signatures;
+  };
+  for (const more of [{ detach: true }, { timeout: 60_000, connectTimeout: 9_000, note: '' }])
+    for (const [one, other] of [
+      [{}, more],
+      [more, {}],
+    ]) {
+      const text = JSON.stringify([one, other]);
+      assert.deepEqual(await signed(orderOf(text, one)), await signed(orderOf(text, other)), text);
+      const [first, second] = await Promise.all(
+        [one, other].map((each) => signed(orderOf(`${text}!`, each))),
+      );
+      assert.deepEqual(first, second, text);
+    }
+  const order = orderOf('pay', { note: 'rent' });
+  const first = await signed(order);
+  assert.deepEqual(await signed(Object.fromEntries(Object.entries(order).reverse())), first);
+  assert.notDeepEqual(await signed({ ...order, note: 'tax' }), first);
+});
+
+test('a repetition with detach makes the open request last', async () => {
+  const pair = await LastingPair.of(shared);
+  const call = (await serve(pair))(pair.addClient('shop'));
+  const plain = call('POST /v1/sign', orderOf('pay'));
+  await hasRequests(pair.bob, 1);
+  const { request: id } = await call('POST /v1/sign', orderOf('pay', { detach: true }));
+  assert.ok(pair.alice.daemon.lasting.isOpen(id!));
+  await call(`DELETE /v1/requests/${id}`);
+  assert.equal((await plain).code, 'INTERRUPTED');
+});
+
+test('a repeated order joins a request that 0.3.0 has stored', async () => {
+  const pair = await LastingPair.of(shared);
+  const shop = pair.addClient('shop');
+  const order = { timeout: 60_000, key: printId(shop.keys[0]!), items: [{ kind: 'bytes', message: 'aGk=' }] };
+  const { id } = await pair.context.service.ask(
+    'sign',
+    { ...order, detach: true },
+    {
+      ...{ emit: () => {}, signal: new AbortController().signal, client: 'shop', owner: shop.accessKeyId },
+      authorise: (asked) => asked,
+      repetition: {
+        order: repeatable({
+          operation: 'sign',
+          order: { ...order, items: [{ message: 'aGk=', kind: 'bytes' }] },
+        }).hash,
+      },
+    },
+  );
+  assert.equal((await new ClientSession(pair.context, shop).ask('sign', order)).id, id);
 });
 
 test('a client is told that a fault of the program has ended its request, and not which', async () => {

@@ -138,6 +138,8 @@ export class ClientRequests {
   readonly #limits: RoomLimits;
   /** By client and order: those whose answer also answers a repetition. */
   readonly #byOrder = new Map<string, Answer>();
+  /** Likewise, the requests that are to last and are not stored yet. */
+  readonly #detaching = new Map<string, Promise<ClientRequest>>();
   readonly #byId = new Map<string, RecentRequest>();
   readonly #open: Room;
   readonly #ended = new Map<string, Ended>();
@@ -165,14 +167,42 @@ export class ClientRequests {
     return this.#ask(client, order, act) as Promise<ClientRequest<N>>;
   }
 
+  /** As {@link ask}, where `act` makes a lasting request. An earlier request that is still open is made to last. */
+  async detach<N extends OperationName>(
+    client: string,
+    { hash, rules }: Repeatable,
+    act: () => Promise<ClientRequest<N>>,
+  ): Promise<ClientRequest<N>> {
+    const name = `${client} ${hash}`;
+    const same = this.#repeated(name, rules);
+    if (same === undefined) {
+      const made = act().finally(() => this.#detaching.delete(name));
+      this.#detaching.set(name, made);
+      return await made;
+    }
+    const request = (await same) as ClientRequest<N>;
+    if (!request.keep())
+      await request.outcome.catch((error: unknown) => {
+        if (asMpcError(error).code !== 'REJECTED') throw error;
+      });
+    return request;
+  }
+
+  #repeated(name: string, rules: unknown): Promise<ClientRequest> | undefined {
+    const same = this.#byOrder.get(name);
+    return same !== undefined && (!same.isRefusedByRules || same.rules === rules)
+      ? same.request
+      : this.#detaching.get(name);
+  }
+
   async #ask(
     client: string,
     { hash, bytes, rules }: Repeatable,
     act: Act<OperationName>,
   ): Promise<ClientRequest> {
     const name = `${client} ${hash}`;
-    const same = this.#byOrder.get(name);
-    if (same !== undefined && (!same.isRefusedByRules || same.rules === rules)) return await same.request;
+    const same = this.#repeated(name, rules);
+    if (same !== undefined) return await same;
     const place = this.#open.take(client, bytes);
     const answer: Answer = { name, request: this.#begin(client, act), rules, isRefusedByRules: false };
     this.#byOrder.set(name, answer);

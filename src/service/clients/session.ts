@@ -13,15 +13,15 @@ import { itemOrder, readOrdered } from '../../party/operations/sign.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { isToLast } from '../ask-lasting.js';
+import { splitOrder } from '../asking.js';
 import { describeFrozen } from '../describe-frozen.js';
+import { sorted } from '../idempotency.js';
 import { recentLasting } from '../lasting.js';
 import { parse } from '../parse.js';
 import type { Asked, Asker, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
 import type { Service } from '../service.js';
 import { successorOf } from '../successors.js';
-import { withoutOtherKeys } from './client-errors.js';
 import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clients.js';
 import { dryRun } from './dry-run.js';
 import { identifyKind } from './identify.js';
@@ -90,22 +90,14 @@ export class ClientSession {
   run(command: string, asked: Order): Promise<object> {
     return answerCommand(this.#view, command, asked, async (name, order) => {
       using user = this.#user();
-      try {
-        return await this.#context.service.run(name, order, user);
-      } catch (error) {
-        throw withoutOtherKeys(error);
-      }
+      return await this.#context.service.run(name, order, user);
     });
   }
 
   /** Throws what would keep this party from asking that `item` is signed with the key. */
   async checkSigning({ keyId }: StoredKey, { item }: Announced): Promise<void> {
     const order = permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
-    try {
-      await dryRun(this.#context.service, this.client, order);
-    } catch (error) {
-      throw withoutOtherKeys(error);
-    }
+    await dryRun(this.#context.service, this.client, order);
   }
 
   /** Asks all participants for an operation on keys, or joins the same request made before. */
@@ -250,17 +242,27 @@ export class ClientSession {
     if (asked.idempotencyKey !== undefined) return await this.#askLasting(operation, asked, { authorise });
     // A repetition must be allowed, too. It is found by the allowed order, whichever name it has for the key.
     const order = authorise(asked);
-    const content = { ...order, detach: undefined };
+    const { asking, fields } = splitOrder(order);
+    const content = sorted({ ...fields, note: asking.note || undefined }, 0);
     const same = repeatable({ operation, order: content, label }, service.daemon.exchange.rulesNumber);
     const asker = { authorise, repetition: { order: same.hash } };
-    if (isToLast(order)) return await this.#askLasting(operation, order, asker);
-    const lasting = recentLasting(service, accessKeyId, asker.repetition);
-    if (lasting !== undefined) return this.#lasting(lasting.id);
+    // Version 0.3.0 has stored its requests by the order as it was sent.
+    const asSent = { order: repeatable({ operation, order: { ...order, detach: undefined }, label }).hash };
+    const lasting =
+      recentLasting(service, accessKeyId, asker.repetition) ?? recentLasting(service, accessKeyId, asSent);
+    const found = lasting && this.#lasting<N>(lasting.id);
+    if (asking.detach) {
+      const request =
+        found ?? (await requests.detach(accessKeyId, same, () => this.#askLasting(operation, order, asker)));
+      await service.context.synced();
+      return request;
+    }
+    if (found !== undefined) return found;
     return await requests.ask(accessKeyId, same, async () => {
       const user = this.#user();
       try {
         const { id, outcome, open } = await this.#askService(operation, order, { ...user, ...asker });
-        return { id, open, outcome: outcome.catch(throwForClient).finally(user[Symbol.dispose]) };
+        return { id, open, outcome: outcome.finally(user[Symbol.dispose]) };
       } catch (error) {
         user[Symbol.dispose]();
         throw error;
@@ -282,9 +284,7 @@ export class ClientSession {
     const { service } = this.#context;
     const maker = operation === 'keygen' ? service.clients.makerFor(this.client) : undefined;
     const checkRead: Asker['checkRead'] = (messages) => checkPaths(this.client, messages);
-    return service
-      .ask(operation, order, { ...asker, maker, checkRead, owner: this.client.accessKeyId })
-      .catch(throwForClient);
+    return service.ask(operation, order, { ...asker, maker, checkRead, owner: this.client.accessKeyId });
   }
 
   #lasting<N extends OperationName>(id: string): ClientRequest<N> {
@@ -314,11 +314,6 @@ export class ClientSession {
       [Symbol.dispose]: ending[Symbol.dispose],
     };
   }
-}
-
-/** Throws `error` as a client is told it. */
-function throwForClient(error: unknown): never {
-  throw withoutOtherKeys(error);
 }
 
 const digestsOf = ({ digests }: ReadMessage): string[] => digests.map(({ digest }) => toHex(digest));

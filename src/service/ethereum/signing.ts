@@ -4,7 +4,7 @@ import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type MpcErrorDetails } from '../../core/errors.js';
 import { signatureOf } from '../../crypto/signatures/described.js';
 import type { Order } from '../clients/clients.js';
-import { NEW_KEY_ADVICE, resultOfLasting } from '../lasting.js';
+import { resultOfLasting } from '../lasting.js';
 import type { ServiceParts } from '../parts.js';
 import type { Account, EthereumKind } from './accounts.js';
 
@@ -52,12 +52,12 @@ export async function signedBy(
   { request, client, kind, message }: Signing,
   signal: AbortSignal,
 ): Promise<string> {
-  const result = await resultOfLasting(parts, request, { client, signal }).catch((cause: unknown) => {
-    const { code, message: what, hint } = asMpcError(cause);
-    // A client of JSON-RPC has no idempotency keys.
-    const own = hint?.split('; ').filter((part) => part !== NEW_KEY_ADVICE);
-    throw new RequestError(request, { code, message: what, hint: own?.join('; ') || undefined });
-  });
+  const result = await resultOfLasting(parts, request, { client, signal, hasOwnKeys: false }).catch(
+    (cause: unknown) => {
+      const { code, message: what, hint } = asMpcError(cause);
+      throw new RequestError(request, { code, message: what, hint });
+    },
+  );
   if (result === undefined) throw stillOpen(request);
   const signatures = result.signatures!.map(signatureOf);
   const [signed] = await finisherOf(kind, [message])(signatures, fromHex(result.publicKey!)!);

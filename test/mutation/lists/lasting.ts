@@ -125,7 +125,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a stored rejection names the rules for other keys',
     file: 'service/lasting',
-    edits: [['? withoutOtherKeys(error)', '? error']],
+    edits: [['? withoutOtherKeys(error, end?.isByRules)', '? error']],
     test: HTTPS,
     named: 'a client cancels its request',
   },

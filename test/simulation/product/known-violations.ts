@@ -161,12 +161,6 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     after: [['change-policy']],
     seed: 114,
   },
-  /** A client's call that is repeated with `detach` is a new request. */
-  'repeat-with-detach-signs-twice': {
-    symptoms: { 'G6 once': /same client/ },
-    after: [['repeat']],
-    seed: 202,
-  },
 
   // Disks and clocks
 
