@@ -39,6 +39,11 @@ export class BriefNarrator extends Narrator {
         this.#request = event.id;
         return isTold ? [] : [`Request ${shortId(event.id)} of ${askerOf(event)}`, ...note];
       }
+      case 'decision':
+        // This party's refusal ends the command, whose error has the reason.
+        return this.#command !== undefined && event.decision === 'rejected' && event.peer === undefined
+          ? []
+          : super.tell(event);
       case 'connected':
         super.tell(event);
         return [];
@@ -65,12 +70,15 @@ export class BriefNarrator extends Narrator {
 
   #tellCommand(event: CommandEvent): string[] {
     const summary = briefSummary(event.summary, event.keyId, event.keyName);
-    const hasPolicy = WITHOUT_SHARES.includes(event.command) || /\bLeaf\(/.test(event.summary);
-    const lines = super.tell({
+    const hasPolicy = [...WITHOUT_SHARES, 'keygen', 'import', 'reshare'].includes(event.command);
+    return super.tell({
       ...event,
       summary: hasPolicy ? summary : `${summary} (${policyWords(event.policy)})`,
     });
-    return lines.filter((line) => !/^ {2}(Participants|Key): /.test(line));
+  }
+
+  protected override commandDetails(): string[] {
+    return [];
   }
 
   #name(keyId: string | undefined): string | undefined {

@@ -54,6 +54,11 @@ export class Narrator {
   /** Folds a line with words of peers. A terminal would break the line where a peer wants, and so draw false lines. */
   #folded = (line: string): string[] => folded(line, '', '  > ', WIDTH - this.#begin.length);
 
+  protected commandDetails({ command, parties: all, curve, epoch, policy }: CommandEvent): string[] {
+    const key = `  Key: ${curve}${epoch === undefined ? '' : `, epoch ${epoch}`}, ${policy}`;
+    return [`  Participants: ${all.join(' + ')}`, ...(WITHOUT_SHARES.includes(command) ? [] : [key])];
+  }
+
   protected tell(event: PartyEvent | DoneEvent): string[] {
     switch (event.event) {
       case 'start':
@@ -61,7 +66,7 @@ export class Narrator {
         return [];
       case 'command':
         this.#command = event;
-        return commandLines(event, this.#folded);
+        return [...commandLines(event, this.#folded), ...this.commandDetails(event)];
       case 'listening':
         return [
           `Listening on ${event.address}${this.#isAwaiting() ? `, waiting for ${this.#peers().join(', ')}` : ''}`,
@@ -304,16 +309,12 @@ const parties = (count: number): string => `${count} ${count === 1 ? 'party' : '
 export const WITHOUT_SHARES = ['approvals', 'unfreeze'];
 
 const commandLines = (
-  { command, summary, contents = [], warnings = [], parties: all, curve, epoch, policy }: CommandEvent,
+  { summary, contents = [], warnings = [] }: CommandEvent,
   fold: (line: string) => string[],
 ): string[] => [
   `${summary.charAt(0).toUpperCase()}${summary.slice(1)}`,
   ...warnings.flatMap((words) => fold(`  ! ${words}`)),
   ...contents.flatMap((content) => fold(`  Content: ${content}`)),
-  `  Participants: ${all.join(' + ')}`,
-  ...(WITHOUT_SHARES.includes(command)
-    ? []
-    : [`  Key: ${curve}${epoch === undefined ? '' : `, epoch ${epoch}`}, ${policy}`]),
 ];
 
 /** `bob (connection refused)` */

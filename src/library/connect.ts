@@ -35,6 +35,7 @@ import type {
   SignOrder,
 } from './door.js';
 import { HttpsDoor } from './https.js';
+import { DOORS } from './key-kinds.js';
 import { socketDoor } from './socket.js';
 
 export { MpcError } from '../core/errors.js';
@@ -163,6 +164,7 @@ export class Key {
   constructor(door: Door, facts: KeyFacts) {
     this.#door = door;
     this.#facts = facts;
+    DOORS.set(this, door);
   }
 
   /** 32 hex digits; a derived key has that of the key that it comes from. */

@@ -1,6 +1,8 @@
 /** What the adapters for ethers and viem share. */
+
 import { MpcError } from '../core/errors.js';
 import type { Key, OrderOptions, Signature } from './connect.js';
+import { lacks } from './key-kinds.js';
 
 /** A signer with an `idempotencyKey` is for one payment: it refuses any other message with `DISAGREEMENT`. */
 export interface EthereumOptions extends OrderOptions {
@@ -50,7 +52,7 @@ export async function signDelegation(
     return await key.sign({ kind: AUTHORIZATION, message }, { note, idempotencyKey });
   } catch (error) {
     const lacksKind =
-      error instanceof MpcError && error.message.startsWith(`the key does not sign ${AUTHORIZATION}`);
+      error instanceof MpcError && error.code === 'USAGE' && (await lacks(key, AUTHORIZATION));
     throw lacksKind ? noDelegation(error.message) : error;
   }
 }

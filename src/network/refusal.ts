@@ -1,29 +1,30 @@
 /** Why a connection is refused. Both sides show the reason to their users. */
 
-/**
- * The key travels in a `refusal` frame. Texts that begin with the certificate are shown as "its certificate" on one side
- * and "this party's certificate" on the other.
- */
-export const REFUSALS = {
-  tls: 'not TLS 1.3 with the protocol of this program',
-  'no-certificate': 'no certificate was shown',
-  expired: 'the certificate has expired',
-  'not-yet-valid': 'the certificate is not valid yet; compare the clocks',
-  'other-authority': "the certificate is not signed by the cluster's CA",
-  purpose: 'the certificate is not made for both TLS roles',
-  'weak-key': 'the certificate has an RSA key of less than 2048 bits',
-  untrusted: 'the certificate is not valid',
-  'no-name': "none of the certificate's DNS names is a party in the cluster.json of the side that refuses it",
-  'several-names': "the certificate's DNS names include several parties of the cluster",
-  self: 'the certificate is of the party that it was shown to',
-  'other-party': 'the certificate is of another party',
-  fingerprint: 'the certificate is not the one whose fingerprint cluster.json gives',
-  'other-name': 'the name in the first frame is not the one in the certificate',
-  malformed: 'the data received are not in the protocol of this program',
-  superseded: 'another process has been started under the same name',
-  unacknowledged: 'messages are not acknowledged',
-  inconsistent: 'messages are left out or repeated, or acknowledged though never sent',
-} as const;
+/** The key travels in a `refusal` frame. `certificate` is what the reader's side calls the certificate that is refused. */
+const textsOf = (certificate: string) =>
+  ({
+    tls: 'not TLS 1.3 with the protocol of this program',
+    'no-certificate': 'no certificate was shown',
+    expired: `${certificate} has expired`,
+    'not-yet-valid': `${certificate} is not valid yet; compare the clocks`,
+    'other-authority': `${certificate} is not signed by the cluster's CA`,
+    purpose: `${certificate} is not made for both TLS roles`,
+    'weak-key': `${certificate} has an RSA key of less than 2048 bits`,
+    untrusted: `${certificate} is not valid`,
+    'no-name':
+      "none of the certificate's DNS names is a party in the cluster.json of the side that refuses it",
+    'several-names': `${certificate}'s DNS names include several parties of the cluster`,
+    self: `${certificate} is of the party that it was shown to`,
+    'other-party': `${certificate} is of another party`,
+    fingerprint: `${certificate} is not the one whose fingerprint cluster.json gives`,
+    'other-name': 'the name in the first frame is not the one in the certificate',
+    malformed: 'the data received are not in the protocol of this program',
+    superseded: 'another process has been started under the same name',
+    unacknowledged: 'messages are not acknowledged',
+    inconsistent: 'messages are left out or repeated, or acknowledged though never sent',
+  }) as const;
+
+export const REFUSALS = textsOf('the certificate');
 
 export type Refusal = keyof typeof REFUSALS;
 
@@ -36,11 +37,11 @@ export function decodeRefusal(body: Uint8Array): Refusal | undefined {
 }
 
 /** What the user of this party reads when it refuses a peer. */
-export const refusalOfPeer = (refusal: Refusal): string =>
-  REFUSALS[refusal].replace(/^the certificate/, 'its certificate');
+export const refusalOfPeer = (refusal: Refusal): string => textsOf('its certificate')[refusal];
 
 /** What the user of this party reads when a peer refuses it. */
 export function refusalByPeer(refusal: Refusal | undefined): string {
-  const reason = refusal === undefined ? 'for an unknown reason' : REFUSALS[refusal];
-  return `the peer refuses this party: ${reason.replace(/^the certificate/, "this party's certificate")}`;
+  const reason =
+    refusal === undefined ? 'for an unknown reason' : textsOf("this party's certificate")[refusal];
+  return `the peer refuses this party: ${reason}`;
 }
