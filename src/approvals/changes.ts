@@ -2,7 +2,7 @@
 import { plainAddress } from '../content/addresses.js';
 import type { Contract, ListedFunction } from '../content/catalog.js';
 import { chainText } from '../content/ethereum/assets.js';
-import type { Field } from '../content/kind.js';
+import type { Reading } from '../content/kind.js';
 import { consolesOf, listedOf } from './checks.js';
 import { type Difference, type Item, itemDifferences, type Sets, setDifferences } from './differences.js';
 import type { ListItem } from './lists.js';
@@ -218,13 +218,16 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
 export function readingOfChange(
   changes: readonly Change[],
   warnings: readonly string[],
-): { readonly summary: string; readonly fields: readonly Field[] } {
+): Pick<Reading, 'summary' | 'fields' | 'marks'> {
   const headlines = changes.slice(0, 5).map(({ headline }) => headline);
   if (changes.length > headlines.length)
     headlines.push(counted(changes.length - headlines.length, 'more change'));
   const warned = warnings.length === 0 ? '' : `${counted(warnings.length, 'warning')}; `;
   return {
     summary: warned + (headlines.join('; ') || 'changes nothing'),
+    marks: changes.flatMap(({ is, headline }, at) =>
+      is ? [{ is, field: warnings.length + at, from: 0, to: headline.length }] : [],
+    ),
     fields: [
       ...warnings.map((value) => ({ name: 'warning', value })),
       ...changes.map(({ section, headline, details }) => ({

@@ -5,6 +5,7 @@ import { counted, inQuotes } from './wording.js';
 export interface Difference {
   /** Such as `adds the person dan`. */
   readonly headline: string;
+  readonly is?: 'adds' | 'removes';
   readonly details: readonly string[];
 }
 
@@ -61,12 +62,16 @@ export function* itemDifferences(
   for (const [key, item] of next) {
     const was = old.get(key);
     if (was === undefined)
-      yield { headline: `adds ${item.title}`, details: [...told(item), ...(item.effects?.() ?? [])] };
+      yield {
+        is: 'adds',
+        headline: `adds ${item.title}`,
+        details: [...told(item), ...(item.effects?.() ?? [])],
+      };
     else if (!isSame(was.value, item.value))
       yield { headline: `changes ${was.title}`, details: detailsOf(was, item) };
   }
   for (const [key, item] of old)
-    if (!next.has(key)) yield { headline: `removes ${item.title}`, details: told(item) };
+    if (!next.has(key)) yield { is: 'removes', headline: `removes ${item.title}`, details: told(item) };
   const kept = (one: typeof old, other: typeof old): string[] =>
     [...one.keys()].filter((key) => other.has(key));
   if (!isSame(kept(old, next), kept(next, old)))
@@ -110,9 +115,13 @@ export function* setDifferences(
     const old = before.get(name) ?? next;
     const [added, removed, title] = [without(next, old), without(old, next), `the ${noun} ${name}`];
     if (added.length > 0)
-      yield { headline: `adds ${many(added)} to ${title}`, details: [...each(added), ...effects(name)] };
+      yield {
+        is: 'adds',
+        headline: `adds ${many(added)} to ${title}`,
+        details: [...each(added), ...effects(name)],
+      };
     if (removed.length > 0)
-      yield { headline: `removes ${many(removed)} from ${title}`, details: each(removed) };
+      yield { is: 'removes', headline: `removes ${many(removed)} from ${title}`, details: each(removed) };
     if (!isSame(without(old, removed), without(next, added)))
       yield { headline: `changes the order in ${title}`, details: next };
   }

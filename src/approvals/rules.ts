@@ -47,6 +47,8 @@ export interface RuleVerdict {
   readonly state: 'allows' | 'waits' | 'refuses';
   /** What it waits for, or why it refuses, in plain words. */
   readonly reasons: readonly string[];
+  /** How many approvals it waits for, who can give them, and which of the reasons says so. */
+  readonly missing?: { approvals: number; people: string[]; reason: string };
 }
 
 /** What has to be counted before anything is signed. */
@@ -119,7 +121,12 @@ export interface RuleJudgement extends Omit<RuleVerdict, 'rule'>, Partial<Explan
 type Verdict = RuleJudgement & { readonly rule: Rule };
 
 const verdictsOf = (judged: readonly Verdict[]): readonly RuleVerdict[] =>
-  judged.map(({ rule: { name }, state, reasons }) => ({ rule: name, state, reasons }));
+  judged.map(({ rule: { name }, state, reasons, missing }) => ({
+    rule: name,
+    state,
+    reasons,
+    ...(missing && { missing }),
+  }));
 
 const failuresOf = ({ failures, reasons }: RuleJudgement): readonly Failure[] =>
   failures ?? reasons.map((reason) => ({ field: 'approvals', reason }));
@@ -292,7 +299,7 @@ export function withNames(
   ];
   if (waiting.length === 0) return { state: 'refuses', reasons, people: [] };
   const people = [own, ...waiting].flatMap((each) => each.people);
-  return { state: 'waits', reasons: [...own.reasons, ...reasons], people };
+  return { ...own, state: 'waits', reasons: [...own.reasons, ...reasons], people };
 }
 
 /** Whether enough people have approved, at enough consoles. All conditions hold. */
@@ -342,6 +349,7 @@ export function judgeApprovals(
   return {
     state: 'waits',
     reasons: [...reasons, ...excluded],
+    ...(morePeople > 0 && { missing: { approvals: morePeople, people: others, reason: reasons[0]! } }),
     people: morePeople > 0 ? others : able,
   };
 }

@@ -5,10 +5,12 @@ import { backupStatusLines } from './backup-warnings.js';
 import { policyWords } from './brief.js';
 import { byName, FEW_KEYS, remarksOf } from './keys-table.js';
 
-const field = (name: string, text: string): string => `${`${name}:`.padEnd(14)} ${text}`;
+export type StatusLine = readonly [name: string, text: string];
+
+export const field = (name: string, text: string): StatusLine => [name, text];
 
 /** Shortens the `lines` of `--verbose`. A field that is not named here stays, with names in the place of key ids. */
-export function briefStatus(status: Status, lines: readonly string[]): string[] {
+export function briefStatus(status: Status, lines: readonly StatusLine[]): StatusLine[] {
   const instead = new Map([
     ['Address', []],
     ['Link', status.links.map((link) => field('Link', linkText(link, status.version)))],
@@ -20,10 +22,15 @@ export function briefStatus(status: Status, lines: readonly string[]): string[] 
     ['Audit log', []],
   ]);
   const names = new Map(status.keys.map(({ keyId, name }) => [keyId, name]));
-  return lines.flatMap((line) => {
-    const name = line.slice(0, line.indexOf(':'));
+  return lines.flatMap(([name, text]) => {
     const other = instead.get(name);
-    if (other === undefined) return [line.replace(/\b[0-9a-f]{32}\b/g, (id) => names.get(id) ?? id)];
+    if (other === undefined)
+      return [
+        field(
+          name,
+          text.replace(/\b[0-9a-f]{32}\b/g, (id) => names.get(id) ?? id),
+        ),
+      ];
     instead.set(name, []);
     return other;
   });
@@ -38,8 +45,8 @@ function linkText({ peer, up, version, problem }: Status['links'][number], own: 
 const FEW_MISSING = 3;
 
 /** Of many keys, the count and the first unusual ones. */
-function keyLines({ keys, moreKeys = 0 }: Status): string[] {
-  const lineOf = (key: Status['keys'][number]): string =>
+function keyLines({ keys, moreKeys = 0 }: Status): StatusLine[] {
+  const lineOf = (key: Status['keys'][number]): StatusLine =>
     field('Key', [`${key.name ?? key.keyId}, ${policyWords(key.policy)}`, ...remarksOf(key)].join('; '));
   if (keys.length <= FEW_KEYS) return byName(keys).map(lineOf);
   const unusual = byName(keys.filter((key) => remarksOf(key).length > 0));
@@ -53,7 +60,7 @@ function keyLines({ keys, moreKeys = 0 }: Status): string[] {
   ];
 }
 
-function presignatureLines({ presignatures }: Status): string[] {
+function presignatureLines({ presignatures }: Status): StatusLine[] {
   const sum = (name: 'ready' | 'wanted'): number => presignatures.reduce((all, each) => all + each[name], 0);
   return [field('Presignatures', `${sum('ready')} of ${sum('wanted')}`)];
 }

@@ -39,7 +39,7 @@ export const contractSchema = z.strictObject({
 export const contractList = z.array(contractSchema);
 
 /** A contract is found by chain and address, so each is listed once. No contract may pass for a token by its name. */
-export function* contractFaults(catalog: Omit<Catalog, 'wallets'>): Generator<Fault> {
+export function* contractFaults(catalog: Omit<Catalog, 'wallets'>, prefix?: string): Generator<Fault> {
   const owners = new Map<string, string>();
   const symbols = new Map(
     catalog.tokens.map(({ chain, symbol, address }) => [
@@ -49,22 +49,23 @@ export function* contractFaults(catalog: Omit<Catalog, 'wallets'>): Generator<Fa
   );
   for (const [index, contract] of catalog.contracts.entries()) {
     const field = `contracts[${index}]`;
+    const place = prefix ?? `${field}.`;
     const { chain, address, name } = contract;
-    if (hasWrongChecksum(address)) yield checksumFault(`${field}.address`, address);
+    if (hasWrongChecksum(address)) yield checksumFault(`${place}address`, address);
     const key = `${chain} ${address.toLowerCase()}`;
     const owner = owners.get(key);
     if (owner !== undefined)
       yield {
-        what: `${field}.address ${show(address)} is that of ${owner} on the same chain`,
+        what: `${place}address ${show(address)} is that of ${owner} on the same chain`,
         hint: 'list each contract once, with all its functions',
       };
     owners.set(key, field);
     if ((symbols.get(`${chain} ${name.toLowerCase()}`) ?? address.toLowerCase()) !== address.toLowerCase())
       yield {
-        what: `${field}.name ${show(name)} is the symbol of a token at another address`,
+        what: `${place}name ${show(name)} is the symbol of a token at another address`,
         hint: 'correct the address, or give the contract a name of its own',
       };
-    yield* functionFaults(contract, field, catalog);
+    yield* functionFaults(contract, place, catalog);
   }
 }
 
@@ -75,7 +76,7 @@ function* functionFaults(
 ): Generator<Fault> {
   const texts = new Map<string, string>();
   for (const [index, entry] of functions.entries()) {
-    const field = `${place}.functions[${index}]`;
+    const field = `${place}functions[${index}]`;
     const fault =
       faultOf(() => signatureOf(entry), `${field} ${show(entry.abi)} `) ??
       faultOf(() => rolesOf(entry, chain, catalog), `${field}.`);

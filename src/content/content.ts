@@ -28,6 +28,7 @@ import { ethereumTypedData } from './ethereum/typed-data.js';
 import { decoded, faultOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
 import { type Context, type Forms, type Kind, type Reading, refusal } from './kind.js';
+import { withMarks } from './marks.js';
 import { solana } from './solana/kind.js';
 import { sshCertificate } from './ssh/certificate.js';
 import { ssh } from './ssh.js';
@@ -138,7 +139,7 @@ export async function readContent(name: KindName, message: Uint8Array, context: 
     if (other !== name && !kind.anything && !kind.alone && hash === kind.hash && resembles?.(message))
       throw refusal(`the message could be taken for one of kind ${other}`, `sign it as kind ${other}`);
   try {
-    return await kind.read(message, context);
+    return withMarks(await kind.read(message, context));
   } catch (error) {
     const isMisfit = error instanceof MpcError && error.code === 'CONTENT' && !kind.forms?.fits(message);
     throw isMisfit ? explained(error, name, message) : error;

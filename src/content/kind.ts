@@ -1,4 +1,5 @@
 /** What a kind of content is: how its messages become digests, and what people and rules learn of them. */
+
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { MpcError } from '../core/errors.js';
@@ -8,6 +9,7 @@ import type { Path } from '../crypto/curve/derivation.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
 import type { Catalog, ChainId } from './catalog.js';
 import type { GraveReading } from './grave.js';
+import { type Mark, unmarked } from './marks.js';
 import type { NetworkName } from './networks.js';
 
 /** The key that is asked to sign, as far as readers need it; `signingKeyOf` makes it of the key of a sharing. */
@@ -139,6 +141,10 @@ export interface Reading {
   readonly summary: string;
   /** All that the message says, in the order in which it should be read. */
   readonly fields: readonly Field[];
+  /** The typed parts of the summary and of the values of the fields, in their order. */
+  readonly marks?: Mark[] | undefined;
+  /** The heading in the console, where the summary is too long for one. */
+  readonly title?: string | undefined;
   readonly facts: Facts;
   /** What rules without `allow` see in the place of `facts`, if that is less. They were written for payments and permits. */
   readonly basicFacts?: Facts | undefined;
@@ -216,7 +222,7 @@ export interface Kind {
 
 /** A message that is refused: what is wrong with it, and what to do. */
 export const refusal = (message: string, hint: string, cause?: unknown): MpcError =>
-  new MpcError('CONTENT', message, { hint, cause });
+  new MpcError('CONTENT', unmarked(message), { hint, cause });
 
 export const sha256 = (message: Uint8Array): Uint8Array =>
   new Uint8Array(createHash('sha256').update(message).digest());

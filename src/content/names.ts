@@ -1,16 +1,25 @@
 /** What approvers read beside an address: the name that a list of the approval policy gives it. */
+
 import { plainAddress } from './addresses.js';
 import type { Context } from './kind.js';
+import { marked } from './marks.js';
 
 /** What the lists call `address`, if they have it. */
 export const listedName = (address: string, { names }: Context): string | undefined =>
   names?.get(plainAddress(address) ?? address);
 
+export const labelled = (
+  address: string,
+  label: string | undefined,
+  is: 'listed' | 'unlisted' = 'listed',
+): string => (label === undefined ? address : address + marked(is, ` (${label})`));
+
 /** An address for a field: with its name, or with the warning that it has none. Without lists, the address alone. */
 export function withName(address: string, context: Context): string {
-  return context.names === undefined
-    ? address
-    : `${address} (${listedName(address, context) ?? 'not in any list'})`;
+  const name = listedName(address, context);
+  return context.names !== undefined && name === undefined
+    ? labelled(address, 'not in any list', 'unlisted')
+    : labelled(address, name);
 }
 
 /** The file whose catalog counts, for texts that say what to list. */

@@ -70,6 +70,9 @@ export const APPROVAL_COMMANDS = {
           rule: z.string(),
           state: z.enum(['allows', 'waits', 'refuses']),
           reasons: z.array(z.string()),
+          missing: z
+            .strictObject({ approvals: z.int(), people: z.array(z.string()), reason: z.string() })
+            .optional(),
         }),
       ),
       /** The people who could still approve the request. */

@@ -258,7 +258,8 @@ export function describeWholeRequest(
   const { self } = context;
   const listed = findRequest(daemon, self, id);
   if (listed === undefined) throw notOpen();
-  const messages = listed.valid?.messages.map(describeMessage) ?? [];
+  const messages =
+    listed.valid?.messages.map((read) => ({ ...describeMessage(read), marks: read.marks })) ?? [];
   return { event: 'request-details', party: self, request: describeForApprovers(context, listed), messages };
 }
 

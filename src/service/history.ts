@@ -43,7 +43,7 @@ export function keptRequest(
       hint: 'a daemon keeps the requests that people have decided on, for as long as `keepMessages` says',
     });
   const { summary, note } = kept;
-  const messages = kept.messages.map((each) => ({
+  const messages = kept.messages.map(({ title: _, ...each }) => ({
     ...each,
     path: each.path.length === 0 ? undefined : each.path.join('/'),
     message: Buffer.from(each.message).toString('base64'),

@@ -1,4 +1,5 @@
 /** What users are told of lasting requests, and the commands `request-state`, `cancel` and `lasting-requests`. */
+
 import { describeError, MpcError, type PartyName } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import {
@@ -10,11 +11,12 @@ import {
 import type { RequestState } from '../daemon/requests/states.js';
 import { chooseKey } from '../party/choose-key.js';
 import { printId } from '../protocol/key-share.js';
-import { INTERNAL, withoutOtherKeys } from './clients/client-errors.js';
+import { INTERNAL } from './clients/client-errors.js';
 import { REMEMBERED_MILLIS } from './clients/requests.js';
 import { type LastingDescription, MAX_LISTED } from './lasting-schemas.js';
 import type { ServiceParts, User } from './parts.js';
 import type { CommandOrder, CommandResult, OperationResult } from './schemas.js';
+import { withoutOtherKeys } from './stored-texts.js';
 import { cancelWithSuccessors } from './successors.js';
 
 type Parts = Pick<ServiceParts, 'context' | 'daemon'>;

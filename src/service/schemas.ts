@@ -4,6 +4,7 @@
  */
 
 import { z } from 'zod';
+import { markSchema } from '../content/marks.js';
 import { backupField } from '../party/backups/backup-field.js';
 import { keyField } from '../party/operations/fields.js';
 import { madeBackupField, resultHead, sharingFields } from '../party/operations/results.js';
@@ -79,6 +80,8 @@ const messageDescription = z.strictObject({
   summary: z.string(),
   /** Everything that the message says. */
   fields: z.array(z.strictObject({ name: z.string(), value: z.string() })),
+  /** The typed parts of the summary and the fields. */
+  marks: z.array(markSchema).optional(),
   /** The facts of the message, for programs; see docs/content.md. */
   facts: z.record(z.string(), z.unknown()),
   /** What is grave about the message and its calls. */

@@ -66,6 +66,7 @@ test('a request is approved when enough people have approved at enough consoles'
   const waits = judge(policy, request(), given('ann@alice'), circumstances());
   assert.equal(waits.decision, 'waiting');
   assert.deepEqual(waits.verdicts[0], {
+    missing: { approvals: 1, people: ['bea', 'cleo'], reason: 'waits for 1 more of @treasury: bea, cleo' },
     rule: 'payments to known payees',
     state: 'waits',
     reasons: [

@@ -132,8 +132,9 @@ test('an approver sees all of a payment', async () => {
     '  price:           1001 micro-lamports for each of at most 50000 compute units',
     '  chain:           Solana, any of its networks (version 0 message)',
   ]);
-  const drawn = (name: string) => fieldSegments('solana', name, `${PAYEE} (Acme Ltd)`).map(({ is }) => is);
-  assert.deepEqual([drawn('to'), drawn('memo')], [['address', 'listed'], ['text']]);
+  const drawn = (name: string) =>
+    fieldSegments('solana', { name, value: `${PAYEE} (Acme Ltd)` }, []).map(({ is }) => is);
+  assert.deepEqual([drawn('to'), drawn('memo')], [['address', 'text'], ['text']]);
 });
 
 test('the owner of a token account is derived, or the transfer is refused', async () => {

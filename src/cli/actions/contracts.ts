@@ -44,7 +44,6 @@ function checkFlags(flags: Pick<EntryOptions, 'chain' | 'address' | 'name'>): vo
       hint: issue.code === 'custom' ? String(issue.params?.hint) : 'see `ecdsa-mpc contracts entry --help`',
     });
   }
-  const [fault] = contractFaults({ contracts: [parsed.data], tokens: [], chains: [] });
-  if (fault !== undefined)
-    throw new MpcError('USAGE', fault.what.replace('contracts[0].', '--'), { hint: fault.hint });
+  const [fault] = contractFaults({ contracts: [parsed.data], tokens: [], chains: [] }, '--');
+  if (fault !== undefined) throw new MpcError('USAGE', fault.what, { hint: fault.hint });
 }

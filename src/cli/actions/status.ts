@@ -10,7 +10,7 @@ import { findDaemon, noDaemon } from '../daemon.js';
 import { frozenLines } from '../frozen-text.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
-import { briefStatus } from '../status-brief.js';
+import { briefStatus, field, type StatusLine } from '../status-brief.js';
 import { shareLines } from '../status-shares.js';
 import { printJson, printLine } from '../ui.js';
 import { withSelf } from '../with-self.js';
@@ -26,7 +26,7 @@ export async function status(options: SharedOptions, { signal }: CommandContext)
   if (options.json) printJson(found);
   else
     for (const line of options.verbose ? statusLines(found) : briefStatus(found, statusLines(found)))
-      printLine(withSelf(line, self));
+      printLine(withSelf(lineText(line), self));
 }
 
 function offline(options: SharedOptions, self: PartyName): void {
@@ -39,14 +39,16 @@ function offline(options: SharedOptions, self: PartyName): void {
       field('Party', self),
       field('Address', address),
       field('Certificate', `until ${date(certificateExpires)}`),
-    ].forEach(printLine);
+    ]
+      .map(lineText)
+      .forEach(printLine);
 }
 
-const field = (name: string, text: string): string => `${`${name}:`.padEnd(14)} ${text}`;
+const lineText = ([name, text]: StatusLine): string => `${`${name}:`.padEnd(14)} ${text}`;
 
 const date = (iso: string): string => iso.slice(0, 10);
 
-function statusLines(event: Status): string[] {
+function statusLines(event: Status): StatusLine[] {
   const { party, version, since, certificateExpires, approval, links, operations, presignatures } = event;
   const { keys, moreKeys, damagedKeys = [] } = event;
   return [
@@ -94,7 +96,7 @@ function statusLines(event: Status): string[] {
 }
 
 /** The approval policy, and a warning where peers have another one. */
-function policyLines({ approvalPolicy: { hash, otherAt, consolesElsewhere } }: Status): string[] {
+function policyLines({ approvalPolicy: { hash, otherAt, consolesElsewhere } }: Status): StatusLine[] {
   if (hash === undefined && otherAt.length === 0) return [];
   const differs =
     otherAt.length === 0

@@ -1,10 +1,12 @@
 /** What approvers read of a Bitcoin transaction. */
+
 import { toHex } from '../../core/bytes.js';
 import { quoted, visible } from '../../core/untrusted.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import { decimal } from '../amount.js';
 import { type Context, countOf, type Field, timeText, utf8 } from '../kind.js';
-import { listedName, withName } from '../names.js';
+import { marked } from '../marks.js';
+import { labelled, listedName, withName } from '../names.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
 import type { Input } from './inputs.js';
 import type { Multisig } from './multisig.js';
@@ -21,7 +23,8 @@ export interface Spending extends Outputs {
 export const sum = (items: readonly { readonly amount: bigint }[]): bigint =>
   items.reduce((total, { amount }) => total + amount, 0n);
 
-const coins = (amount: bigint, { key }: Context): string => `${decimal(amount, 8)} ${networkOf(key).asset}`;
+const coins = (amount: bigint, { key }: Context): string =>
+  `${marked('amount', decimal(amount, 8))} ${networkOf(key).asset}`;
 const keyText = (path: Path): string => (path.length === 0 ? 'this key' : `derived key ${path.join('/')}`);
 const walletText = ({ name, descriptor }: Multisig): string =>
   name === undefined ? `#${descriptor.checksum}` : quoted(name);
@@ -65,8 +68,7 @@ function paymentText({ inputs, payments, change }: Spending, context: Context): 
   if (largest === undefined) return `a payment from ${payer} to ${change.length > 0 ? 'itself' : 'nobody'}`;
   const name = listedName(largest.address, context) ?? (largest.home && homeText(largest.home));
   return [
-    `a payment of ${coins(largest.amount, context)} to ${largest.address}`,
-    ...(name === undefined ? [] : [`(${name})`]),
+    `a payment of ${coins(largest.amount, context)} to ${labelled(largest.address, name)}`,
     ...(others.length > 0 ? [`and ${coins(sum(others), context)} to ${others.length} more`] : []),
     ...(wallet === undefined ? [] : [`from ${payer}`]),
   ].join(' ');

@@ -26,9 +26,14 @@ export interface Scene {
   readonly library: Library;
 }
 
-/** What a call does: the beginning of a summary, and the fields and facts that only this call has. */
-export interface Action {
+/** A part of a summary. */
+export interface Phrase {
   readonly what: string;
+  readonly isWarning?: boolean | undefined;
+}
+
+/** What a call does: the beginning of a summary, and the fields and facts that only this call has. */
+export interface Action extends Phrase {
   readonly fields: readonly Field[];
   readonly facts: Facts;
   readonly grave?: readonly GraveReading[] | undefined;

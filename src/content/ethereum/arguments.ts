@@ -1,5 +1,7 @@
 /** The arguments of a call, as fields for approvers and as facts for rules. */
+
 import { type Arguments, type Field, timeText, utf8 } from '../kind.js';
+import { marked } from '../marks.js';
 import type { Decoded, Leaf, Tree, Value } from './abi.js';
 import type { Scene } from './action.js';
 import { tokens, type Unit, unitAt } from './assets.js';
@@ -95,6 +97,7 @@ function valueText(leaf: Leaf, scene: Scene): string {
 const ALL_OF_160_BITS = 2n ** 160n - 1n;
 
 export function amountText(amount: bigint, unit: Unit | undefined, type?: string): string {
-  if (unit === undefined) return `${amount} in the smallest unit of a token that is not listed`;
+  if (unit === undefined)
+    return `${marked('amount', String(amount))} in the smallest unit of a token that is not listed`;
   return type === 'uint160' && amount === ALL_OF_160_BITS ? `all ${unit.symbol}` : tokens(unit, amount);
 }

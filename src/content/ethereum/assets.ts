@@ -1,7 +1,9 @@
 /** What moves on chains like Ethereum: their own coins, and the tokens that the organisation has listed. */
+
 import { memoized } from '../../core/memoized.js';
 import { decimal } from '../amount.js';
 import type { Catalog, ChainId, Contract, Token } from '../catalog.js';
+import { marked } from '../marks.js';
 
 /** Chains whose names people know, by chain id (EIP-155), with their coins. All have 18 decimals. */
 const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = {
@@ -44,10 +46,10 @@ export const coinName = (chain: ChainId, listing?: Listing): string =>
 
 /** An amount of the chain's own coin, given in its smallest unit (wei). */
 export const coins = (chain: number, wei: bigint, listing?: Listing): string =>
-  `${decimal(wei, COIN_DECIMALS)} ${coinName(chain, listing)}`;
+  `${marked('amount', decimal(wei, COIN_DECIMALS))} ${coinName(chain, listing)}`;
 
 /** A price of gas. */
-export const gwei = (wei: bigint): string => `${decimal(wei, 9)} gwei`;
+export const gwei = (wei: bigint): string => `${marked('amount', decimal(wei, 9))} gwei`;
 
 export const coinAmount = (wei: bigint): string => decimal(wei, COIN_DECIMALS);
 
@@ -89,7 +91,7 @@ export const UNLIMITED = 2n ** 256n - 1n;
 
 /** An amount of a token, given in its smallest unit. */
 export const tokens = ({ symbol, decimals }: Unit, value: bigint): string =>
-  `${value === UNLIMITED ? 'all' : decimal(value, decimals)} ${symbol}`;
+  `${value === UNLIMITED ? 'all' : marked('amount', decimal(value, decimals))} ${symbol}`;
 
 /** Permit2 has this address on all chains. */
 export const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';

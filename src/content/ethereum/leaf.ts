@@ -13,7 +13,6 @@ import { APPROVE_HASH, SAFE_FUNCTIONS } from './safe.js';
 import { withSafeSetup } from './safe-creation.js';
 import { addressInSummary, addressText, hexText } from './shown.js';
 import { parseSignature, type Signature } from './signature.js';
-import { WARNING } from './steps.js';
 
 const OWN_FUNCTIONS = new Map(
   [...SAFE_FUNCTIONS, APPROVE_HASH].map((abi) => [parseSignature(abi).selector, abi]),
@@ -35,13 +34,19 @@ export function readLeaf(move: Move, scene: Scene): Action {
   const isSelf = isSelfCall(move);
   if (!isSelf && abi !== APPROVE_HASH) return withSafeSetup(readCall(move, scene), move, scene);
   const action = readCall(move, abi === undefined ? scene : withFunction(scene, move.to, abi));
-  const what =
-    move.data.length === 0 && move.value === 0n
-      ? 'an empty self-call, which only uses up a nonce'
-      : abi === APPROVE_HASH
-        ? `${WARNING}a blind approval of a Safe's transaction: ${action.what}`
-        : `${WARNING}a self-call, which can change who controls the account: ${action.what}`;
-  return { what, fields: action.fields, facts: action.facts, grave: graveOf(action.grave, ['self-calls']) };
+  const isEmpty = move.data.length === 0 && move.value === 0n;
+  const what = isEmpty
+    ? 'an empty self-call, which only uses up a nonce'
+    : abi === APPROVE_HASH
+      ? `a blind approval of a Safe's transaction: ${action.what}`
+      : `a self-call, which can change who controls the account: ${action.what}`;
+  return {
+    what,
+    isWarning: !isEmpty,
+    fields: action.fields,
+    facts: action.facts,
+    grave: graveOf(action.grave, ['self-calls']),
+  };
 }
 
 /** `scene`, as if the contract at `address` listed the function too. A contract that is not listed stays so. */
@@ -60,7 +65,8 @@ function readDelegatecall({ to, data }: Move, scene: Scene): Action {
     throw refusal(`the delegatecall to ${to} names no function of a library`, 'make it an ordinary call');
   const { fields, facts, grave } = readCall({ to, value: 0n, data }, scene);
   return {
-    what: `${WARNING}a delegatecall of ${facts.function ?? 'code'} to ${addressInSummary(to, scene)}`,
+    isWarning: true,
+    what: `a delegatecall of ${facts.function ?? 'code'} to ${addressInSummary(to, scene)}`,
     fields,
     facts: withoutPayment(facts),
     grave: graveOf(grave, ['calls', 'delegatecalls']),

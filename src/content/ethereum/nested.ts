@@ -13,7 +13,7 @@ import { readCall } from './call.js';
 import { isSelfCall, listedSignature, readLeaf } from './leaf.js';
 import { type Contents, MAX_CALLS, MAX_DEPTH, type Move } from './move.js';
 import { addressText, restFields } from './shown.js';
-import { type Step, WARNING } from './steps.js';
+import type { Step } from './steps.js';
 import { WRAPPERS, type Wrapper } from './wrappers.js';
 
 /** Where a call stands in the message. */
@@ -205,7 +205,7 @@ export class CallReader {
   }
 
   #add(
-    { what, fields, facts, grave: own = [] }: Action,
+    { what, isWarning, fields, facts, grave: own = [] }: Action,
     account: string,
     { grave, purse }: Place,
     label: string,
@@ -217,9 +217,16 @@ export class CallReader {
     this.#show(label, fields);
     const paid = account === this.scene.signer ? facts : { ...facts, account };
     // A wrapper around the call can be a self-call, too.
-    const isWarned = grave.includes('self-calls') && !what.startsWith(WARNING);
-    const text = isWarned ? `${WARNING}a self-call with ${what}` : what;
-    this.steps.push({ what: text, facts: paid, own, grave: graveOf(grave, own), purse });
+    const isWarned = grave.includes('self-calls') && !isWarning;
+    const text = isWarned ? `a self-call with ${what}` : what;
+    this.steps.push({
+      what: text,
+      isWarning: isWarning || isWarned,
+      facts: paid,
+      own,
+      grave: graveOf(grave, own),
+      purse,
+    });
   }
 
   #fail({ depth, grave }: Place, gravity: readonly GraveReading[], what: string, error: MpcError): void {

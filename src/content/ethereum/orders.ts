@@ -1,4 +1,5 @@
 /** Orders of CoW Protocol. They give rules no asset and no amount: a limit on what is sold says nothing of the price. */
+import { marked } from '../marks.js';
 import { tokens, unitAt } from './assets.js';
 import {
   addressInLine,
@@ -20,7 +21,9 @@ interface Order {
 
 function amountText(value: bigint, token: string, { chain = 0, context }: TypedScene): string {
   const unit = /^0x0+$/.test(token) ? undefined : unitAt(token, chain, context);
-  return unit === undefined ? `${value} units of the unlisted token ${token}` : tokens(unit, value);
+  return unit === undefined
+    ? `${marked('amount', String(value))} units of the unlisted token ${token}`
+    : tokens(unit, value);
 }
 
 export const ORDER_TYPES: readonly KnownType[] = [

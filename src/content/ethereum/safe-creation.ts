@@ -7,7 +7,6 @@ import { argumentFacts, argumentFields } from './arguments.js';
 import { contractAt } from './assets.js';
 import { rolesOf, signatureOf } from './entry.js';
 import { addressInSummary } from './shown.js';
-import { WARNING } from './steps.js';
 
 const CREATIONS = /^create(ChainSpecific)?ProxyWithNonce(L2)?\(address,bytes,uint256\)$/;
 
@@ -32,11 +31,12 @@ export function withSafeSetup(action: Action, call: Call, scene: Scene): Action 
   const [owners, threshold, delegate] = decoded.values as [string[], bigint, string];
   const isTrusted =
     delegate === NO_ADDRESS || contractAt(context.contracts, chain, delegate)?.delegate === true;
-  const warning = isTrusted ? '' : `${WARNING}a delegatecall to ${delegate}, whose code can take over `;
+  const warning = isTrusted ? '' : `a delegatecall to ${delegate}, whose code can take over `;
   const attached = action.fields.find(({ name }) => name === 'attached')?.value;
   const fields = argumentFields(decoded, rolesOf(SETUP, chain, context), scene);
   const values = Object.entries(argumentFacts(setup, decoded)).map(([name, each]) => [`setup.${name}`, each]);
   return {
+    isWarning: !isTrusted,
     what: `${warning}a new Safe for ${threshold} of ${countOf(owners.length, 'owner')}, with the code of ${addressInSummary(code, scene)}${attached === undefined ? '' : ` and ${attached} attached`}`,
     fields: [...action.fields, ...fields.map(({ name, value }) => ({ name: `setup${name}`, value }))],
     facts: { ...action.facts, arguments: { ...action.facts.arguments, ...Object.fromEntries(values) } },

@@ -2,7 +2,7 @@
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import { type Field, utf8 } from '../kind.js';
-import { listedName, withName } from '../names.js';
+import { labelled, listedName, withName } from '../names.js';
 import { NO_ADDRESS, type Scene } from './action.js';
 import { contractName, tokenAt } from './assets.js';
 
@@ -33,7 +33,10 @@ export function addressText(address: string, place: Place): string {
   ].filter((remark) => remark !== false);
   if (remarks.length === 0) return withName(address, context);
   const listed = listedName(address, context);
-  return `${address} (${[...(listed === undefined || listed === name ? [] : [listed]), ...remarks].join(', ')})`;
+  return labelled(
+    address,
+    [...(listed === undefined || listed === name ? [] : [listed]), ...remarks].join(', '),
+  );
 }
 
 /** An address for a summary: with its name, if it has one. */
@@ -42,7 +45,7 @@ export function addressInSummary(address: string, place: Place): string {
     listedName(address, place.context) ??
     catalogName(address, place) ??
     (address === place.signer ? 'this key' : undefined);
-  return name === undefined ? address : `${address} (${name})`;
+  return labelled(address, name);
 }
 
 /** Whether an address is in no list, and is neither the key's nor that of the account that pays. */
@@ -51,7 +54,9 @@ export const isStranger = (address: string, place: Place): boolean =>
 
 /** `shown`, which stands for somebody who gets something, with a warning if that is the zero address. */
 export const withLoss = (shown: string): string =>
-  shown.startsWith(NO_ADDRESS) ? `${NO_ADDRESS} (WARNING: the zero address, which nobody owns)` : shown;
+  shown.startsWith(NO_ADDRESS)
+    ? labelled(NO_ADDRESS, 'WARNING: the zero address, which nobody owns', 'unlisted')
+    : shown;
 
 /** A text from a call. The quotes tell it from hex, and from the words of this program. */
 export const quotation = (text: string): string => `"${visible(text)}"`;

@@ -1,15 +1,16 @@
 /** Typed data with which an owner signs the calls of a smart account: a Safe's transaction, and a user operation. */
+
 import type { Contract } from '../catalog.js';
 import { graveOf } from '../grave.js';
 import { type Facts, type Field, refusal } from '../kind.js';
 import { catalogFile } from '../names.js';
-import type { Scene } from './action.js';
+import type { Phrase, Scene } from './action.js';
 import { coinAmount, contractAt } from './assets.js';
 import type { Contents } from './move.js';
 import { CallReader, isRefusal, REFUND } from './nested.js';
 import { safeMove } from './safe.js';
 import { UNLISTED_ACCOUNT } from './shown.js';
-import { callsOf, gravityOf, headline, type Step, WARNING, withFee, withoutWarning } from './steps.js';
+import { callsOf, gravityOf, headline, phraseText, type Step, withFee } from './steps.js';
 import type { Meaning, TypedScene } from './typed-meaning.js';
 import { type UserOperation, unpack } from './user-operation.js';
 
@@ -33,7 +34,9 @@ const entriesOf = ({ chain, contract, domain, context }: TypedScene): readonly C
 
 /** The bytes of a `SafeMessage` are mostly a hash. Whatever has that hash counts as signed by the Safe (ERC-1271). */
 export const readSafeMessage = (typed: TypedScene): Meaning => ({
-  summary: warned(['a blind signature of the Safe, which can stand for any permission or order'], typed),
+  summary: phraseText(
+    warned(['a blind signature of the Safe, which can stand for any permission or order'], typed),
+  ),
   fields: [],
   facts: {},
   grave: entriesOf(typed).length === 0 ? [] : ['unread-bytes'],
@@ -80,8 +83,8 @@ function atUnlistedSafe(contents: Contents, safe: string, typed: TypedScene): Me
   const isWhole = succeeds(() => reader.readContents(contents));
   const warnings = [...warningsOf(reader.steps), ...(isWhole ? [] : ['more calls than can be read'])];
   const fields = [listingField('Safe', safe, typed)];
-  if (warnings.length > 0) return { summary: warned(warnings, typed), fields, facts: {} };
-  const what = chain === 0 ? '' : `; if that is a Safe, ${headline(reader.steps, scene)}`;
+  if (warnings.length > 0) return { summary: phraseText(warned(warnings, typed)), fields, facts: {} };
+  const what = chain === 0 ? '' : `; if that is a Safe, ${phraseText(headline(reader.steps, scene))}`;
   return { summary: `${plainSummary}${what}`, fields, facts: {} };
 }
 
@@ -112,8 +115,9 @@ export function readUserOperation(operation: UserOperation, typed: TypedScene): 
   const { fee, fields, moves } = unpack(operation, scene);
   const reader = new CallReader(scene);
   reader.readContents({ fields, moves });
-  const meaning = meaningOf(reader, scene, typed, { fee: coinAmount(fee) });
-  return { ...meaning, summary: withFee(meaning.summary, fee, 0n, scene) };
+  return meaningOf(reader, scene, typed, { fee: coinAmount(fee) }, (phrase) =>
+    withFee(phrase, fee, 0n, scene),
+  );
 }
 
 /** `whole` has the facts that each call inherits. */
@@ -122,11 +126,12 @@ function meaningOf(
   scene: Scene,
   typed: TypedScene,
   whole: Facts,
+  textOf = phraseText,
 ): Meaning {
   const fault = steps.find((step) => step.fault !== undefined)?.fault;
-  if (fault !== undefined) return unread(steps, typed, fault);
+  if (fault !== undefined) return unread(steps, typed, fault, textOf);
   return {
-    summary: `${headline(steps, scene)} on ${typed.where}`,
+    summary: `${textOf(headline(steps, scene))} on ${typed.where}`,
     fields,
     facts: whole,
     grave,
@@ -139,11 +144,12 @@ function unread(
   steps: readonly Step[],
   typed: TypedScene,
   { message, hint }: { message: string; hint?: string | undefined },
+  textOf = phraseText,
 ): Meaning {
   const warnings = warningsOf(steps);
   const first = steps.find(({ fault }) => fault !== undefined)?.what ?? 'calls that cannot be read';
   return {
-    summary: warned(warnings.length > 0 ? warnings : [first], typed),
+    summary: textOf(warned(warnings.length > 0 ? warnings : [first], typed)),
     fields: [{ name: 'not read', value: `${message}; ${hint}` }],
     facts: {},
     grave: graveOf(['unread-bytes'], ...steps.map(({ grave }) => grave)),
@@ -155,15 +161,15 @@ function warningsOf(steps: readonly Step[]): readonly string[] {
   const isTakeover = ({ fault, own }: Step): boolean => fault !== undefined && own.includes('delegatecalls');
   const others = steps
     .filter(
-      (step) =>
-        !isTakeover(step) &&
-        (step.what.startsWith(WARNING) || (step.fault && step.own.includes('self-calls'))),
+      (step) => !isTakeover(step) && (step.isWarning || (step.fault && step.own.includes('self-calls'))),
     )
     .toSorted((a, b) => gravityOf(b) - gravityOf(a));
   return [steps.find(isTakeover), steps.find(({ what }) => what === REFUND), others[0]].flatMap((step) =>
-    step === undefined ? [] : [withoutWarning(step.what)],
+    step === undefined ? [] : [step.what],
   );
 }
 
-const warned = (warnings: readonly string[], { plainSummary }: TypedScene): string =>
-  `${WARNING}${warnings.join('; ')}; in ${plainSummary}`;
+const warned = (warnings: readonly string[], { plainSummary }: TypedScene): Phrase => ({
+  what: `${warnings.join('; ')}; in ${plainSummary}`,
+  isWarning: true,
+});

@@ -1,26 +1,23 @@
 /** The innermost calls of a message, and the one line that tells the most important of them. */
+
 import type { MpcError } from '../../core/errors.js';
 import { DIGITS, decimal, larger, unitsOf } from '../amount.js';
 import type { GraveReading } from '../grave.js';
 import { countOf, type Facts, type InnerCall } from '../kind.js';
-import { NO_ADDRESS, type Scene } from './action.js';
+import { marked } from '../marks.js';
+import { NO_ADDRESS, type Phrase, type Scene } from './action.js';
 import { COIN_ADDRESS, coinName, coinOf, coins } from './assets.js';
 import { addressInSummary, isStranger } from './shown.js';
 
 /** One innermost call. Its facts lack what the whole message gives it: `chain`, `fee` and `type`. */
-export interface Step extends InnerCall {
-  readonly what: string;
+export interface Step extends InnerCall, Phrase {
   /** What is grave about the call itself, without the wrappers around it. */
   readonly own: readonly GraveReading[];
   /** Why the call cannot be read. `what` is a warning then. */
   readonly fault?: MpcError | undefined;
 }
 
-/** How a summary begins that warns. */
-export const WARNING = 'WARNING: ';
-
-export const withoutWarning = (what: string): string =>
-  what.startsWith(WARNING) ? what.slice(WARNING.length) : what;
+export const phraseText = ({ what, isWarning }: Phrase): string => (isWarning ? `WARNING: ${what}` : what);
 
 /** The calls for rules, each with the facts of the whole message. */
 export const callsOf = (steps: readonly Step[], whole: Facts): readonly InnerCall[] =>
@@ -74,7 +71,7 @@ function chiefSteps(steps: readonly Step[], isStrange: (step: Step) => boolean):
   const strange = bySize.filter(isStrange);
   const limited = strange.filter((step) => !permitsAll(step));
   const dangers = [
-    byGravity.find(({ what }) => what.startsWith(WARNING)),
+    byGravity.find(({ isWarning }) => isWarning),
     byGravity.find(({ own }) => own.includes('delegations')),
     strange.find(permitsAll) ?? bySize.find(permitsAll),
     // Items, and the proceeds of a swap, have no size here.
@@ -90,17 +87,19 @@ function chiefSteps(steps: readonly Step[], isStrange: (step: Step) => boolean):
 }
 
 /** Names the chief calls. Then it counts all calls, what they pay, their other permissions, and the addresses in no list. */
-export function headline(steps: readonly Step[], scene: Scene): string {
+export function headline(steps: readonly Step[], scene: Scene): Phrase {
   const strangers = new Map(steps.map((step) => [step, strangersOf(step, scene)]));
   const named = chiefSteps(steps, (step) => strangers.get(step)!.length > 0);
   const first = named[0]!;
   const isOnePayer = named.every(({ facts }) => facts.account === first.facts.account);
   const by = ({ facts: { account } }: Step): string =>
     account === undefined ? '' : `, by ${addressInSummary(account, scene)}`;
+  const { isWarning } = first;
+  const textOf = (step: Step): string => (step === first ? step.what : phraseText(step));
   const text = isOnePayer
-    ? `${named.map(({ what }) => what).join(' and ')}${by(first)}`
-    : named.map((step) => `${step.what}${by(step)}`).join(', and ');
-  if (steps.length === 1) return text;
+    ? `${named.map(textOf).join(' and ')}${by(first)}`
+    : named.map((step) => `${textOf(step)}${by(step)}`).join(', and ');
+  if (steps.length === 1) return { what: text, isWarning };
   const others = steps.filter((step) => !named.includes(step));
   const permissions = others.filter(isPermission).length;
   const unlisted = scene.context.names === undefined ? 0 : new Set([...strangers.values()].flat()).size;
@@ -109,7 +108,8 @@ export function headline(steps: readonly Step[], scene: Scene): string {
     ...(unlisted === 0 ? [] : [`${unlisted} ${unlisted === 1 ? 'address' : 'addresses'} in no list`]),
   ];
   const more = counts.length === 0 ? '' : `, with ${counts.join(' and ')}`;
-  return `${text} (in all ${steps.length} calls${totals(outflowsOf(steps, scene), named, scene)}${more})`;
+  const what = `${text} (in all ${steps.length} calls${totals(outflowsOf(steps, scene), named, scene)}${more})`;
+  return { what, isWarning };
 }
 
 /** What one call takes out of its account, in the units of `unitsOf`. */
@@ -152,7 +152,7 @@ function totals(outflows: readonly Outflow[], named: readonly Step[], { chain, c
   for (const { token, units } of outflows) sums.set(token, (sums.get(token) ?? 0n) + units);
   const texts = [...sums]
     .filter(([, sum]) => sum !== 0n)
-    .map(([token = coinName(chain, context), sum]) => `${decimal(sum, DIGITS)} ${token}`);
+    .map(([token = coinName(chain, context), sum]) => `${marked('amount', decimal(sum, DIGITS))} ${token}`);
   const more = texts.length > MAX_ASSETS ? ` and ${countOf(texts.length - MAX_ASSETS, 'other token')}` : '';
   return `, which pay ${texts.slice(0, MAX_ASSETS).join(' and ')}${more}`;
 }
@@ -160,8 +160,12 @@ function totals(outflows: readonly Outflow[], named: readonly Step[], { chain, c
 /** Summaries name a fee from 0.1 coins on, and from 0.01 coins on if the fee is more than the coin that is paid. */
 const HIGH_FEE = 10n ** 17n;
 
-/** `what`, after the fee if that is out of proportion. `fee` and `value` are in wei. */
-export function withFee(what: string, fee: bigint, value: bigint, { chain, context }: Scene): string {
+/** The phrase, after the fee if that is out of proportion. `fee` and `value` are in wei. */
+export function withFee(phrase: Phrase, fee: bigint, value: bigint, { chain, context }: Scene): string {
   const isHigh = fee >= HIGH_FEE || (value > 0n && fee > value && fee >= HIGH_FEE / 10n);
-  return isHigh ? `${WARNING}a fee of up to ${coins(chain, fee, context)} for ${withoutWarning(what)}` : what;
+  return phraseText(
+    isHigh
+      ? { what: `a fee of up to ${coins(chain, fee, context)} for ${phrase.what}`, isWarning: true }
+      : phrase,
+  );
 }

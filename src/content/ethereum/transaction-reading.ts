@@ -20,12 +20,12 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
   const scene = { chain, signer, account: signer, context, library };
   const fee = gasLimit * price;
   const whole = { chain, fee: coinAmount(fee) };
-  const { what, fields, facts, grave, calls } =
+  const { what, isWarning, fields, facts, grave, calls } =
     to === undefined ? readDeployment(transaction, scene) : readCalls(transaction, to, whole, scene);
   // Only a payment, or a function that every token has, is not grave.
   const basic = { asset: facts.asset, function: facts.function, to: facts.to, amount: facts.amount };
   return {
-    summary: `${withFee(what, fee, value, scene)} on ${chainName(chain, context)}`,
+    summary: `${withFee({ what, isWarning }, fee, value, scene)} on ${chainName(chain, context)}`,
     fields: [{ name: 'from', value: signer }, ...fields, ...frameFields(transaction, context)],
     facts: { ...whole, ...facts },
     basicFacts: grave?.length ? undefined : { ...whole, ...basic },
@@ -54,7 +54,7 @@ function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Sc
   if (fault !== undefined) throw fault;
   if (wrapper === undefined && authorizations.length === 0) return { ...steps[0]!, fields };
   return {
-    what: headline(steps, scene),
+    ...headline(steps, scene),
     fields: isIdle ? [...fields, { name: 'empty call of', value: addressText(to, scene) }] : fields,
     facts: { contract: to, function: wrapper, value: coinAmount(value) },
     grave,

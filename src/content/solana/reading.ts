@@ -1,4 +1,5 @@
 /** Reads a message of Solana: the facts that rules judge, and the words for approvers. */
+
 import { visible } from '../../core/untrusted.js';
 import { isSegwit } from '../addresses.js';
 import { decimal } from '../amount.js';
@@ -14,7 +15,8 @@ import {
   refusal,
   sha256,
 } from '../kind.js';
-import { listedName, withName } from '../names.js';
+import { marked } from '../marks.js';
+import { labelled, listedName, withName } from '../names.js';
 import { addressOf, SOLANA } from './address.js';
 import { ACCOUNT_RENT, type Costs, costsOf, sum } from './costs.js';
 import { type Step, stepsOf } from './instructions.js';
@@ -82,10 +84,10 @@ function totalsOf(steps: readonly Step[]): Total[] {
 }
 
 const amountText = (value: bigint, { symbol, decimals } = SOL): string =>
-  `${decimal(value, decimals)} ${symbol}`;
+  `${marked('amount', decimal(value, decimals))} ${symbol}`;
 
 const totalText = (totals: readonly Total[]): string =>
-  totals.map(({ amount, asset }) => `${amount} ${asset}`).join(' and ');
+  totals.map(({ amount, asset }) => `${marked('amount', amount)} ${asset}`).join(' and ');
 
 /** Summaries name a fee from 0.1 SOL on, and from 0.01 SOL on if the fee is more than the SOL that is paid. */
 const HIGH_FEE = 100_000_000n;
@@ -104,8 +106,7 @@ function summaryOf({ steps, totals, own }: Transaction, context: Context): strin
   const end = ` on Solana${steps[0]?.is === 'nonce' ? ' that never expires' : ''}`;
   if (first === undefined) return `a transaction without a payment${end}`;
   const name = first === own ? 'this key' : listedName(first, context);
-  const whom =
-    others.length > 0 ? `${others.length + 1} recipients` : name === undefined ? first : `${first} (${name})`;
+  const whom = others.length > 0 ? `${others.length + 1} recipients` : labelled(first, name);
   if (count === 0)
     return `${countOf(steps.filter(({ is }) => is === 'creation').length, 'token account')} for ${whom}${end}`;
   const what = totals.length > 2 ? `${totals.length} assets` : totalText(totals);
@@ -116,7 +117,7 @@ function* fieldsOf(transaction: Transaction, context: Context): Generator<Field>
   const { own, steps, costs, totals, signers, blockHash, version } = transaction;
   const field = (name: string, value: string): Field => ({ name, value });
   const named = (address: string): string =>
-    address === own ? `${address} (this key)` : withName(address, context);
+    address === own ? labelled(address, 'this key') : withName(address, context);
   const transfers = steps.filter((step) => step.is === 'transfer');
   const creations = steps.filter((step) => step.is === 'creation');
   const [first] = steps;

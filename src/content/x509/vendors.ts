@@ -65,9 +65,11 @@ const provisioner: Reader = (given) => {
   const { der, what } = given;
   const members = membersOf(elementOf(der, what), what);
   const titles = ['type ', 'name ', 'credential '];
-  const texts = members.map(
-    (member, at) => (titles[at] ?? '') + valueText(member, what).replace(/^bytes (?=")/, ''),
-  );
+  const texts = members.map((member, at) => {
+    const text = Buffer.from(member.content).toString('latin1');
+    const isText = member.tag === TAGS.octets && /^[ -~]*$/.test(text);
+    return (titles[at] ?? '') + (isText ? JSON.stringify(text) : valueText(member, what));
+  });
   return saying(given, texts.join(', '));
 };
 

@@ -1,5 +1,7 @@
 /** Requests that people have decided on, as they saw them. The journal keeps them sealed for `keepMessages`. */
+
 import { z } from 'zod';
+import { markSchema } from '../../content/marks.js';
 import type { Clock } from '../../core/clock.js';
 import type { Journal, Shelf } from '../../storage/journal/journal.js';
 import { describeReading } from '../approvals/approval-request.js';
@@ -18,6 +20,8 @@ export const keptSchema = z.strictObject({
       summary: z.string(),
       // A later version or another list of tokens might read the message differently.
       fields: z.array(z.strictObject({ name: z.string(), value: z.string() })),
+      marks: z.array(markSchema).optional(),
+      title: z.string().optional(),
       facts,
       grave: z.array(z.string()).optional(),
       calls: z.array(z.strictObject({ facts, grave: z.array(z.string()) })).optional(),
@@ -62,6 +66,8 @@ export class KeptRequests implements Disposable {
         path: [...read.path],
         message: new Uint8Array(read.message),
         ...describeReading(read),
+        marks: read.marks,
+        title: read.title,
       })),
     });
     this.#since.set(id, now);

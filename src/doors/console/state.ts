@@ -1,7 +1,9 @@
 /** What the console shows, but for the messages of requests. The page in ./page draws it. */
+
 import { createHash } from 'node:crypto';
 import { OPERATION_NAMES } from '../../config/operations.js';
 import { graveWords } from '../../content/grave-words.js';
+import { type Mark, summaryMarks } from '../../content/marks.js';
 import { asMpcError } from '../../core/errors.js';
 import { asciiJson, printable, visible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
@@ -23,6 +25,8 @@ export interface ShownRequest extends RequestDescription {
   readonly isAnyQuorum: boolean;
   /** The kind of the first message. */
   readonly kind: string | undefined;
+  /** The typed parts of its summary. */
+  readonly marks: readonly Mark[];
   /** Whether the escapes in the texts of the messages must stay: see escapes.ts. */
   readonly isSpelt: boolean;
   /** What is grave about the messages, in words. */
@@ -127,16 +131,18 @@ export class Snapshot {
 
 function show(service: Service, listed: ListedRequest): ShownRequest {
   const described = describeForApprovers(service.context, listed);
+  const first = listed.valid?.messages[0];
   const { note, receiver } = listed.request.facts;
   return {
     ...described,
-    contents: described.contents.map((summary) => withLotTitle(described.operation, summary)),
+    contents: described.contents.map((summary) => withLotTitle(described.operation, summary, first?.title)),
+    marks: summaryMarks(first?.summary, first?.marks),
     note: note && visible(note),
     earlierRejections: described.earlierRejections?.map((each) => ({
       ...each,
       reason: each.reason && printable(each.reason, Number.POSITIVE_INFINITY),
     })),
-    kind: listed.valid?.messages[0]?.kind,
+    kind: first?.kind,
     isSpelt: listed.valid?.messages.some((each) => hasOwnEscapes(each)) ?? false,
     warnings: graveWords(described.grave),
     isAnyQuorum: receiver !== undefined,

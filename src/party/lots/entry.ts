@@ -104,13 +104,15 @@ const keyRow = ({ key, name, epoch }: LotEntry): Field => ({
 export function readEntries(
   entries: readonly LotEntry[],
   store: Keystore,
-): { readonly summary: string; readonly fields: readonly Field[] } {
+): { readonly title: string; readonly summary: string; readonly fields: readonly Field[] } {
   const groups = groupsOf(entries, store);
   const names = groups.flatMap((group) => group.entries.map(nameIn));
   const destroyed =
     'all backups of these keys and epochs, but only once the new backups are verified and off the machines: together they still rebuild the keys';
+  const title = groups.map(groupText).join('; ');
   return {
-    summary: `${groups.map(groupText).join('; ')}. Keys: ${names.join(', ')}`,
+    title,
+    summary: `${title}. Keys: ${names.join(', ')}`,
     fields: [
       ...groups.flatMap((group, at) => [
         { name: `group ${at + 1} of ${groups.length}`, value: countOf(group.entries.length, 'key') },

@@ -71,9 +71,9 @@ export const approvals: OrderedOperation<
   }),
 
   async read({ text }, party) {
-    const { summary, fields } = policyOf(party).readChange(text);
+    const { summary, fields, marks } = policyOf(party).readChange(text);
     const message = new TextEncoder().encode(text);
-    return [{ kind: 'approvals', path: [], message, summary, fields, facts: {}, digests: [] }];
+    return [{ kind: 'approvals', path: [], message, summary, fields, marks, facts: {}, digests: [] }];
   },
 
   run: gated(

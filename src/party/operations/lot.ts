@@ -80,8 +80,8 @@ const shared = {
   },
 
   async read({ entries }: LotRequest, { store }: KeyHolder): Promise<readonly ReadMessage[]> {
-    const { summary, fields } = readEntries(entries, store);
-    return [{ kind: 'lot', path: [], message: new Uint8Array(), summary, fields, facts: {}, digests: [] }];
+    const reading = readEntries(entries, store);
+    return [{ kind: 'lot', path: [], message: new Uint8Array(), ...reading, facts: {}, digests: [] }];
   },
 
   run: gated(

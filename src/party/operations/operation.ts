@@ -8,7 +8,7 @@
 import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { OperationName, RowOf } from '../../config/operations.js';
-import type { Field, Reading } from '../../content/kind.js';
+import type { Reading } from '../../content/kind.js';
 import type { Random, Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
@@ -125,7 +125,7 @@ export interface ChangeablePolicy {
   /** Throws `CONFIG` or `DISAGREEMENT` unless `text` is a sound file that can follow the one in force. */
   checkNext(text: string): void;
   /** The changes that a file with this text would make, in words, and the warnings about them. */
-  readChange(text: string): { readonly summary: string; readonly fields: readonly Field[] };
+  readChange(text: string): Pick<Reading, 'summary' | 'fields' | 'marks'>;
 }
 
 /** A daemon knows its peers. A one-shot command does not yet. */

@@ -74,5 +74,8 @@ export async function readItem(item: Item, sharing: Sharing, cluster: ClusterCon
     name: 'signed by',
     value: `derived key ${path.join('/')}, ${toHex(curve.name === 'Ed25519' ? derived.toUncompressed() : derived.toBytes())}`,
   };
-  return { kind, path, message, ...reading, fields: [signedBy, ...reading.fields] };
+  const marks = reading.marks?.map((mark) =>
+    mark.field === undefined ? mark : { ...mark, field: mark.field + 1 },
+  );
+  return { kind, path, message, ...reading, marks, fields: [signedBy, ...reading.fields] };
 }

@@ -37,7 +37,8 @@ export const firstOf = <T>(all: readonly T[], isWanted: (each: T) => boolean): T
 export function actionText(
   facts: Facts,
   payee: string | undefined,
-  named = (address: string): string => address,
+  named: (address: string) => string = safe,
+  amountText: (amount: string) => string = safe,
 ): string | undefined {
   const { function: action, amount, asset, contract, account, value = '0' } = facts;
   const payees = payeesOf(facts);
@@ -45,12 +46,15 @@ export function actionText(
   const first = firstOf(payees, (each) => each.toLowerCase() === payee);
   const more = payees.length - first.length;
   const words = [
-    action,
-    amount !== undefined && `of ${isAll(facts) ? 'all' : amount}${asset === undefined ? '' : ` ${asset}`}`,
+    safe(action),
+    amount !== undefined &&
+      `of ${isAll(facts) ? 'all' : amountText(String(amount))}${asset === undefined ? '' : ` ${safe(asset)}`}`,
     first.length > 0 && `to ${first.map(named).join(', ')}${more > 0 ? ` and ${more} more` : ''}`,
-    (amount === undefined || first.length === 0) && contract !== undefined && `at ${contract}`,
-    value !== '0' && value !== amount && `with ${value} of the chain's coin`,
-    account !== undefined && `from the account ${account}`,
+    (amount === undefined || first.length === 0) && contract !== undefined && `at ${safe(contract)}`,
+    value !== '0' && value !== amount && `with ${safe(value)} of the chain's coin`,
+    account !== undefined && `from the account ${safe(account)}`,
   ];
-  return printable(words.filter(Boolean).join(' '), Number.POSITIVE_INFINITY);
+  return words.filter(Boolean).join(' ');
 }
+
+const safe = (fact: unknown): string => printable(String(fact), Number.POSITIVE_INFINITY);

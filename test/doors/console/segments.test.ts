@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { hexToBytes, serializeTransaction, toHex } from 'viem';
+import { plainAddress } from '#src/content/addresses.js';
 import { readContent } from '#src/content/content.js';
-import { withLoss } from '#src/content/ethereum/shown.js';
+import { summaryMarks } from '#src/content/marks.js';
 import { visible } from '#src/core/untrusted.js';
 import { hasOwnEscapes } from '#src/doors/console/escapes.js';
 import {
@@ -73,49 +75,74 @@ test('the summary of a text with an escape of its own differs from that with the
   assert.ok(hasOwnEscapes({ message: Buffer.from('only in a summary: \\u{fc}'), fields: [] }));
 });
 
-test('amounts get separators, and no other number does', () => {
-  for (const [line, wanted] of Object.entries({
-    'a payment of 1250000.123456 USDC on chain 59144': 'a payment of 1,250,000.123456 USDC on chain 59144',
-    'at most 1000 of the coin of chain 59144': 'at most 1,000 of the coin of chain 59144',
-    '100000 gas for at most 1200 gwei': '100000 gas for at most 1,200 gwei',
-    '5000 stETH, until 2033-05-18 03:33:20 UTC': '5,000 stETH, until 2033-05-18 03:33:20 UTC',
-    'a new contract of 5000 bytes at Vault 2024 USDC': undefined,
-    'with the reference "refund of 5000 USDC"': undefined,
-    '"a" of 5000 USDC "b"': undefined,
-    [`${PAYEE} (Fund of 2024 EU)`]: undefined,
-  }))
-    assert.equal(plainOf(moneySegments(line)), wanted ?? line);
-  const field = (kind: string, name: string): string => plainOf(fieldSegments(kind, name, '5000 USDC'));
-  for (const name of ['amount', 'call 2 amount', '.assets'])
-    assert.equal(field('ethereum', name), '5,000 USDC');
-  for (const name of ['nonce', 'message.memo', 'message.amount', 'as text'])
-    assert.equal(field('ethereum-typed-data', name), '5000 USDC');
-  assert.equal(field('jwt', 'amount'), '5000 USDC');
+/** The highlighted parts of a payment of 1250 ETH, by field. */
+async function highlights(
+  to: string,
+  reference = '',
+  name = 'WARNING Ltd :)',
+): Promise<Record<string, string[]>> {
+  const payment = { chainId: 1, nonce: 5000, gas: 100_000n, maxFeePerGas: 1n, value: 1250n * 10n ** 18n };
+  const message = hexToBytes(
+    serializeTransaction({ ...payment, to: to as `0x${string}`, data: toHex(reference) }),
+  );
+  const context = { key: keyFor('ethereum'), names: new Map([[plainAddress(PAYEE)!, name]]) };
+  const { summary, fields, marks = [] } = await readContent('ethereum', message, context);
+  const drawn = [
+    ['summary', moneySegments(summary, summaryMarks(summary, marks))] as const,
+    ...fields.map(
+      (each, at) =>
+        [
+          each.name,
+          fieldSegments(
+            'ethereum',
+            each,
+            marks.filter(({ field }) => field === at),
+          ),
+        ] as const,
+    ),
+  ];
+  return Object.fromEntries(
+    drawn.map(([field, segments]) => [
+      field,
+      segments.flatMap(({ is, text }) =>
+        is === 'text' ? [] : is === 'address' ? is : `${is} ${text.trim()}`,
+      ),
+    ]),
+  );
+}
+
+test('amounts get separators, and no other number does', async () => {
+  const { amount, nonce } = await highlights(PAYEE);
+  assert.deepEqual([amount, nonce], [['amount 1,250'], []]);
+  assert.equal(plainOf(moneySegments('a payment of 5000 USDC', [])), 'a payment of 5000 USDC');
+  assert.equal(plainOf(moneySegments('50000...', [{ is: 'amount', from: 0, to: 7 }])), '50000...');
 });
 
-test('only the reader can mark an address as listed', () => {
-  const marks = (kind: string, name: string, value: string) =>
-    fieldSegments(kind, name, value).map(({ is }) => is);
-  assert.deepEqual(marks('ethereum', 'to', `${PAYEE} (Acme)`), ['address', 'listed']);
-  assert.deepEqual(
-    marks('bitcoin', 'to', 'bc1qfwjrvqu5qmuxkcv0wjhe76aj9d4v79mu6utr0n (not in any list): 1 BTC'),
-    ['address', 'unlisted', 'text', 'amount', 'text'],
-  );
-  assert.deepEqual(marks('ethereum', 'to', withLoss(`0x${'0'.repeat(40)}`)), ['address', 'unlisted']);
-  const cut = moneySegments(`"a" and "b, to ${PAYEE} (Acme) and...`);
-  assert.deepEqual(
-    cut.map(({ is }) => is),
-    ['text'],
-  );
-  assert.deepEqual(marks('ethereum', '.memo', `"${PAYEE} (Acme)"`), ['text']);
-  assert.deepEqual(marks('ethereum-typed-data', 'message.memo', `${PAYEE} (Acme)`), ['address', 'text']);
-  assert.deepEqual(marks('ethereum', '.hash', `${PAYEE}${'0'.repeat(24)}`), ['text']);
+test('only the reader can mark an address as listed', async () => {
+  const { summary, to, reference } = await highlights(PAYEE, `of 5000 ETH ${PAYEE} (Acme)`);
+  assert.deepEqual(to, ['address', 'listed (WARNING Ltd :))']);
+  assert.deepEqual([summary, reference], [['amount 1,250', ...to], []]);
+  assert.deepEqual((await highlights(`0x${'66'.repeat(20)}`)).to, ['address', 'unlisted (not in any list)']);
+  assert.match((await highlights(`0x${'0'.repeat(40)}`)).summary!.at(-1)!, /^unlisted \(WARNING: the zero/);
+  assert.deepEqual((await highlights(PAYEE, '', 'two  spaces')).summary, ['address']);
+  for (const line of [`"a" and "b, to ${PAYEE} (Acme) and...`, `${PAYEE}${'0'.repeat(24)}`])
+    assert.deepEqual(moneySegments(line, []), [{ is: 'text', text: line }]);
+  const forged = JSON.stringify({
+    types: { Mail: [{ name: 'to', type: 'string' }] },
+    primaryType: 'Mail',
+    domain: { name: '\x02 (Acme)\x06' },
+    message: { to: `${PAYEE}\x02 (Acme)\x06` },
+  });
+  const { marks } = await readContent('ethereum-typed-data', Buffer.from(forged), {
+    key: keyFor('ethereum'),
+  });
+  assert.equal(marks, undefined);
 });
 
 test('a line about money loses and gains nothing but separators', () => {
   const unit = fc.constantFrom('of ', '1', '000', '.', ' USDC', '"', ' (', ')', PAYEE, ' ', '\\u{202e}');
   fc.assert(
-    fc.property(fc.string({ unit }), (line) => plainOf(moneySegments(line)).replaceAll(',', '') === line),
+    fc.property(fc.string({ unit }), (line) => plainOf(moneySegments(line, [])).replaceAll(',', '') === line),
   );
 });
 

@@ -74,9 +74,9 @@ export const mutants: readonly Mutant[] = [
     named: 'with an escape of its own differs',
   },
   {
-    name: 'quoted text gets separators',
+    name: 'an address in quoted text gets groups',
     ...SEGMENTS,
-    edits: [['if (isQuoted(index))', 'if (false)']],
-    named: 'amounts get separators, and no other number does',
+    edits: [['!isQuoted(from)', 'true']],
+    named: 'only the reader can mark',
   },
 ];

@@ -1,8 +1,8 @@
 /** A change of the approval policy, as the daemon has put it into words: the warnings first, then each change. */
+import type { Mark } from '../../../content/marks.js';
 import { address, notice } from './components.js';
 import { element, type Part } from './elements.js';
 import { splitAtAddresses } from './segments.js';
-import { capital } from './words.js';
 
 /** A line of the daemon, with its addresses and fingerprints in groups. */
 export const grouped = (line: string): Part =>
@@ -19,23 +19,20 @@ export const bullets = (lines: readonly Part[]): Part =>
 
 export const changeList = (
   fields: readonly { readonly name: string; readonly value: string }[],
+  marks: readonly Mark[] = [],
 ): HTMLElement =>
   element(
     'ul',
     { class: 'changes' },
-    fields.map(({ name, value }) => {
+    fields.map(({ name, value }, at) => {
       if (name === 'warning')
         return element('li', { class: 'warned' }, notice('bad', element('strong', {}, 'Warning: '), value));
       const [headline = '', ...details] = value.split('\n');
       return element(
         'li',
-        { class: /^(Adds|Removes)/.exec(headline)?.[0].toLowerCase() },
+        { class: marks.find(({ field }) => field === at)?.is },
         element('p', {}, element('strong', {}, grouped(headline))),
-        bullets(
-          details.map((line) =>
-            grouped(line.replace(/^- /, '').replace(/^(no longer|new|in full):/, capital)),
-          ),
-        ),
+        bullets(details.map((line) => grouped(line.slice('- '.length)))),
       );
     }),
   );

@@ -1,4 +1,5 @@
 /** The messages of a request, open or ended, as this daemon has read them. */
+import type { Mark } from '../../../content/marks.js';
 import type { ShownMessage } from '../sections/history-story.js';
 import { changeList, wholeFile } from './changes.js';
 import { notice } from './components.js';
@@ -7,9 +8,17 @@ import { fieldSegments, isMoney, moneySegments, type Segment, textSegments } fro
 import { drawn, readable } from './text.js';
 import { capital, fact } from './words.js';
 
+type Marked = Pick<ShownMessage, 'marks'> & { readonly kind: string | undefined };
+
 /** A summary as a heading. */
-export const headingOf = (summary: string, kind: string | undefined, isSpelt: boolean): Segment[] =>
-  (isMoney(kind) || kind === 'approvals' ? moneySegments : textSegments)(capital(summary), isSpelt);
+export const headingOf = (summary: string, { kind, marks = [] }: Marked, isSpelt: boolean): Segment[] =>
+  isMoney(kind) || kind === 'approvals'
+    ? moneySegments(
+        capital(summary),
+        marks.filter(({ field }) => field === undefined),
+        isSpelt,
+      )
+    : textSegments(capital(summary), isSpelt);
 
 export const graveNotices = (warnings: readonly string[]): Part =>
   warnings.map((words) => element('p', { class: 'notice bad grave' }, words));
@@ -21,24 +30,26 @@ export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean):
         element(
           'section',
           {},
-          element('h4', {}, drawn(headingOf(each.summary, each.kind, isSpelt))),
+          element('h4', {}, drawn(headingOf(each.summary, each, isSpelt))),
           each.grave && notice('bad', `Grave: ${each.grave.join(', ')}`),
           message(each, isSpelt),
         ),
       );
 
-function message({ kind, path, fields, message: file }: ShownMessage, isSpelt: boolean): Part {
+function message({ kind, path, fields, marks = [], message: file }: ShownMessage, isSpelt: boolean): Part {
   if (kind === 'approvals' && file !== undefined)
-    return [changeList(fields), wholeFile('The new file', atob(file))];
+    return [changeList(fields, marks), wholeFile('The new file', atob(file))];
+  const byField = fields.map((): Mark[] => []);
+  for (const mark of marks) byField[mark.field ?? -1]?.push(mark);
   return element(
     'dl',
     {},
-    fields.map(({ name, value }) => [
+    fields.map(({ name, value }, at) => [
       element('dt', {}, readable(name, isSpelt)),
       element(
         'dd',
         { class: name === 'warning' || name === 'amount' ? name : undefined },
-        drawn(fieldSegments(kind, name, value, isSpelt)),
+        drawn(fieldSegments(kind, { name, value }, byField[at]!, isSpelt)),
       ),
     ]),
     fact('kind', path === undefined ? kind : `${kind}, signed by the derived key ${path}`),
@@ -76,8 +87,7 @@ export function inWords(
   summary: string,
   { key, keyName }: { readonly key?: string | undefined; readonly keyName?: string | undefined },
 ): string {
-  const named =
-    key === undefined || keyName === undefined ? summary : summary.replace(`key ${key}`, `key ${keyName}`);
+  const named = key === undefined || keyName === undefined ? summary : summary.replace(key, keyName);
   return named
     .replace(/Leaf\(([^()]*)\)/g, '$1')
     .replace(/Threshold\((\d+), /g, '($1 of ')

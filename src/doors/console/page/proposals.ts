@@ -19,12 +19,12 @@ export function proposed({ tell }: Visit): void {
   tell('Proposed. Nothing changes until enough people have approved the request.');
 }
 
-function show(edit: PolicyEdit, { hash, fields, remarks }: Preview, visit: Visit): Promise<void> {
+function show(edit: PolicyEdit, { hash, fields, marks, remarks }: Preview, visit: Visit): Promise<void> {
   return confirm({
     title: 'Propose this change?',
     content: [
       remarks.map((remark) => notice('caution', capital(remark))),
-      changeList(fields),
+      changeList(fields, marks),
       element(
         'p',
         { class: 'quiet' },

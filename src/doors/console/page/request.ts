@@ -17,7 +17,7 @@ function titleSegments(request: Request): Segment[] {
   const only = contents.length + more === 1 ? contents[0] : undefined;
   // Only a message to sign, and a change of the policy, have texts of others.
   const isOurs = only === undefined || (operation !== 'sign' && operation !== 'approvals');
-  return headingOf(isOurs ? inWords(only ?? summary, request) : only, kind, isSpelt);
+  return headingOf(isOurs ? inWords(only ?? summary, request) : only, isOurs ? { kind } : request, isSpelt);
 }
 
 /** One line that says what is asked for. */
@@ -94,7 +94,7 @@ export function standing(request: Request): Part {
     text === undefined ? undefined : element('p', {}, text),
     verdicts
       .filter(({ state }) => state !== 'refuses')
-      .map(({ rule, state, reasons }) =>
+      .map(({ rule, state, reasons, missing }) =>
         element(
           'p',
           {},
@@ -104,7 +104,7 @@ export function standing(request: Request): Part {
           element('strong', {}, rule),
           reasons.length === 0
             ? '.'
-            : `${reasons[0]!.startsWith('waits') ? '' : ':'} ${reasons.map(reasonText).join('; ')}.`,
+            : `${reasons[0] === missing?.reason ? '' : ':'} ${reasons.map((reason) => (reason === missing?.reason ? missingText(missing) : reason)).join('; ')}.`,
         ),
       ),
     verdicts.length > 0 && refusing.length === verdicts.length && request.waitingFor.length > 0
@@ -128,10 +128,7 @@ export function standing(request: Request): Part {
 }
 
 /** A rule that waits names everybody who could approve. Of a large team, the first few are enough. */
-function reasonText(reason: string): string {
-  const [, more, all] = /^waits for (\d+) more[^:]*: (.*)$/.exec(reason) ?? [];
-  if (all === undefined) return reason;
-  const names = all.split(', ');
+function missingText({ approvals, people: names }: { approvals: number; people: readonly string[] }): string {
   const few = names.length > 8 ? [...names.slice(0, 6), `${names.length - 6} others`] : names;
-  return `waits for ${count(Number(more), 'more approval')}: ${Number(more) < names.length ? 'any of ' : ''}${list(few)}`;
+  return `waits for ${count(approvals, 'more approval')}: ${approvals < names.length ? 'any of ' : ''}${list(few)}`;
 }

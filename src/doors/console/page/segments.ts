@@ -2,9 +2,11 @@
  * Cuts a line of printable ASCII, as readers write it, into the pieces that the page draws in different ways. Needs no browser.
  * Pieces keep their order, and only separators and letters differ from the line.
  */
+import type { Field } from '../../../content/kind.js';
+import type { Mark } from '../../../content/marks.js';
 
 export interface Segment {
-  readonly is: 'text' | 'spelt' | 'address' | 'amount' | 'listed' | 'unlisted';
+  readonly is: 'text' | 'spelt' | 'address' | Mark['is'];
   readonly text: string;
 }
 
@@ -39,12 +41,8 @@ export function amount(number: string): string {
   return whole === undefined ? number : whole.replace(/\B(?=(\d{3})+$)/g, ',') + fraction;
 }
 
-const ADDRESS = String.raw`(?<![\w.])(?<address>0x[0-9a-fA-F]{40}|(?:bc|tb|bcrt)1[02-9ac-hj-np-z]{20,87}|(?=\d*[A-Za-z])(?=[A-Za-z]*\d)[1-9A-HJ-NP-Za-km-z]{26,44}|[1-9A-HJ-NP-Za-km-z]{43,44})(?!\w)`;
-/** The name from the lists. It may have brackets of its own. */
-const NAME = String.raw`(?: \((?<name>(?:[^()]|\([^()]*\))*)\))?`;
-/** A number between a word that leads to an amount and a unit. No id, nonce, chain or time stands so. */
-const AMOUNT = String.raw`(?<=^|: |\b(?:of|most|least|take|fee|and|up to|with|for|tip) )(?<amount>\d+(?:\.\d+)?)(?= (?:[\w.-]*[A-Z][\w.-]*[A-Z]|gwei|units of|of the coin|in the smallest))`;
-const PIECES = new RegExp(`${ADDRESS}${NAME}|${AMOUNT}`, 'g');
+const ADDRESS =
+  /(?<![\w.])(0x[0-9a-fA-F]{40}|(?:bc|tb|bcrt)1[02-9ac-hj-np-z]{20,87}|(?=\d*[A-Za-z])(?=[A-Za-z]*\d)[1-9A-HJ-NP-Za-km-z]{26,44}|[1-9A-HJ-NP-Za-km-z]{43,44})(?!\w)/g;
 
 /** A line about the approval policy. Every second part is an address or a fingerprint. */
 export const splitAtAddresses = (line: string): string[] =>
@@ -52,26 +50,34 @@ export const splitAtAddresses = (line: string): string[] =>
     /\b(0x[0-9a-fA-F]{40}|[0-9a-f]{64}|(?:bc|tb|bcrt)1[0-9a-z]{30,87}|[1-9A-HJ-NP-Za-km-z]{43,44})\b/,
   );
 
-/** Words of a reader about money. All from the first double quote to the last is somebody else's text. */
-export function moneySegments(line: string, isSpelt = false): Segment[] {
+/**
+ * Words of a reader about money. Only its `marks` make an amount, or say whether an address is listed. Addresses are known by their
+ * form, and get no groups from the first double quote to the last: that is somebody else's text.
+ */
+export function moneySegments(line: string, marks: readonly Mark[], isSpelt = false): Segment[] {
   const [first, last] = [line.indexOf('"'), line.lastIndexOf('"')];
-  // A line that is cut may end inside a quotation.
-  const isOpen = first === last || line.endsWith('...');
-  const isQuoted = (at: number): boolean => first >= 0 && at >= first && (at <= last || isOpen);
+  // A line that is cut may end inside a quotation, or inside a mark.
+  const isCut = line.endsWith('...');
+  const isQuoted = (at: number): boolean =>
+    first >= 0 && at >= first && (at <= last || first === last || isCut);
+  const parts = [
+    ...marks.filter(({ to }) => to <= line.length - (isCut ? 3 : 0)),
+    ...Array.from(line.matchAll(ADDRESS), ({ 0: found, index }) => ({
+      is: 'address' as const,
+      from: index,
+      to: index + found.length,
+    })).filter(({ from }) => !isQuoted(from)),
+  ].sort((a, b) => a.from - b.from);
   const segments: Segment[][] = [];
   let end = 0;
-  for (const { 0: found, index, groups = {} } of line.matchAll(PIECES)) {
-    if (isQuoted(index)) continue;
-    const { address, name } = groups;
-    segments.push(textSegments(line.slice(end, index), isSpelt));
-    end = index + found.length;
-    segments.push([
-      address === undefined ? { is: 'amount', text: amount(found) } : { is: 'address', text: address },
-    ]);
-    if (name === undefined) continue;
-    const is = name === 'not in any list' || name.startsWith('WARNING') ? 'unlisted' : 'listed';
-    const named = textSegments(` (${name})`, isSpelt);
-    segments.push(named.map((each) => (each.is === 'text' ? { is, text: each.text } : each)));
+  for (const { is, from, to } of parts) {
+    if (from < end) continue;
+    const text = is === 'amount' ? amount(line.slice(from, to)) : line.slice(from, to);
+    segments.push(
+      textSegments(line.slice(end, from), isSpelt),
+      textSegments(text, isSpelt).map((each) => (each.is === 'text' ? { is, text: each.text } : each)),
+    );
+    end = to;
   }
   return [...segments.flat(), ...textSegments(line.slice(end), isSpelt)];
 }
@@ -80,18 +86,15 @@ export function moneySegments(line: string, isSpelt = false): Segment[] {
 export const isMoney = (kind: string | undefined): boolean =>
   /^(ethereum|ethereum-typed-data|ethereum-authorization|bitcoin|solana)$/.test(kind ?? '');
 
-/** The fields of such a message whose values the reader has worded. An argument of a call begins with a point. */
-const WORDED =
-  /^(call [\d.]+ )?(\..*|amount|to|from|back|by|fee|gas|price|attached|in all|account|authority|delegate|contract|new contract|token|sender|factory|paymaster|who may take|sells at most|buys at least)$/;
-
-/** The value of a field. A value of typed data may be any text, so an address there gets its groups and nothing else. */
-export function fieldSegments(kind: string, name: string, value: string, isSpelt = false): Segment[] {
-  if (!isMoney(kind)) return textSegments(value, isSpelt);
-  if (kind === 'solana') return (name === 'memo' ? textSegments : moneySegments)(value, isSpelt);
-  if (WORDED.test(name)) return moneySegments(value, isSpelt);
-  const [address] = /^0x[0-9a-fA-F]{40}(?=$| \()/.exec(value) ?? [];
-  if (address === undefined) return textSegments(value, isSpelt);
-  return [{ is: 'address', text: address }, ...textSegments(value.slice(address.length), isSpelt)];
-}
+/** The value of a field, with its own marks. A memo, and the text of a data output, stand without quotes. */
+export const fieldSegments = (
+  kind: string,
+  { name, value }: Field,
+  marks: readonly Mark[],
+  isSpelt = false,
+): Segment[] =>
+  isMoney(kind) && name !== 'memo' && name !== 'as text'
+    ? moneySegments(value, marks, isSpelt)
+    : textSegments(value, isSpelt);
 
 export const plainOf = (segments: readonly Segment[]): string => segments.map(({ text }) => text).join('');

@@ -33,7 +33,7 @@ export const titleOf = (row: Row): Part =>
   drawn(
     headingOf(
       row.operation === 'sign' || row.operation === 'approvals' ? row.title : inWords(row.title, row),
-      row.kind,
+      row,
       row.isSpelt,
     ),
   );

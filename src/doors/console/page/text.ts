@@ -1,7 +1,7 @@
 /** Draws the texts of readers and askers: letters as letters, amounts with separators, and addresses in groups. */
 import { address } from './components.js';
 import { element, type Part } from './elements.js';
-import { moneySegments, type Segment, textSegments } from './segments.js';
+import { type Segment, textSegments } from './segments.js';
 
 export { amount } from './segments.js';
 
@@ -17,6 +17,3 @@ export const drawn = (segments: readonly Segment[]): Part =>
 
 /** A text that has been through `visible`. Ordinary letters read as themselves, and other escapes are marked. */
 export const readable = (text: string, isSpelt = false): Part => drawn(textSegments(text, isSpelt));
-
-/** A line of this program about money. Never for somebody's own words. */
-export const rich = (line: string, isSpelt = false): Part => drawn(moneySegments(line, isSpelt));

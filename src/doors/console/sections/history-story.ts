@@ -1,8 +1,11 @@
 /** Ended requests as the page History shows them. All texts in them are printable ASCII. */
+
 import { OPERATION_NAMES } from '../../../config/operations.js';
 import { plainAddress } from '../../../content/addresses.js';
 import { graveWords } from '../../../content/grave-words.js';
 import { countOf, type Field } from '../../../content/kind.js';
+import { type Mark, marked, summaryMarks, withMarks } from '../../../content/marks.js';
+import { labelled } from '../../../content/names.js';
 import { fromHex } from '../../../core/bytes.js';
 import { asMpcError } from '../../../core/errors.js';
 import { printable, visible } from '../../../core/untrusted.js';
@@ -21,6 +24,7 @@ export interface Row
     'id' | 'time' | 'from' | 'client' | 'operation' | 'state' | 'key' | 'keyName' | 'note'
   > {
   readonly title: string;
+  readonly marks: readonly Mark[];
   /** The kind of the message that the title is about. */
   readonly kind: string | undefined;
   /** See escapes.ts. */
@@ -33,6 +37,7 @@ export interface ShownMessage {
   readonly path?: string | undefined;
   readonly summary: string;
   readonly fields: readonly Field[];
+  readonly marks?: readonly Mark[] | undefined;
   readonly grave?: readonly string[] | undefined;
   /** Base64. */
   readonly message?: string | undefined;
@@ -74,10 +79,10 @@ export function keptOf({ kept }: DaemonContext, { id, people }: Entry): KeptRequ
   }
 }
 
-const withName = (context: DaemonContext, address: string): string => {
-  const name = nameOf(context, address);
-  return name === undefined ? address : `${address} (${name})`;
-};
+const withName = (context: DaemonContext, address: string): string =>
+  labelled(whole(address), nameOf(context, address));
+
+const amountText = (amount: string): string => marked('amount', whole(amount));
 
 /** What a request did, by the facts of the audit log. A payment to `payee` comes first. */
 function titleOf(context: DaemonContext, entry: Entry, payee: string | undefined): string {
@@ -87,7 +92,7 @@ function titleOf(context: DaemonContext, entry: Entry, payee: string | undefined
   const first = pays ?? parts[0];
   if (operation !== 'sign' || first === undefined)
     return operation === undefined ? entry.operation : operationOf(operation).words;
-  const action = actionText(first.facts ?? {}, payee, (address) => withName(context, address));
+  const action = actionText(first.facts ?? {}, payee, (address) => withName(context, address), amountText);
   if (action === undefined)
     return `sign ${parts.length === 1 ? 'a message' : `${parts.length} messages`} (${first.kind})`;
   return parts.length === 1 ? action : `${action}, and ${parts.length - 1} more`;
@@ -102,6 +107,9 @@ export function rowOf(
   const { id, time, from, client, operation, state, key, note = kept?.note, people = [] } = entry;
   const [first, ...others] = kept?.messages ?? [];
   const more = others.length === 0 ? '' : `, and ${countOf(others.length, 'more message')}`;
+  const { summary, marks } = first
+    ? { ...first, summary: withLotTitle(operation, first.summary, first.title) + more }
+    : withMarks({ summary: kept?.summary ?? titleOf(context, entry, payee?.toLowerCase()), fields: [] });
   return {
     id,
     time,
@@ -112,11 +120,8 @@ export function rowOf(
     key,
     keyName: keyNameOf(context, entry),
     note: note && visible(note),
-    title: whole(
-      first
-        ? withLotTitle(operation, first.summary) + more
-        : (kept?.summary ?? titleOf(context, entry, payee?.toLowerCase())),
-    ),
+    title: whole(summary),
+    marks: summaryMarks(summary, marks),
     kind: first?.kind ?? entry.messages?.[0]?.kind,
     isSpelt: kept?.messages.some((each) => hasOwnEscapes(each)) ?? false,
     people: people.map((each) => ({ ...each, reason: each.reason && whole(each.reason) })),
@@ -133,25 +138,28 @@ function recorded(
       value:
         name === 'to'
           ? payeesOf(of)
-              .map((each) => whole(withName(context, each)))
+              .map((each) => withName(context, each))
               .join('\n')
-          : visible(name === 'amount' && of.asset !== undefined ? `${value} ${of.asset}` : value),
+          : name === 'amount' && of.asset !== undefined
+            ? `${amountText(value)} ${visible(String(of.asset))}`
+            : visible(value),
     }));
   const fields = [
     ...fieldsOf(facts),
     ...calls.flatMap((call, at) => fieldsOf(call.facts, `call ${at + 1} `)),
   ];
-  return { kind, path, grave, summary: `${kind}, ${countOf(bytes, 'byte')}`, fields };
+  return withMarks({ kind, path, grave, summary: `${kind}, ${countOf(bytes, 'byte')}`, fields });
 }
 
 export function storyOf(context: DaemonContext, entry: Entry): Story {
   const kept = keptOf(context, entry);
   const messages: readonly ShownMessage[] =
-    kept?.messages.map(({ kind, path, summary, fields, grave, message }) => ({
+    kept?.messages.map(({ kind, path, summary, fields, marks, grave, message }) => ({
       kind,
       path: path.length === 0 ? undefined : path.join('/'),
       summary,
       fields,
+      marks,
       grave,
       message: kind === 'approvals' ? Buffer.from(message).toString('base64') : undefined,
     })) ?? (entry.messages ?? []).map((each) => recorded(context, each));

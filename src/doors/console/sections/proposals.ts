@@ -2,12 +2,13 @@
  * What a person proposes at the console: a usual change of the approval policy, or the lifting of a freeze. A proposal decides
  * nothing. It is a lasting request of this party, which people approve by the rules, and whose note names the person.
  */
+
 import { z } from 'zod';
 import * as edits from '../../../approvals/edits.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { declarationsIn } from '../../../config/abi-file.js';
 import { parseJson } from '../../../config/json-file.js';
-import type { Field } from '../../../content/kind.js';
+import type { Field, Reading } from '../../../content/kind.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { whyNot } from '../../../daemon/approvals/why-not.js';
@@ -54,6 +55,7 @@ export interface Preview {
   /** Of the next file. The proposal must name it, so that the person proposes what they have seen. */
   readonly hash: string;
   readonly fields: readonly Field[];
+  readonly marks: Reading['marks'];
   /** What the reader of an ABI has left out. */
   readonly remarks: readonly string[];
 }
@@ -150,7 +152,8 @@ export function preview(asked: Asked): Preview {
   const remarks: string[] = [];
   const next = edited(proposerOf(asked).policy, parse(editSchema, asked.order), context, remarks);
   context.policyApprovals.checkNext(next);
-  return { hash: hashOfContent(next), fields: context.policyApprovals.readChange(next).fields, remarks };
+  const { fields, marks } = context.policyApprovals.readChange(next);
+  return { hash: hashOfContent(next), fields, marks, remarks };
 }
 
 export function proposeChange(asked: Asked): Promise<{ readonly id: string }> {

@@ -1,0 +1,135 @@
+// What a requester is told of a refusal, and what it is never told.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { readApprovalPolicy } from '#src/approvals/flaws.js';
+import { type Given, type JudgedRequest, type Judgement, judge } from '#src/approvals/rules.js';
+import { BriefNarrator } from '#src/cli/brief-narrator.js';
+import { MpcError } from '#src/core/errors.js';
+import { legible, visible } from '#src/core/untrusted.js';
+import {
+  personRefusal,
+  policyRefusal,
+  type Refusal,
+  refusalError,
+  refusalSchema,
+} from '#src/daemon/approvals/why-not.js';
+import type { PartyEvent } from '#src/party/events.js';
+import { withoutOtherKeys } from '#src/service/stored-texts.js';
+import { policyFile } from '../support/approvals/approvals.js';
+
+const STRANGER = `0x${'66'.repeat(20)}`;
+const messages = [
+  { kind: 'ethereum', facts: { chain: 1, asset: 'ETH', function: 'transfer', to: [STRANGER], amount: '2' } },
+];
+const REQUEST = {
+  from: 'alice',
+  client: 'shop',
+  operation: 'sign',
+  keyName: 'shop',
+  facts: { key: 'ab' },
+  messages,
+};
+const ETHER = { name: 'ether', chain: 1, asset: 'ETH', function: 'transfer', to: '@payees', amount: '1' };
+
+function judged(fields: object[], given: Given[] = [], request: JudgedRequest = REQUEST): Judgement {
+  const rules = fields.map((rule) => ({ operation: 'sign', approvals: 0, ...rule }));
+  const policy = readApprovalPolicy(JSON.stringify({ ...policyFile(), rules }), 'approvals.json');
+  return judge(policy, request, given, { now: new Date(), spent: () => '0' });
+}
+
+const errorOf = (refusal: Refusal, party = 'bob'): MpcError =>
+  refusalError(party, refusalSchema.parse(refusal), REQUEST);
+
+test('a denial names the closest rule, what failed, and what to do', () => {
+  const { message, hint } = errorOf(policyRefusal(judged([{ name: 'texts', kind: 'text' }, ETHER])));
+  assert.equal(
+    message,
+    `bob does not take part: denied by the approval policy: closest rule "ether": the recipient ${STRANGER} is not @payees; the amount 2 is above 1`,
+  );
+  assert.equal(
+    hint,
+    `check the recipient; ask for a smaller amount; to allow the recipient: ecdsa-mpc approvals add-payee ${STRANGER} NAME --list payees`,
+  );
+  const many = policyRefusal(judged([...'abcdefgh'].map((name) => ({ ...ETHER, name }))));
+  assert.equal(errorOf(many).message.match(/ rule "/g)?.length, 3);
+});
+
+test('a denial has nothing of other keys and clients', () => {
+  const others = [
+    { name: 'secret', key: 'reserve' },
+    { name: 'secret too', key: 'reserve', operation: 'refresh' },
+  ];
+  assert.deepEqual(policyRefusal(judged(others)), { type: 'policy', rules: [] });
+  const shared = policyRefusal(
+    judged([{ name: 'both', key: ['shop', 'reserve'], from: 'alice', client: 'payroll' }]),
+  );
+  assert.match(errorOf(shared).message, /"both": the rule is for other clients$/);
+});
+
+test('a peer cannot put its own words or addresses into a command', () => {
+  const naming = (address: string, list: string): Refusal => ({
+    type: 'policy',
+    rules: [{ rule: 'a', failures: [{ field: 'to', reason: '\nhint: x', payee: { address, list } }] }],
+  });
+  for (const refusal of [naming('a; b', 'payees'), naming(STRANGER, '$(a)'), naming(STRANGER, '--file')])
+    assert.ok(!refusalSchema.safeParse(refusal).success);
+  const { message, hint } = errorOf(naming(`0x${'77'.repeat(20)}`, 'payees'));
+  assert.doesNotMatch(message + hint, /\n|add-payee/);
+});
+
+test('the type of a refusal chooses the hint, and never its words', () => {
+  assert.match(errorOf({ type: 'not-holder', reason: '' }).hint!, /keys forget ab;/);
+  assert.equal(errorOf({ type: 'operator', reason: 'bob has no key ab' }).hint, 'ask those who run bob');
+});
+
+test('an approver’s reason stays legible, and is printed once', () => {
+  const refusal = personRefusal({ person: 'bea', reason: visible('Wrong amount – it’s 0.09 €\u202e\x9b') });
+  assert.equal(
+    legible(errorOf(refusal, 'alice').message),
+    'bea has rejected the request: Wrong amount – it’s 0.09 €\\u{202e}\\u{9b}',
+  );
+  assert.match(errorOf(refusal).message, /^bob does not take part: [ -~]+$/);
+  const narrator = new BriefNarrator('alice');
+  const event = { event: 'decision', party: 'alice', id: '', decision: 'rejected', reason: 'no' } as const;
+  assert.equal(narrator.lines(event).length, 1);
+  narrator.lines({ event: 'command', command: 'approvals', summary: '' } as PartyEvent);
+  assert.deepEqual(narrator.lines(event), []);
+});
+
+test('a stored refusal of 0.3.0 loses the rules that may be for other keys', () => {
+  const told = (reason: string, isByRules = true): string =>
+    withoutOtherKeys(new MpcError('REJECTED', `bob does not take part: ${reason}`), isByRules).message;
+  for (const reason of [
+    'secret; a: the key shop is not secret',
+    'secret: the key is not known',
+    'secret: the rule is for sign',
+    'own: the kind a is not b; secret: the client shop is...',
+  ]) {
+    assert.doesNotMatch(told(reason), /secret/);
+    assert.ok(told(reason, false).endsWith(reason));
+  }
+  for (const reason of [
+    'own: the amount 2 is above 1',
+    'denied by the approval policy: closest rule "own": the...',
+  ])
+    assert.ok(told(reason).endsWith(reason));
+});
+
+test('a judgement names the approvers who have counted, also for a guarded name', () => {
+  const given = [
+    { person: 'ann', console: 'alice' },
+    { person: 'bea', console: 'bob' },
+  ];
+  const ann = { name: 'ann', approvals: 1, of: 'ann' };
+  assert.deepEqual(judged([{ name: 'nobody' }, ann], given).approvers, []);
+  assert.deepEqual(judged([ann], given).approvers, ['ann']);
+  const rules = [
+    { ...ann, operation: 'terms' },
+    { name: 'guard', key: 'reserve' },
+    { name: 'changes', operation: 'approvals', approvals: 1, of: 'bea' },
+  ];
+  assert.deepEqual(judged(rules, given, { ...REQUEST, operation: 'terms', names: ['reserve'] }).approvers, [
+    'ann',
+    'bea',
+  ]);
+});
