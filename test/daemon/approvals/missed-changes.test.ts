@@ -54,7 +54,9 @@ test('no peer brings a change again that the operator has undone by hand', async
 
 test('rejections approve no change', async () => {
   const { bring } = await missed({}, { decision: 'rejected' });
-  assert.throws(() => bring('alice'), { message: /is not approved: changes: waits for 2 more/ });
+  assert.throws(() => bring('alice'), {
+    message: /is not approved: closest rule "changes": waits for 2 more/,
+  });
 });
 
 test('most parties must hold a change with an unknown passkey', async () => {

@@ -287,7 +287,7 @@ test('changes that prove nothing are dropped, and told in the log', async () => 
   const content = approvals.requestOf({ text }, { ...bob.context, isUp: () => true });
   const id = describeRequest('alice', content).id;
   const ann = decisionAt(bob, 'ann', id);
-  assert.match(await send(content), /is not approved: changes of this file: waits for 2 more/);
+  assert.match(await send(content), /is not approved: closest rule "changes of this file": waits for 2 more/);
   assert.match(await send(content, [ann, ann]), /waits for 1 more/);
   assert.match(
     await send(content, [decisionAt(bob, 'ann', '00'.repeat(32))]),

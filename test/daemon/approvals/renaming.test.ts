@@ -97,7 +97,7 @@ test('a false name in a resharing gets past no holder, and renames the key nowhe
   call('alice', 'rehearsal');
   const reshare = (of: string[]) =>
     askFor(daemons, 'reshare', { key: 'rehearsal', policy: { threshold: 2, of } });
-  assert.match((await failure(reshare(['alice', 'bob']))).message, /the key treasury is not rehearsal/);
+  assert.match((await failure(reshare(['alice', 'bob']))).message, /no rule covers/);
   // A party with another name cannot keep the others from changing the holders.
   for (const self of PARTIES) daemons.at(self).context.policyApprovals.install(policyWith(wide, TREASURY));
   await reshare(['alice', 'bob']);
@@ -112,7 +112,7 @@ test('an import is judged by the name that it gives, and no name passes for an i
   const content = (name: string) => contentOf(daemons, 'import', { privateKey, curve: 'P-256', name });
   const ask = (name: string) => daemons.at('alice').daemon.ask(content(name), { ...nobody(), privateKey });
   assert.equal(operationOf('import').nameAfter(content('other')), 'other');
-  assert.match((await failure(ask('other'))).message, /the key other is not legacy/);
+  assert.match((await failure(ask('other'))).message, /no rule covers/);
   await ask('legacy');
   const id = `a${Buffer.from(sharing.keyId).toString('hex').slice(1)}`;
   assert.equal(isKeyName(id), false);

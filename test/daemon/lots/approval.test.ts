@@ -225,7 +225,7 @@ test('the approval policy allows a lot only if it allows every key', async () =>
     policy: policyWith({ ...TWO, key: 'one', approvals: 0, consoles: undefined }, CHANGES),
   });
   const alice = holders.at('alice');
-  assert.match((await failure(orderLot(alice, 'refresh-all'))).message, /for the key two/);
+  assert.match((await failure(orderLot(alice, 'refresh-all'))).message, /and the key two/);
   assert.match(
     (await failure(orderLot(alice, 'reshare-all'))).message,
     /no rule covers this operation and the key /,

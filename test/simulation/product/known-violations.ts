@@ -123,7 +123,7 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
   },
   /** Two signers each count another payment. Neither is signed, and the limit is used up. */
   'two-payments-burn-the-limit': {
-    symptoms: { 'G8 early end': /(part|any more): small: the amount/ },
+    symptoms: { 'G8 early end': /(policy|any more): closest rule "small": the amount/ },
     after: [],
     where: ({ hasLargePayments }) => !hasLargePayments,
     seed: 694718,
