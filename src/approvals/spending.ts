@@ -145,10 +145,18 @@ export interface RequestCount extends Count {
   readonly id: string;
 }
 
+const additionsOf = (policy: ApprovalPolicy, counts: readonly RequestCount[], until: number): Addition[] =>
+  counts.map(({ id, rule, sum = 'amount', amount }) => {
+    const { asset, conditions } = accountOf(policy, rule, sum);
+    return { id, rule, asset, conditions, until, amount };
+  });
+
 export class Spending {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
   #entries: readonly Entry[];
   readonly #unrecorded = new Set<Addition>();
+  /** The amounts of running sessions that have not reached the gate. */
+  readonly #reserved = new Set<readonly Entry[]>();
   /** After the loss of the state folder: what peers have told, and until when all limits count as used up. */
   #inherited: readonly Entry[] = [];
   #unknownUntil = 0;
@@ -177,6 +185,28 @@ export class Spending {
     return spentIn([...this.#since(now), ...this.#since(now, this.#inherited)], policy, rule, sum);
   }
 
+  get hasReservations(): boolean {
+    return this.#reserved.size > 0;
+  }
+
+  /** {@link spent}, together with all reservations. */
+  spentOrReserved(policy: ApprovalPolicy, rule: string, now: Date, sum: SumName): string {
+    const spent = this.spent(policy, rule, now, sum);
+    return this.hasReservations
+      ? sumOf([spent, spentIn([...this.#reserved].flat(), policy, rule, sum)])
+      : spent;
+  }
+
+  /** Keeps amounts from other requests until the result is disposed. A restart ends all sessions, so nothing is written. */
+  reserve(policy: ApprovalPolicy, counts: readonly RequestCount[]): Disposable {
+    const entries = additionsOf(policy, counts, 0).reduce<readonly Entry[]>(
+      (all, each) => changed(all, each, 1n),
+      [],
+    );
+    if (entries.length > 0) this.#reserved.add(entries);
+    return { [Symbol.dispose]: () => void this.#reserved.delete(entries) };
+  }
+
   /** Counts `entries` beside this party's own. Until the time `unknownUntil` every limit counts as used up. */
   inherit(entries: readonly Entry[], unknownUntil: number): void {
     this.#inherited = entries;
@@ -195,12 +225,13 @@ export class Spending {
     return merged.slice(0, most);
   }
 
-  /** Whether the limits of their rules allow all of these amounts together. */
+  /** Whether the limits of their rules allow all of these amounts together, beside the reserved ones. */
   allows(policy: ApprovalPolicy, counts: readonly Count[], now: Date): boolean {
     const totals = new Map<string, bigint>();
     return counts.every(({ rule, sum = 'amount', amount, perDay }) => {
       const name = `${sum} ${rule}`;
-      const total = (totals.get(name) ?? unitsOf(this.spent(policy, rule, now, sum))) + unitsOf(amount);
+      const total =
+        (totals.get(name) ?? unitsOf(this.spentOrReserved(policy, rule, now, sum))) + unitsOf(amount);
       totals.set(name, total);
       return total <= unitsOf(perDay);
     });
@@ -210,10 +241,7 @@ export class Spending {
   count(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): Counted {
     if (counts.length === 0) return NOTHING_COUNTED;
     const until = (Math.floor(now.getTime() / SLOT_MILLIS) + 1) * SLOT_MILLIS;
-    const added = counts.map(({ id, rule, sum = 'amount', amount }): Addition => {
-      const { asset, conditions } = accountOf(policy, rule, sum);
-      return { id, rule, asset, conditions, until, amount };
-    });
+    const added = additionsOf(policy, counts, until);
     const entries = added.reduce((all, each) => changed(all, each, 1n), this.#since(now));
     this.#write(entries, [...this.#unrecorded, ...added]);
     for (const each of added) this.#unrecorded.add(each);
@@ -251,7 +279,7 @@ export class Spending {
   }
 }
 
-export const NOTHING_COUNTED: Counted = { recorded: () => {}, takeBack: () => {} };
+const NOTHING_COUNTED: Counted = { recorded: () => {}, takeBack: () => {} };
 
 const HINT = 'restore the file; without it the limits per day begin anew';
 

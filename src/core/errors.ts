@@ -32,7 +32,10 @@ export const ERROR_CODES = {
     meaning: 'the key first needs a set-up or a confirmation, which must run while nothing else uses the key',
   },
   INCOMPLETE: { exit: 3, meaning: 'audit logs are sound, and lack records that other logs tell of' },
-  UNDECIDED: { exit: 3, meaning: 'this party gave out its share, and a receiver may have the signature' },
+  UNDECIDED: {
+    exit: 3,
+    meaning: 'the outcome is unknown: a receiver may have the signature, or a change may take effect',
+  },
   DISAGREEMENT: { exit: 4, meaning: 'the parties were started with different settings or commands' },
   PROTOCOL: { exit: 4, meaning: 'a peer broke the protocol; the message names it' },
   EQUIVOCATION: {

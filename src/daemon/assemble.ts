@@ -3,7 +3,6 @@
  */
 
 import type { ClusterConfig } from '../config/cluster.js';
-import { isForPeopleOnly } from '../config/operations.js';
 import type { Settings } from '../config/settings.js';
 import type { PartyName } from '../core/errors.js';
 import { KeyRing } from '../party/key-ring.js';
@@ -93,6 +92,9 @@ export function assemble(parts: DaemonParts): Assembled {
       get cluster(): ClusterConfig {
         return peers.cluster;
       },
+      approvalMode: () => (assembled?.context.settings ?? settings).approval?.by,
+      isBehind: () => false,
+      review: (id) => assembled?.daemon.reviews.review(id),
     },
     parts.folder,
     parts.waiting,
@@ -137,7 +139,9 @@ export function assemble(parts: DaemonParts): Assembled {
   const { version, console, logger, fatal, reachFolder } = parts;
   const byMode = parts.approval(policyApprovals);
   const approval: Approval = (request, ending) =>
-    isForPeopleOnly(request.operation) ? policyApprovals.wait(request, ending) : byMode(request, ending);
+    policyApprovals.decides(request.operation)
+      ? policyApprovals.wait(request, ending)
+      : byMode(request, ending);
   const daemon = new Daemon({ context, approval, version, console, logger, fatal, reachFolder });
   assembled = { daemon, context };
   daemon.backups.start();
@@ -146,10 +150,13 @@ export function assemble(parts: DaemonParts): Assembled {
 
 /** The records that end the requests which this party's last daemon has left open. Lasting requests stay open. */
 export const cutOff = (self: PartyName, unfinished: ReadonlyMap<string, UnfinishedRequest>): AuditEvent[] =>
-  [...unfinished].flatMap(([id, { hasBegun, lasts, request }]): AuditEvent[] => {
+  [...unfinished].flatMap(([id, { hasBegun, isCommitted, lasts, request }]): AuditEvent[] => {
     if (lasts) return [];
     const others = hasBegun ? (request.receivers ?? []).filter((name) => name !== self) : [];
     const reason = 'the daemon ended before the request was done';
+    // A peer's request must stay open to another attempt, which can complete it.
+    if (isCommitted && !hasBegun && request.from === self)
+      return [{ event: 'undecided', id, reason: `${reason}; the operation may still take effect` }];
     return others.length === 0
       ? [{ event: 'failed', id, code: 'INTERRUPTED', reason }]
       : [{ event: 'undecided', id, reason: `${reason}: ${others.join(' or ')} may have the signature` }];

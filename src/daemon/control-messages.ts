@@ -14,7 +14,7 @@ import { timeField } from '../core/time-fields.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { MAX_TOLD } from '../party/freezes/freezes.js';
-import { keyIdField, keyNameField, partiesField } from '../party/operations/fields.js';
+import { anyPartiesField, keyIdField, keyNameField, partiesField } from '../party/operations/fields.js';
 import { sign } from '../party/operations/sign.js';
 import { operationOf, type Request, requestSchema } from '../party/operations/table.js';
 import { MAX_PRESIGNATURES } from '../protocol/presign.js';
@@ -131,6 +131,10 @@ export const CONTROL_SCHEMAS = {
     /** Why the sender does not approve. */
     refusal: refusalSchema.exactOptional(),
   }),
+  /** The receiver's request waits for approvers at the sender. An earlier `answer` no longer holds. */
+  waits: z.strictObject({ id }),
+  /** Some parties have approved the sender's request, and these still need approvals. Every console asks for them. */
+  'approvals-wanted': z.strictObject({ id, by: anyPartiesField }),
   /** The receiver's request has ended at the sender for ever. */
   withdrawn: z.strictObject({ id, end: z.enum(FINAL_ENDS), reason }),
   /** The sender has resumed its lasting request. Has the request ended at the receiver? */

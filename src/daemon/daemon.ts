@@ -28,6 +28,7 @@ import { Initiator } from './requests/initiator.js';
 import { LastingRequests } from './requests/lasting/lasting-requests.js';
 import type { Caller, OwnRequest } from './requests/own-request.js';
 import { type FailureListener, Participant } from './requests/participant.js';
+import { Reviews } from './requests/reviews.js';
 import type { ValidRequest } from './requests/validate-request.js';
 
 export interface DaemonOptions {
@@ -46,6 +47,7 @@ export class Daemon implements Disposable {
   readonly initiator: Initiator;
   readonly lasting: LastingRequests;
   readonly participant: Participant;
+  readonly reviews: Reviews;
   readonly exchange: ApprovalExchange;
   readonly coverage: BackupCoverage;
   readonly backups: BackupKeeper;
@@ -63,11 +65,10 @@ export class Daemon implements Disposable {
     const { context, approval, logger, version, console } = options;
     this.#options = options;
     this.epochs = new Epochs(context);
-    this.initiator = new Initiator(
-      context,
-      (peer) => this.epochs.differsInAny(peer),
-      (kind, count) => this.#refiller.used(kind, count),
-    );
+    this.initiator = new Initiator(context, (peer) => this.epochs.differsInAny(peer), {
+      used: (kind, count) => this.#refiller.used(kind, count),
+      deferred: (own) => this.reviews.review(own.request.id),
+    });
     this.lasting = new LastingRequests(context, this);
     this.coverage = new BackupCoverage(context);
     this.backups = new BackupKeeper({
@@ -81,8 +82,15 @@ export class Daemon implements Disposable {
     this.recovery = new Recovery(context);
     lossesOf(context.store).lacksShare = (peer, key) => this.epochs.differs(peer, key);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
-    this.participant = new Participant(context, { approval, failed, fatal: options.fatal });
+    this.participant = new Participant(context, {
+      approval,
+      failed,
+      review: (id) => this.reviews.review(id),
+      fatal: options.fatal,
+    });
     const { initiator, participant } = this;
+    this.reviews = new Reviews(context, [initiator, participant], options.fatal);
+    context.policyApprovals.watchers.add(() => this.reviews.reviewAll());
     this.exchange = new ApprovalExchange({ context, initiator, participant, version, console, logger });
     this.confirmations = new Confirmations(context, logger);
     this.holdings = new Holdings(context, this);
@@ -114,6 +122,7 @@ export class Daemon implements Disposable {
       this.lasting.ended(request, end);
       caller.ends?.(end);
     };
+    this.reviews.opened();
     try {
       // An object that begins with a spread gets a hidden class of its own, which each waiting request would keep.
       return this.initiator.open(request, Object.assign({}, caller, { ends }));
@@ -148,6 +157,7 @@ export class Daemon implements Disposable {
     this.deletions.changed(keyId);
     this.freezes.changed(keyId);
     this.recovery.changed(keyId);
+    this.reviews.keyChanged(toHex(keyId));
   }
 
   /** The link to `peer` is up. */
@@ -221,6 +231,7 @@ export class Daemon implements Disposable {
   [Symbol.dispose](): void {
     this.#refiller[Symbol.dispose]();
     this.participant[Symbol.dispose]();
+    this.reviews[Symbol.dispose]();
     this.backups[Symbol.dispose]();
     this.deletions[Symbol.dispose]();
     this.#options.context.pool[Symbol.dispose]();
@@ -238,7 +249,12 @@ export class Daemon implements Disposable {
       case 'greeting':
         await this.exchange.greeted(from, body);
         return this.recovery.greeted(from);
+      case 'waits':
+        return this.initiator.answers.waits(from, toHex(body.id));
+      case 'approvals-wanted':
+        return this.participant.approvalsWanted(from, toHex(body.id), body.by);
       case 'request':
+        this.reviews.opened();
         return await this.participant.request(from, body);
       case 'lasting':
         return this.participant.keep(from, toHex(body.id));

@@ -131,12 +131,13 @@ export class Host implements Disposable {
     this.daemon.backups.start();
     // The new settings may allow what the old ones have refused, also to the clients of peers.
     this.context.policyApprovals.changed();
+    this.daemon.reviews.reviewAll();
     this.context.kept.sweep();
   }
 
   [Symbol.dispose](): void {
     this.daemon[Symbol.dispose]();
-    this.context.policyApprovals[Symbol.dispose]();
+
     this.context.kept[Symbol.dispose]();
   }
 

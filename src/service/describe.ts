@@ -31,7 +31,7 @@ import { printId, type Sharing } from '../protocol/key-share.js';
 import type { Keystore, ListedKey, ListedSharing, StoredKey } from '../storage/keystore/keystore.js';
 import { backupHints } from './backup-hints.js';
 import { describeFrozen } from './describe-frozen.js';
-import { findRequest, type ListedRequest, listRequests, notOpen } from './open-requests.js';
+import { awaitsApprovers, findRequest, type ListedRequest, listRequests, notOpen } from './open-requests.js';
 import {
   type CommandResult,
   type KeyDescription,
@@ -246,7 +246,7 @@ export function describeWithKeyName({ store }: DaemonContext, listed: ListedRequ
 export const describeForApprovers = (context: DaemonContext, listed: ListedRequest): RequestDescription => ({
   ...describeWithKeyName(context, listed),
   earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
-  waitsForPeople: context.policyApprovals.waitsForPeople(listed.request) || undefined,
+  waitsForPeople: awaitsApprovers(context, listed) || undefined,
 });
 
 /** One request with all that it says. Throws `USAGE` for an id that is not open. */

@@ -2,6 +2,7 @@
 
 import { MpcError, type PartyName } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
+import type { DaemonContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
@@ -17,6 +18,10 @@ export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTa
   readonly waitingFor: readonly PartyName[];
   /** The end of this party's approval of a peer's request. */
   readonly until: Date | undefined;
+  /** The parties that lack approvals, while others have approved the request. */
+  readonly approvalsWantedBy: readonly PartyName[];
+  /** Whether this party has passed the gate. */
+  readonly isCommitted: boolean;
 }
 
 /** All open requests, the oldest first. */
@@ -59,6 +64,14 @@ export function idBeginningWith(daemon: Daemon, digits: string): string {
   return id;
 }
 
+/** Whether the console of this party asks for approvals: for its own rules, or for those of another party. */
+export const awaitsApprovers = (
+  { policyApprovals }: Pick<DaemonContext, 'policyApprovals'>,
+  { request, approvalsWantedBy }: ListedRequest,
+): boolean =>
+  policyApprovals.waitsForPeople(request) ||
+  (approvalsWantedBy.length > 0 && policyApprovals.decides(request.operation.name));
+
 export const notOpen = (): MpcError =>
   new MpcError('USAGE', 'there is no open request of that id', {
     hint: 'list the open requests: ecdsa-mpc requests',
@@ -74,20 +87,25 @@ function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
     state,
     waitingFor,
     until: undefined,
+    approvalsWantedBy: isApproved ? [] : own.approvalsWantedBy,
+    isCommitted: own.isCommitted,
     keyTakenBy: state === 'approved' ? initiator.keyTakenBy(own) : undefined,
   };
 }
 
 function ofPeer(open: PeerRequest, self: PartyName): ListedRequest {
   const { request, valid, since, isApproved, until, isRunning } = open;
-  const state = isRunning ? 'running' : isApproved ? 'approved' : 'waiting';
+  const approvalsWantedBy = isRunning ? [] : open.approvalsWantedBy.filter((name) => name !== self);
+  const state = isRunning ? 'running' : isApproved && approvalsWantedBy.length === 0 ? 'approved' : 'waiting';
   return {
     request,
     valid,
     since,
     state,
-    waitingFor: open.isUndecided ? [self] : [],
+    waitingFor: open.isUndecided ? [self] : approvalsWantedBy,
     until: state === 'approved' ? until : undefined,
     keyTakenBy: undefined,
+    approvalsWantedBy,
+    isCommitted: open.isCommitted,
   };
 }

@@ -118,7 +118,7 @@ test('a slow approval holds no key, and the request waits as any other', async (
   await distant.pass(500);
   const { daemon, context } = distant.at('alice');
   const own = daemon.initiator.find(asked.id!)!;
-  assert.deepEqual([own.state, own.waitingFor, own.share], ['waiting', ['carol'], 'none']);
+  assert.deepEqual([own.state, own.waitingFor, own.partialSignature], ['waiting', ['carol'], 'none']);
   assert.deepEqual(
     context.running.list().filter(({ operation }) => operation === 'sign'),
     [],

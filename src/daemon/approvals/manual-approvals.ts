@@ -34,6 +34,10 @@ export class ManualApprovals {
     return [...this.#waiting.keys()];
   }
 
+  waitsForPolicy(id: string): boolean {
+    return this.#waiting.get(id)?.by === 'policy';
+  }
+
   isWaiting(id: string): boolean {
     return this.#waiting.has(id);
   }
@@ -65,7 +69,7 @@ export class ManualApprovals {
 
   /** Throws `USAGE` when no request of that id waits for the user. `client` decides in the place of the user. */
   approve(id: string, client?: string): void {
-    if (this.#waiting.get(id)?.by === 'policy')
+    if (this.waitsForPolicy(id))
       throw new MpcError('USAGE', 'the approval policy says who approves this request', {
         hint: 'approve the request in the console, with your passkey: ecdsa-mpc console',
       });

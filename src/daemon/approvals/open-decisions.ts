@@ -2,7 +2,6 @@
 
 import { checkPersonalApproval, checkRejection, type PersonalApproval } from '../../approvals/assertion.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import type { Catalog } from '../../content/catalog.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { MAX_APPROVALS } from '../control-messages.js';
 import type { ApprovalRequest } from './approval-request.js';
@@ -30,8 +29,6 @@ export interface Open {
   readonly isChange: boolean;
   /** The file that was in force when it came. */
   readonly policy: ApprovalPolicy | undefined;
-  /** The catalog with which the request is read. */
-  readonly catalog: Catalog | undefined;
   /** Set from when this party has read it and decides by the policy. */
   request?: ApprovalRequest;
 }
@@ -47,12 +44,11 @@ export class OpenDecisions {
   }
 
   /** From now on decisions of people on this request are taken, until the result is disposed. */
-  open(id: string, operation: string | undefined, catalog: Open['catalog']): Disposable {
+  open(id: string, operation: string | undefined): Disposable {
     const open: Open = {
       given: new Map(),
       isChange: operation === 'approvals',
       policy: this.#state.file.policy,
-      catalog,
     };
     this.#open.set(id, open);
     return {

@@ -9,8 +9,8 @@ import type { SumName } from '../../approvals/condition.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import { type FirstUse, MAX_SUSPENDED, People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { type JudgedRequest, type Judgement, judge } from '../../approvals/rules.js';
-import { type Counted, NOTHING_COUNTED, Spending } from '../../approvals/spending.js';
+import type { Judgement } from '../../approvals/rules.js';
+import { type Counted, Spending } from '../../approvals/spending.js';
 import type { Followed } from '../../approvals/suspensions.js';
 import { partiesOf } from '../../config/cluster.js';
 import { isForPeopleOnly } from '../../config/operations.js';
@@ -22,18 +22,24 @@ import { quoted } from '../../core/untrusted.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { encodeRequest } from '../control-messages.js';
-import { judgeLot } from '../lots/judge-lot.js';
+import { BusyError } from '../requests/key-lock.js';
 import type { ValidRequest } from '../requests/validate-request.js';
-import { type ApprovalRequest, type Decision, denial } from './approval-request.js';
+import { type ApprovalRequest, type Decision, rejecting } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
-import { type CheckedApproval, isGivenUnder, type Open, OpenDecisions } from './open-decisions.js';
+import { type CheckedApproval, isGivenUnder, OpenDecisions } from './open-decisions.js';
 import { PolicyChanges } from './policy-changes.js';
 import { INSTALL, type PolicyChange, PolicyFile } from './policy-file.js';
 import type { PolicyContext, PolicyState } from './policy-state.js';
-import { Rounds } from './rounds.js';
-import { whyNot } from './why-not.js';
+import { type Verdict, verdictOf } from './verdict.js';
 
 export type StateFolder = Pick<SecretFolder, 'path' | 'read' | 'replace'>;
+
+/** The requests of one session, which the rules allow together. Their amounts are reserved until this is disposed. */
+export interface Admission extends Disposable {
+  readonly judgements: readonly Judgement[];
+  /** Counts the amounts durably, in place of the reservation. */
+  readonly count: () => Counted;
+}
 
 export class PolicyApprovals {
   /** Whether the settings say that the approval policy decides. */
@@ -52,7 +58,6 @@ export class PolicyApprovals {
   readonly #waiting: ManualApprovals;
   readonly #decisions: OpenDecisions;
   readonly #changes: PolicyChanges;
-  readonly #rounds: Rounds;
 
   /** `folder` is the state folder. Throws `CONFIG` or `FILE` when a file in it cannot be used. */
   constructor(context: PolicyContext, folder: StateFolder, waiting: ManualApprovals) {
@@ -66,12 +71,23 @@ export class PolicyApprovals {
     const state: PolicyState = { file: this.file, people: this.people, policy: () => this.#policy() };
     this.#decisions = new OpenDecisions(context, state);
     this.#changes = new PolicyChanges(context, state);
-    this.#rounds = new Rounds(context.clock, waiting, (id) => this.#judgeAgain(id));
   }
 
   /** Whether the approval policy decides on requests for this operation. */
   decides(operation: string): boolean {
-    return this.isInForce || isForPeopleOnly(operation);
+    if (this.isInForce || isForPeopleOnly(operation)) return true;
+    if (operation !== 'approvals' || !this.file.policy?.people.size) return false;
+    // Otherwise one requester could replace the rule by which freezes are lifted.
+    const mode = this.#context.approvalMode();
+    return mode === 'auto' || mode === 'command';
+  }
+
+  hashFor(operation: string): string | undefined {
+    return operation === 'approvals' || this.decides(operation) ? this.file.policy?.hash : undefined;
+  }
+
+  isBehind(peer: PartyName): boolean {
+    return this.#context.isBehind(peer);
   }
 
   /** What the approval policy lists for readers, where it decides. */
@@ -134,7 +150,7 @@ export class PolicyApprovals {
     const lacking = new Set(named.filter((person) => !here.has(person)));
     for (const person of lacking) this.people.suspend(person, true, []);
     if (lacking.size === 0) return;
-    this.#rounds.begin();
+    this.#peopleChanged();
     this.changed();
   }
 
@@ -147,7 +163,7 @@ export class PolicyApprovals {
 
   /** From now on decisions of people on this request are taken, until the result is disposed. */
   open(id: string, operation?: string): Disposable {
-    return this.#decisions.open(id, operation, this.catalog);
+    return this.#decisions.open(id, operation);
   }
 
   /** Ids of the requests that wait for people. */
@@ -188,10 +204,14 @@ export class PolicyApprovals {
   /** Decides on an open request; see `Approval`. */
   async wait(request: ApprovalRequest, signal: AbortSignal): Promise<Decision> {
     throwIfAborted(signal);
-    const decision = this.#decide(this.#decisions.read(request), request);
-    if (decision !== undefined) return decision;
-    this.#rounds.plan();
-    return this.#waiting.wait(request, signal, 'policy');
+    this.#decisions.read(request);
+    return this.decisionOn(request) ?? this.#waiting.wait(request, signal, 'policy');
+  }
+
+  /** Ends the waiting of a request, unless the verdict is still to wait. */
+  settle(request: ApprovalRequest): void {
+    const decision = this.#waiting.waitsForPolicy(request.id) ? this.decisionOn(request) : undefined;
+    if (decision !== undefined) this.#waiting.decide(request.id, decision);
   }
 
   /**
@@ -200,7 +220,7 @@ export class PolicyApprovals {
    */
   add(id: string, approval: PersonalApproval): boolean {
     const isNew = this.#decisions.add(id, approval);
-    if (isNew) this.#judgeAgain(id);
+    if (isNew && approval.decision === 'approved') this.#context.review(id);
     return isNew;
   }
 
@@ -243,53 +263,72 @@ export class PolicyApprovals {
     if (this.#changes.takeMissed(sender, change)) this.#begin();
   }
 
-  /** How a request stands. Throws `CONFIG` when no approval policy is installed. */
-  judge(request: ApprovalRequest): Judgement {
+  /** Gathers the inputs of the verdict. Throws `CONFIG` when no approval policy is installed. */
+  verdictOn(request: ApprovalRequest): Verdict {
     const policy = this.#policy();
+    const spending = this.#spending;
     const now = this.#context.clock.now();
-    const given = this.given(request.lot ?? request.id)
-      .filter(({ approval }) => isGivenUnder(policy, approval, now))
-      .map(({ approval: { person }, console }) => ({ person, console }));
-    const judgeOne = (one: JudgedRequest): Judgement =>
-      judge(policy, one, given, {
-        now,
-        spent: (rule, sum) => this.#spending.spent(policy, rule, now, sum),
-        suspended: this.people.suspended,
-      });
-    return request.keys ? judgeLot(request, judgeOne) : judgeOne({ ...request, ...this.#namesOf(request) });
-  }
-
-  /**
-   * Judges approved requests once more, before this party acts on them: file, time and sums may have changed. Before its
-   * shares of signatures leave (`isSigning`), the amounts are counted for the limits per day, all or none. Throws
-   * `DISAGREEMENT` unless all requests are still allowed.
-   */
-  confirm(requests: readonly ApprovalRequest[], isSigning = false): Counted {
-    this.checkNotStopped(requests);
-    if (!requests.some(({ operation }) => this.decides(operation))) return NOTHING_COUNTED;
-    const counts = requests.flatMap((request) => {
-      if (this.#isMisread(this.#decisions.of(request.id))) throw refused(MISREAD);
-      const judgement = this.judge(request);
-      if (judgement.decision !== 'approved') throw notAnyMore(whyNot(judgement));
-      return judgement.counts.map((count) => ({ ...count, id: request.id }));
+    return verdictOf({
+      request,
+      policy,
+      isBehind: this.isBehind(request.from),
+      key: this.#namesOf(request),
+      approvals: this.given(request.lot ?? request.id)
+        .filter(({ approval }) => isGivenUnder(policy, approval, now))
+        .map(({ approval: { person }, console }) => ({ person, console })),
+      rejection: this.rejection(request.id)?.approval,
+      suspended: this.people.suspended,
+      spent: (rule, sum) => spending.spent(policy, rule, now, sum),
+      spentOrReserved: spending.hasReservations
+        ? (rule, sum) => spending.spentOrReserved(policy, rule, now, sum)
+        : undefined,
+      now,
     });
+  }
+
+  /** What each rule says of a request. Throws as {@link verdictOn} does. */
+  judge(request: ApprovalRequest): Judgement {
+    return this.verdictOn(request).judgement;
+  }
+
+  /** The verdict as this party's answer, or nothing while the request waits. A reservation holds up only the session. */
+  decisionOn(request: ApprovalRequest): Decision | undefined {
+    const by = 'policy';
+    if (this.file.policy === undefined)
+      return { decision: 'rejected', by, reason: `${this.#context.self} has no approval policy` };
+    const verdict = this.verdictOn(request);
+    if (verdict.is === 'deny') return rejecting(by, verdict.refusal);
+    if (verdict.is === 'wait' && verdict.until !== 'reservation ended') return undefined;
+    const decision = 'approved';
+    const { rule, rules } = verdict.judgement;
+    if (rules.length > 1) return { decision, by, rule, rules: [...rules] };
+    const { names } = this.#namesOf(request);
+    return names.length === 0 ? { decision, by, rule } : { decision, by, rule, names: [...names] };
+  }
+
+  /** Throws {@link BusyError} unless each request is allowed now, and `DISAGREEMENT` if they exceed a limit only together. */
+  admit(requests: readonly ApprovalRequest[]): Admission {
+    const judgements = requests.map((request) => {
+      const verdict = this.verdictOn(request);
+      if (verdict.is !== 'allow')
+        throw new BusyError('the approval policy does not allow the request at the moment');
+      return verdict.judgement;
+    });
+    const counts = judgements.flatMap((each, i) =>
+      each.counts.map((count) => ({ ...count, id: requests[i]!.id })),
+    );
     const [policy, now] = [this.#policy(), this.#context.clock.now()];
-    // Also before the session: then the requests that fit can run again without the others.
     if (!this.#spending.allows(policy, counts, now))
-      throw notAnyMore('the amount would exceed a limit per day');
-    return isSigning ? this.#spending.count(policy, counts, now) : NOTHING_COUNTED;
-  }
-
-  /** Throws `DISAGREEMENT` if a person has rejected one of the requests. A share that is sent again passes only this check. */
-  checkNotStopped(requests: readonly Pick<ApprovalRequest, 'id'>[]): void {
-    for (const { id } of requests) {
-      const rejection = this.rejection(id);
-      if (rejection !== undefined) throw refused(`${rejection.approval.person} has rejected the request`);
-    }
-  }
-
-  [Symbol.dispose](): void {
-    this.#rounds[Symbol.dispose]();
+      throw refused('together the requests of the session would exceed a limit per day');
+    const reservation = this.#spending.reserve(policy, counts);
+    return {
+      judgements,
+      count: () => {
+        using _ended = reservation;
+        return this.#spending.count(policy, counts, now);
+      },
+      [Symbol.dispose]: () => reservation[Symbol.dispose](),
+    };
   }
 
   /** Another file is in force. */
@@ -302,7 +341,6 @@ export class PolicyApprovals {
   }
 
   #peopleChanged(): void {
-    this.#rounds.begin();
     for (const watcher of this.watchers) watcher();
   }
 
@@ -318,50 +356,7 @@ export class PolicyApprovals {
       hint: INSTALL,
     });
   }
-
-  /** What the rules say now; `undefined` while people can still approve it. */
-  #decide(open: Open, request: ApprovalRequest): Decision | undefined {
-    const by = 'policy';
-    if (this.file.policy === undefined)
-      return { decision: 'rejected', by, reason: `${this.#context.self} has no approval policy` };
-    // The exchange ends it.
-    if (this.rejection(request.id) !== undefined) return undefined;
-    if (this.#isMisread(open)) return { decision: 'rejected', by, reason: MISREAD };
-    const judgement = this.judge(request);
-    const { decision, rule, rules } = judgement;
-    // People have decided on the lot, and are not asked for its keys.
-    if (decision === 'waiting' && request.lot === undefined) return undefined;
-    if (decision !== 'approved') return denial(judgement);
-    if (rules.length > 1) return { decision, by, rule, rules: [...rules] };
-    const { names } = this.#namesOf(request);
-    return names.length === 0 ? { decision, by, rule } : { decision, by, rule, names: [...names] };
-  }
-
-  /** Whether the facts of a request may be others by now. */
-  #isMisread({ catalog }: Open): boolean {
-    return catalog !== this.catalog && JSON.stringify(catalog) !== JSON.stringify(this.catalog);
-  }
-
-  /** Judges the request `id` if it waits. Returns the number of its keys, or of its messages and their calls. */
-  #judgeAgain(id: string): number {
-    const open = this.#decisions.find(id);
-    if (open?.request === undefined || !this.isWaiting(id)) return 0;
-    const decision = this.#decide(open, open.request);
-    if (decision !== undefined) this.#waiting.decide(id, decision);
-    return (
-      open.request.keys?.length ??
-      open.request.messages.reduce((sum, { calls }) => sum + (calls?.length ?? 1), 0)
-    );
-  }
 }
 
 /** One object for each file, so that most comparisons take no time. */
 const catalogIn = memoized((policy: ApprovalPolicy) => catalogOf(policy));
-
-const MISREAD =
-  'the list of tokens, chains, contracts or wallets has changed since the request was read: ask again';
-
-const notAnyMore = (why: string): MpcError =>
-  new MpcError('DISAGREEMENT', `the approval policy does not allow the request any more: ${why}`, {
-    hint: 'ask again',
-  });

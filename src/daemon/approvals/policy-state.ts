@@ -2,7 +2,9 @@
 import type { People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { ClusterConfig } from '../../config/cluster.js';
+import type { Settings } from '../../config/settings.js';
 import type { Clock } from '../../core/clock.js';
+import type { PartyName } from '../../core/errors.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { PolicyFile, PolicyFileContext } from './policy-file.js';
 
@@ -10,6 +12,11 @@ export interface PolicyContext extends PolicyFileContext {
   readonly cluster: ClusterConfig;
   readonly store: Keystore;
   readonly clock: Clock;
+  readonly approvalMode: () => Settings['approval']['by'] | undefined;
+  /** Whether this party may still get a policy change from `peer` that it has missed. */
+  readonly isBehind: (peer: PartyName) => boolean;
+  /** Has the verdict on an open request computed again. */
+  readonly review: (id: string) => void;
 }
 
 export interface PolicyState {

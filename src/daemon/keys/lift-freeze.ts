@@ -4,16 +4,16 @@ import { invariant } from '../../core/errors.js';
 import { freezeOf } from '../../party/operations/unfreeze.js';
 import { hashOfContent } from '../../storage/audit/request-id.js';
 import type { DaemonContext } from '../context.js';
-import { approvalRequest, type ValidRequest } from '../requests/validate-request.js';
+import type { ValidRequest } from '../requests/validate-request.js';
 
-/** Lifts the freeze, and keeps the approvals as its proof. Throws `DISAGREEMENT` unless people approve the request now. */
+/** Lifts the freeze, and keeps the approvals as its proof.  */
 export function liftFreeze(
   { keys, policyApprovals }: Pick<DaemonContext, 'keys' | 'policyApprovals'>,
   request: ValidRequest,
 ): void {
   const { id, from, content } = request;
   invariant(content.operation === 'unfreeze', 'another operation lifts a freeze');
-  policyApprovals.confirm([approvalRequest(request)]);
+
   keys.freezer.lift({
     ...freezeOf(content),
     from,

@@ -27,7 +27,7 @@ export async function runLot(lot: OwnRequest, run: LotRun): Promise<void> {
       const request = inLot(await daemon.read(content), lot.request.id, tree.proofOf(place));
       tally.done(key, await runKey(lot, request, run));
     } catch (cause) {
-      lot.over.signal.throwIfAborted();
+      lot.signal.throwIfAborted();
       hasFailed = true;
       tally.leave(key, asMpcError(cause));
     }
@@ -40,13 +40,13 @@ async function runKey(
   request: ValidRequest,
   { context: { self, signal }, daemon, backupTarget }: LotRun,
 ): Promise<BackupOutcome> {
-  lot.over.signal.throwIfAborted();
+  lot.signal.throwIfAborted();
   // A peer that was lost has forgotten the lot, and would wait for a decision on this key alone.
   const culprits = request.participants.parties.filter((name) => !lot.canvass.approvals.has(name));
   if (culprits.length > 0)
     throw new MpcError('PEER_LEFT', `${culprits.join(', ')} has left since the approval`, { culprits });
   const own = daemon.open(request, { emit() {}, signal, backupTarget });
-  const stopListening = whenAborted(lot.over.signal, () => own.endWithLot(lot.ending!));
+  const stopListening = whenAborted(lot.signal, () => own.endWithLot(lot.ending!));
   try {
     return (await daemon.run(own)) as BackupOutcome;
   } catch (cause) {

@@ -17,8 +17,8 @@ const RESERVE: Load = { count: 1_000, bytes: 2 * 1024 * 1024 };
 /** A client or the operator. Their requests that wait for people count apart, and so hold up none of their other requests. */
 type Asker = string;
 
-const askerOf = ({ request, canvass }: OwnRequest): Asker =>
-  `${request.facts.client ?? ''} ${canvass.isToAll}`;
+const askerOf = ({ request, canvass }: OwnRequest, isToAll = canvass.isToAll): Asker =>
+  `${request.facts.client ?? ''} ${isToAll}`;
 
 /** The requests of this party that may be open at one peer. */
 class Room {
@@ -62,9 +62,12 @@ class Room {
   }
 
   drop(own: OwnRequest): void {
-    const asker = askerOf(own);
-    const kept = this.kept.get(asker);
-    if (kept?.delete(own) && kept.size === 0) this.kept.delete(asker);
+    if (this.kept.size === 0) return;
+    // The request may have been kept before it began to wait for people.
+    for (const asker of [askerOf(own), askerOf(own, false)]) {
+      const kept = this.kept.get(asker);
+      if (kept?.delete(own) && kept.size === 0) this.kept.delete(asker);
+    }
   }
 
   #count(own: Load, count: number, bytes: number): void {
@@ -86,7 +89,7 @@ export class Announcer {
   /** Sends `peer` its proposal of the request, now or when it can be sent. */
   announce(own: OwnRequest, peer: PartyName): void {
     const room = this.#roomAt(peer);
-    const isNext = this.#context.isUp(peer) && (!room.isFull || own.told.has(peer));
+    const isNext = this.#context.isUp(peer) && (!room.isFull || own.notified.has(peer));
     const found = isNext ? room.take(own) : undefined;
     if (found === 'taken') this.#send(own, peer, room);
     else room.keep(own);
@@ -112,7 +115,7 @@ export class Announcer {
     if (room.nextSlice === undefined) this.#sendKept(peer);
   }
 
-  /** The request has ended here, and is sent to nobody any more. */
+  /** The request is sent to nobody any more, unless it is announced again. */
   forget(own: OwnRequest): void {
     for (const [peer, room] of this.#rooms) {
       room.drop(own);
@@ -155,8 +158,10 @@ export class Announcer {
     const { post } = this.#context;
     const { id, content } = own.canvass.asked.get(peer)!;
     room.drop(own);
-    own.told.add(peer);
+    own.sentTo(peer);
     post(peer, 'request', { content, lasts: own.lasts, toAll: own.canvass.isToAll });
+    if (own.approvalsWantedBy.length > 0)
+      post(peer, 'approvals-wanted', { id: own.id, by: [...own.approvalsWantedBy] });
     const approvals = countingApprovals(this.#context, id);
     if (approvals.length > 0) post(peer, 'approvals', { id: own.id, approvals });
   }

@@ -1,6 +1,7 @@
 /** Stores the shares of one session, for those of its requests that last. A session may serve other requests, too. */
 import { invariant, MpcError } from '../../core/errors.js';
-import type { ShareFacts, StoredSigning } from '../../party/operations/operation.js';
+import type { ShareFacts } from '../../party/operations/gate.js';
+import type { StoredSigning } from '../../party/operations/operation.js';
 import type { ShareKeeper } from '../../protocol/deliver-shares.js';
 import type { SignatureShare } from '../../protocol/signature-share.js';
 import type { DaemonContext } from '../context.js';
@@ -9,15 +10,12 @@ import { partsOf, type ValidRequest } from './validate-request.js';
 
 type Context = Pick<DaemonContext, 'self' | 'shares' | 'synced' | 'sync'>;
 
-/** What a session reads and changes of an open request. */
-export type ShareOwner = Pick<OpenRequest, 'lasts' | 'share'>;
-
 export class AttemptShares {
   /** The shares of an earlier attempt, where the session finishes one. */
   readonly stored: StoredSigning | undefined;
   readonly #context: Context;
   readonly #requests: readonly ValidRequest[];
-  readonly #owners: readonly ShareOwner[];
+  readonly #owners: readonly OpenRequest[];
   /** The shares of all requests, once there are such. */
   #signing: StoredSigning | undefined;
 
@@ -25,7 +23,7 @@ export class AttemptShares {
   constructor(
     context: Context,
     requests: readonly ValidRequest[],
-    owners: readonly ShareOwner[],
+    owners: readonly OpenRequest[],
     isAgain: boolean,
   ) {
     this.#context = context;
@@ -66,7 +64,7 @@ export class AttemptShares {
 
   /** Whether the request `id` can send its share again. Its amount must stay counted then. */
   isGiven(id: string): boolean {
-    return this.#requests.some((request, i) => request.id === id && isGiven(this.#owners[i]!));
+    return this.#owners.some((owner, i) => isGiven(owner) && this.#requests[i]!.id === id);
   }
 
   /** Erases the given shares, durably. They have not left this party, and a share of another signer is wrong. */
@@ -75,7 +73,7 @@ export class AttemptShares {
     if (!this.#owners.some(isGiven)) return;
     for (const [i, owner] of this.#owners.entries()) {
       if (isGiven(owner)) shares.giveUp(this.#requests[i]!.id);
-      owner.share = 'none';
+      owner.dropPartialSignature();
     }
     sync();
   }
@@ -93,10 +91,10 @@ export class AttemptShares {
       if (!owner.lasts) continue;
       const own = { ...signing, digests: digests[i]!, presignatures: presignatures[i]!, shares: shares[i]! };
       this.#context.shares.put(this.#requests[i]!.id, own, share === 'given');
-      owner.share = share;
+      owner.storePartialSignature(share);
     }
     return count;
   }
 }
 
-const isGiven = ({ share }: ShareOwner): boolean => share === 'given';
+const isGiven = ({ partialSignature }: OpenRequest): boolean => partialSignature === 'given';

@@ -4,7 +4,10 @@
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import type { KeyHolder } from '../../party/operations/operation.js';
-import { holdersOf, type ValidRequest, withParties } from './validate-request.js';
+import { holdersOf, type ValidRequest, withDecoding, withParties } from './validate-request.js';
+
+/** The quorum for which a party has approved a request. */
+export type ApprovalScope = readonly PartyName[] | 'any';
 
 /** Why a party takes no part. */
 export interface Withheld {
@@ -24,56 +27,129 @@ export interface CanvassContext extends KeyHolder {
 const partiesIn = ({ participants }: ValidRequest): readonly PartyName[] => participants.parties;
 
 export class Canvass {
-  /** The request for the parties that should carry it out. */
-  proposal: ValidRequest;
-  /** The peers that are asked, and the proposal for each. */
-  readonly asked = new Map<PartyName, ValidRequest>();
-  /** The parties that have approved: for one quorum, or for any. */
-  readonly approvals = new Map<PartyName, readonly PartyName[] | 'any'>();
-  readonly withheld = new Map<PartyName, Withheld>();
-  /** Whether every holder is asked. */
-  isToAll = false;
+  #proposal: ValidRequest;
+  readonly #asked = new Map<PartyName, ValidRequest>();
+  readonly #approvals = new Map<PartyName, ApprovalScope>();
+  readonly #withheld = new Map<PartyName, Withheld>();
+  #lackingApprovals: readonly PartyName[] = [];
+  #isToAll = false;
   readonly #context: CanvassContext;
 
   constructor(context: CanvassContext, request: ValidRequest) {
     this.#context = context;
-    this.proposal = request;
+    this.#proposal = request;
     this.propose(request);
+  }
+
+  /** The request for the parties that should carry it out. */
+  get proposal(): ValidRequest {
+    return this.#proposal;
+  }
+
+  /** The peers that are asked, and the proposal for each. */
+  get asked(): ReadonlyMap<PartyName, ValidRequest> {
+    return this.#asked;
+  }
+
+  get approvals(): ReadonlyMap<PartyName, ApprovalScope> {
+    return this.#approvals;
+  }
+
+  get withheld(): ReadonlyMap<PartyName, Withheld> {
+    return this.#withheld;
+  }
+
+  /** The peers that have answered that they wait for approvers. */
+  get lackingApprovals(): readonly PartyName[] {
+    return this.#lackingApprovals;
+  }
+
+  /** Whether every holder is asked. */
+  get isToAll(): boolean {
+    return this.#isToAll;
   }
 
   /** The parties of the proposal that have not approved it. */
   get waitingFor(): readonly PartyName[] {
-    return partiesIn(this.proposal).filter((name) => !this.#hasApproved(name, this.proposal));
+    return partiesIn(this.#proposal).filter((name) => !this.#hasApproved(name, this.#proposal));
   }
 
   /** Why a party of the proposal takes no part, if one does not. */
   get obstacle(): Withheld | undefined {
-    if (this.withheld.size === 0) return undefined;
-    return [...this.withheld].findLast(([name]) => partiesIn(this.proposal).includes(name))?.[1];
+    if (this.#withheld.size === 0) return undefined;
+    return [...this.#withheld].findLast(([name]) => partiesIn(this.#proposal).includes(name))?.[1];
+  }
+
+  approve(party: PartyName, scope: ApprovalScope): void {
+    this.forgetAnswer(party);
+    this.#approvals.set(party, scope);
+  }
+
+  lacksApprovals(peer: PartyName): void {
+    this.forgetAnswer(peer);
+    this.#lackingApprovals = this.#lackingApprovals.concat(peer);
+  }
+
+  withhold(peer: PartyName, withheld: Withheld): void {
+    this.forgetAnswer(peer);
+    // A refusal says more than the failure of the attempt that it has ended.
+    if (this.#withheld.get(peer)?.by === undefined) this.#withheld.set(peer, withheld);
+  }
+
+  forgetAnswer(party: PartyName): void {
+    this.#approvals.delete(party);
+    if (this.#lackingApprovals.includes(party))
+      this.#lackingApprovals = this.#lackingApprovals.filter((name) => name !== party);
+  }
+
+  readmit(peer: PartyName): void {
+    this.#withheld.delete(peer);
+  }
+
+  redecode(decoded: ValidRequest): void {
+    const before = this.#proposal;
+    this.#proposal = withDecoding(before, decoded);
+    for (const [peer, request] of this.#asked)
+      this.#asked.set(peer, request === before ? this.#proposal : withDecoding(request, decoded));
+  }
+
+  /** The key has other holders, so all proposals are replaced. Throws if the request allows no quorum of the new holders. */
+  proposeAnew(isUp: (peer: PartyName) => boolean): void {
+    const request = this.among(isUp) ?? this.among(() => true) ?? this.#proposal;
+    request.operation.participants(request.content, { ...this.#context, isOpen: true });
+    const holders = holdersOf(request, this.#context);
+    for (const peer of [...this.#asked.keys()])
+      if (holders.includes(peer) && this.#hasApproved(peer, request)) this.#asked.set(peer, request);
+      else {
+        this.#asked.delete(peer);
+        this.forgetAnswer(peer);
+      }
+    this.propose(request);
+    if (this.#isToAll) this.askAll(isUp);
   }
 
   /** Makes `request` the proposal. Returns the peers that have to be told, and that then decide anew. */
   propose(request: ValidRequest): readonly PartyName[] {
-    this.proposal = request;
+    this.#proposal = request;
     const peers = partiesIn(request).filter((name) => {
       if (name === this.#context.self || this.#hasApproved(name, request)) return false;
-      const before = this.asked.get(name);
+      const before = this.#asked.get(name);
       return before === undefined || before.facts.quorum?.join() !== request.facts.quorum?.join();
     });
     for (const peer of peers) {
-      this.asked.set(peer, request);
-      this.approvals.delete(peer);
+      this.#asked.set(peer, request);
+      this.#approvals.delete(peer);
     }
     return peers;
   }
 
   /** Asks the other holders, too. Each gets a quorum that contains it, if the request allows one. */
   askAll(isUp: (peer: PartyName) => boolean): void {
-    this.isToAll = true;
-    for (const peer of holdersOf(this.proposal, this.#context)) {
-      if (peer === this.#context.self || this.asked.has(peer)) continue;
+    this.#isToAll = true;
+    for (const peer of holdersOf(this.#proposal, this.#context)) {
+      if (peer === this.#context.self || this.#asked.has(peer)) continue;
       const own = this.among((name) => name === peer || isUp(name), peer);
-      this.asked.set(peer, own !== undefined && partiesIn(own).includes(peer) ? own : this.proposal);
+      this.#asked.set(peer, own !== undefined && partiesIn(own).includes(peer) ? own : this.#proposal);
     }
   }
 
@@ -84,21 +160,21 @@ export class Canvass {
   /** The request for any parties that have all approved it and are up. */
   approved(isUp: (peer: PartyName) => boolean): ValidRequest | undefined {
     const { self } = this.#context;
-    const proposed = [...this.asked.values()].find(
+    const proposed = [...this.#asked.values()].find(
       (request) =>
         this.isApproved(request) && partiesIn(request).every((name) => name === self || isUp(name)),
     );
-    return proposed ?? this.among((name) => this.approvals.get(name) === 'any' && isUp(name));
+    return proposed ?? this.among((name) => this.#approvals.get(name) === 'any' && isUp(name));
   }
 
   /** The request for parties that are present and not withheld. Undefined when there are too few, or the caller has named the quorum. */
   among(isPresent: (peer: PartyName) => boolean, first?: PartyName): ValidRequest | undefined {
-    const { operation, content } = this.proposal;
+    const { operation, content } = this.#proposal;
     const context = this.#context;
-    const isUp = (peer: PartyName): boolean => !this.withheld.has(peer) && isPresent(peer);
+    const isUp = (peer: PartyName): boolean => !this.#withheld.has(peer) && isPresent(peer);
     try {
       const parties = operation.choice?.choose(content, context, { ...context, isUp, first });
-      return parties && withParties(context, this.proposal, parties);
+      return parties && withParties(context, this.#proposal, parties);
     } catch (error) {
       // The key may be gone or disabled by now.
       if (error instanceof MpcError && error.code !== 'BUG') return undefined;
@@ -107,7 +183,7 @@ export class Canvass {
   }
 
   #hasApproved(party: PartyName, { facts }: ValidRequest): boolean {
-    const approval = this.approvals.get(party);
+    const approval = this.#approvals.get(party);
     return approval === 'any' || (approval !== undefined && approval.join() === facts.quorum?.join());
   }
 }

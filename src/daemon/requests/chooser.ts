@@ -72,9 +72,7 @@ export class Chooser {
   withhold(own: OwnRequest, peer: PartyName, withheld: Withheld): void {
     const { canvass } = own;
     if (withheld.by !== undefined && !canvass.withheld.has(peer)) this.#failed(peer);
-    // A refusal says more than the failure of the attempt that it has ended.
-    if (canvass.withheld.get(peer)?.by === undefined) canvass.withheld.set(peer, withheld);
-    canvass.approvals.delete(peer);
+    canvass.withhold(peer, withheld);
     own.headStart?.callOff();
     if (own.peers.includes(peer)) own.batch?.abort(withheld.error);
   }
@@ -85,8 +83,7 @@ export class Chooser {
     const other = this.withoutCutOff(own);
     if (other === undefined) return;
     // The share stays stored until the next attempt stores one, in case the peer is back by then.
-    own.cutOff = undefined;
-    own.share = 'none';
+    own.abandonCutOff();
     this.#failed(peer);
     this.#propose(own, other);
     this.consider(own);
@@ -103,7 +100,7 @@ export class Chooser {
   /** Has the parties of `request` finish their attempt, which was cut off. */
   finish(own: OwnRequest, request: ValidRequest): void {
     const { canvass } = own;
-    own.cutOff = request;
+    own.resumeCutOff(request);
     if (canvass.proposal.facts.quorum?.join() !== request.facts.quorum?.join()) this.#propose(own, request);
     this.consider(own);
   }
@@ -111,8 +108,7 @@ export class Chooser {
   /** Gives up the attempt that was cut off. This party's share of it has not left, and is erased. */
   giveUpCutOff(own: OwnRequest): void {
     this.#context.shares.giveUp(own.request.id);
-    own.cutOff = undefined;
-    own.share = 'none';
+    own.abandonCutOff();
   }
 
   /** Looks at the answers again. The parties of an attempt stay until the attempt is over. */
@@ -120,13 +116,52 @@ export class Chooser {
     if (own.step !== 'waiting' || own.ending !== undefined) return;
     const before = own.chosen;
     if (before !== undefined && (own.cutOff ?? before) === before && own.canvass.isApproved(before)) return;
-    own.chosen = undefined;
-    if (this.#hasProposal(own)) own.chosen = this.#choose(own, isLate);
-    if (own.chosen === before) return;
-    if (own.chosen !== undefined) this.#show(own, own.chosen);
-    own.queue?.leave(own);
-    own.condition.changed();
-    this.#changed(own);
+    if (before !== undefined) own.choose(undefined);
+    const chosen = this.#hasProposal(own) ? this.#choose(own, isLate) : undefined;
+    if (chosen !== undefined) {
+      own.choose(chosen);
+      this.#show(own, chosen);
+    }
+    this.#askForApprovals(own);
+    if (chosen !== before) this.#changed(own);
+  }
+
+  /** Sends the request to every holder, since it waits for approvers at some party. */
+  askAll(own: OwnRequest): void {
+    const { canvass } = own;
+    if (canvass.isToAll) return;
+    const before = new Set(canvass.asked.keys());
+    canvass.askAll(this.#context.isUp);
+    for (const peer of canvass.asked.keys()) if (!before.has(peer)) this.#announcer.announce(own, peer);
+  }
+
+  /** Proposes parties among the key's new holders. Throws if there are none. */
+  holdersChanged(own: OwnRequest): void {
+    const { canvass } = own;
+    if (own.cutOff !== undefined) this.giveUpCutOff(own);
+    this.#announcer.forget(own);
+    canvass.proposeAnew(this.#context.isUp);
+    for (const peer of canvass.asked.keys())
+      if (!canvass.withheld.has(peer)) this.#announcer.announce(own, peer);
+  }
+
+  /** Has all consoles ask for approvals that only some parties need. The answers to the last approval get a moment to arrive. */
+  #askForApprovals(own: OwnRequest): void {
+    const { self, clock, post } = this.#context;
+    const wanting = (): readonly PartyName[] => {
+      const { approvals, lackingApprovals } = own.canvass;
+      return own.isApproved || approvals.size === 0
+        ? []
+        : lackingApprovals.concat(approvals.has(self) ? [] : self).sort();
+    };
+    if (wanting().join() === own.approvalsWantedBy.join()) return;
+    own.startTimer('approvals', () =>
+      clock.after(PROPOSED_MILLIS, () => {
+        own.stopTimer('approvals');
+        own.wantApprovals(wanting());
+        for (const peer of own.notified) post(peer, 'approvals-wanted', { id: own.id, by: [...wanting()] });
+      }),
+    );
   }
 
   /** `error`, which also names others who could sign. */
@@ -143,7 +178,7 @@ export class Chooser {
   #choose(own: OwnRequest, isLate: boolean): ValidRequest | undefined {
     const { self, isUp, clock } = this.#context;
     const { canvass, peers } = own;
-    if (!canvass.approvals.has(self) || own.timers.recall !== undefined) return undefined;
+    if (!canvass.approvals.has(self) || own.isRecalling) return undefined;
     if (own.cutOff !== undefined) return canvass.isApproved(own.cutOff) ? own.cutOff : undefined;
     const proposed = canvass.isApproved(canvass.proposal) ? canvass.proposal : undefined;
     const areUp = peers.every(isUp);
@@ -151,10 +186,12 @@ export class Chooser {
     if (canvass.approvals.size === 1) return undefined;
     const other = canvass.approved(isUp);
     if (other === undefined || isLate || !areUp) return other ?? proposed;
-    own.timers.proposed ??= clock.after(PROPOSED_MILLIS, () => {
-      own.stopTimer('proposed');
-      this.consider(own, true);
-    });
+    own.startTimer('proposed', () =>
+      clock.after(PROPOSED_MILLIS, () => {
+        own.stopTimer('proposed');
+        this.consider(own, true);
+      }),
+    );
     return undefined;
   }
 
@@ -164,7 +201,7 @@ export class Chooser {
     const { canvass } = own;
     const { obstacle } = canvass;
     if (obstacle === undefined) return true;
-    if (own.share === 'given') {
+    if (own.partialSignature === 'given') {
       own.end({ error: obstacle.error, state: 'undecided' });
       return false;
     }
@@ -179,9 +216,11 @@ export class Chooser {
     }
     if (own.lasts && this.#asksAgain(own)) return this.#hasProposal(own, mayWait);
     if (mayWait && later !== undefined)
-      own.timers.absent ??= clock.after(ABSENT_MILLIS, () => {
-        if (own.ending === undefined && this.#hasProposal(own, false)) this.consider(own);
-      });
+      own.startTimer('absent', () =>
+        clock.after(ABSENT_MILLIS, () => {
+          if (own.ending === undefined && this.#hasProposal(own, false)) this.consider(own);
+        }),
+      );
     else own.end({ error: obstacle.error, state: STATES[obstacle.by ?? 'end'] });
     return false;
   }
@@ -193,7 +232,7 @@ export class Chooser {
       ([, { by, error }]) => by === undefined && ['TIMEOUT', 'PEER_LEFT'].includes(error.code),
     );
     for (const [peer] of peers) {
-      withheld.delete(peer);
+      own.canvass.readmit(peer);
       this.#announcer.announce(own, peer);
     }
     return peers.length > 0;
@@ -207,8 +246,7 @@ export class Chooser {
   /** Tells the caller of another quorum. The last event `request` names the parties that sign. */
   #show(own: OwnRequest, request: ValidRequest): void {
     const { self, emit } = this.#context;
-    if (request.facts.quorum?.join() === own.shown.facts.quorum?.join()) return;
-    own.shown = request;
+    if (!own.showQuorum(request.facts.quorum)) return;
     const event = requestEvent(self, request);
     own.caller.emit(event);
     emit(event);

@@ -28,9 +28,10 @@ export class CutOffAttempts {
   resume(own: OwnRequest): void {
     const stored = this.#context.shares.attemptOf(own.request.id);
     if (stored === undefined) return;
-    own.share = stored.isGiven ? 'given' : 'stored';
-    own.cutOff = this.#requestOf(own, stored);
-    own.canvass.propose(own.cutOff);
+    own.storePartialSignature(stored.isGiven ? 'given' : 'stored');
+    const signers = this.#requestOf(own, stored);
+    own.resumeCutOff(signers);
+    own.canvass.propose(signers);
   }
 
   /**
@@ -39,17 +40,17 @@ export class CutOffAttempts {
    */
   failed(own: OwnRequest, failure: MpcError): 'now' | 'later' | undefined {
     const { shares } = this.#context;
-    if (own.share === 'none') return undefined;
+    if (own.partialSignature === 'none') return undefined;
     const error = causeOf(failure);
     const mayPass = error instanceof BusyError || error.code === 'PEER_LEFT' || error.code === 'TIMEOUT';
     const stored = shares.attemptOf(own.request.id);
     if (stored === undefined || (own.isAgain && !mayPass)) {
-      if (own.share === 'given') throw failure;
+      if (own.partialSignature === 'given') throw failure;
       this.#chooser.giveUpCutOff(own);
       return own.breaks < MAX_BREAKS ? 'now' : undefined;
     }
-    if (!mayPass && own.size > 1) own.most = own.size >> 1;
-    else if (!mayPass) own.breaks += 1;
+    if (!mayPass && own.batchSize > 1) own.halveBatch();
+    else if (!mayPass) own.countBreak();
     this.#chooser.finish(own, own.cutOff ?? this.#requestOf(own, stored));
     if (error.code === 'TIMEOUT' && this.#chooser.withoutCutOff(own) !== undefined)
       for (const peer of this.#chooser.blame(own, error, true)) this.#chooser.withhold(own, peer, { error });
@@ -73,10 +74,10 @@ export class CutOffAttempts {
 
   /** A signer that was passed over is back, and no other attempt has taken the place of the stored one. */
   #takeUpAgain(own: OwnRequest, stored: StoredAttempt): void {
-    if (own.share !== 'none' || own.isReleased) return;
+    if (own.partialSignature !== 'none' || own.isReleased) return;
     try {
       const request = this.#requestOf(own, stored);
-      own.share = 'stored';
+      own.storePartialSignature('stored');
       own.batch?.abort(new BusyError('an earlier attempt at a request can be finished'));
       this.#chooser.finish(own, request);
     } catch (cause) {

@@ -51,6 +51,7 @@ export class DormantRequests implements Disposable {
     const { state } = told;
     if (logged.hasBegun) this.fail(id, toldEnding(from, told).error, 'failed', told);
     else if (state !== 'done' && state !== 'undecided') this.fail(id, toldEnding(from, told).error, state);
+    else if (logged.isCommitted) this.fail(id, toldEnding(from, told).error, 'undecided');
     else if (!this.#mayBeUnneeded(logged, state)) this.fail(id, toldEnding(from, told).error, 'failed');
     else {
       this.forget(id);
@@ -58,7 +59,7 @@ export class DormantRequests implements Disposable {
     }
   }
 
-  fail(id: string, error: MpcError, state: FailedState, told?: ControlBody<'end'>): void {
+  fail(id: string, error: MpcError, state: FailedState | 'undecided', told?: ControlBody<'end'>): void {
     const { record, shares } = this.#context;
     const logged = this.find(id);
     this.forget(id);

@@ -5,7 +5,7 @@
  */
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
-import { invariant, MpcError } from '../../core/errors.js';
+import { MpcError } from '../../core/errors.js';
 import type { Outcome } from '../../party/operations/operation.js';
 import type { DaemonContext } from '../context.js';
 import { failureToTell } from '../control-messages.js';
@@ -39,7 +39,7 @@ export class HeadStart {
     this.#own = own;
     this.#request = request;
     this.#timer = context.clock.after(HEAD_START_MILLIS, () => this.callOff());
-    this.#unlisten = whenAborted(own.over.signal, () => this.callOff());
+    this.#unlisten = whenAborted(own.signal, () => this.callOff());
   }
 
   /** Aborted when the session must end. */
@@ -54,19 +54,13 @@ export class HeadStart {
 
   /** `begin` has been sent for the request's last attempt. Resolves when its session is over. */
   async begun(outcomes: Promise<readonly Outcome[]>): Promise<void> {
-    this.#session = { attempt: this.#own.number, outcomes };
+    this.#session = { attempt: this.#own.attemptNumber, outcomes };
     await outcomes;
   }
 
   /** Resolves when all have approved. Rejects with the reason of the session's `signal`. */
   approved(signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.#running !== undefined, signal);
-  }
-
-  /** Shares of the signatures are about to leave this party. */
-  released(): void {
-    invariant(this.#running !== undefined, 'a share leaves before all have approved');
-    this.#running.released();
   }
 
   /** Lets the session go on as an attempt for `chosen`, which all its parties have approved. Undefined when the session cannot. */

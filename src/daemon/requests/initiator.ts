@@ -25,12 +25,15 @@ import { type Caller, type InitiatorContext, OwnRequest, type RequestEnd } from 
 import { PeerAnswers } from './peer-answers.js';
 import { cancelled, expired, tooLong, unfinished } from './request-errors.js';
 import { recordFacts, recordRequested } from './request-records.js';
+import type { Reviewed } from './reviews.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
-import { byCaller, stateAfter } from './states.js';
+import { byCaller, mayHaveTakenEffect, stateAfter } from './states.js';
 import {
   approvalRequest,
   describeRequest,
   failureRecord,
+  hasOtherHolders,
+  isOutdated,
   requestEvent,
   type ValidRequest,
   validateRequest,
@@ -55,7 +58,7 @@ export class Initiator {
   constructor(
     context: InitiatorContext,
     isStale: (peer: PartyName) => boolean,
-    used: SchedulerListeners['used'],
+    { used, deferred }: Pick<SchedulerListeners, 'used' | 'deferred'>,
   ) {
     this.#context = context;
     this.#announcer = new Announcer(context);
@@ -65,6 +68,7 @@ export class Initiator {
       waits: (own) => this.#chooser.consider(own),
       wasSlow: (own) => this.answers.wereSlow(own),
       used,
+      deferred,
     });
     this.answers = new PeerAnswers(context, this.#own, this.#announcer, this.#chooser);
     whenAborted(context.signal, (error) => {
@@ -103,10 +107,10 @@ export class Initiator {
     const asked = describeRequest(self, content);
     if (asked.bytes > MAX_REQUEST_BYTES) throw tooLong();
     const party = audit.unfinished().has(asked.id) ? { ...this.#context, isOpen: true } : this.#context;
-    const { catalog } = policyApprovals;
+
     const request = await validateRequest(party, asked, policyApprovals.decides(content.operation));
     // With the lists of another approval policy, the facts may be others.
-    return catalog === policyApprovals.catalog ? request : await this.read(content);
+    return isOutdated(this.#context, request) ? await this.read(content) : request;
   }
 
   /** Records the request, and asks the participants for approval. The caller must pass the result to {@link run}. */
@@ -123,12 +127,14 @@ export class Initiator {
     const own = new OwnRequest(this.#chooser.canvass(request), caller, clock.millis(), decisions, self);
     this.#own.set(id, own);
     this.#scheduler.add(own);
-    own.timers.expiry = at(clock, expiryOf(request, this.#context), () =>
-      own.endAfterAttempt({ error: expired(own, this.#context), state: 'expired' }),
+    own.startTimer('expiry', () =>
+      at(clock, expiryOf(request, this.#context), () =>
+        own.endAfterAttempt({ error: expired(own, this.#context), state: 'expired' }),
+      ),
     );
     try {
       if (caller.lasts || caller.isResumed) this.keep(id);
-      else own.unlisten = whenAborted(caller.signal, (error) => own.end(byCaller(error)));
+      else own.followCaller();
       this.#tell(own, requestEvent(self, request));
       if (caller.isResumed) this.#resume(own);
       if (own.ending === undefined) this.#ask(own);
@@ -144,10 +150,9 @@ export class Initiator {
     const { audit, record, post } = this.#context;
     const own = this.#own.get(id);
     if (own === undefined || own.lasts || own.hasEnded) return;
-    own.lasts = true;
-    own.unlisten();
+    own.makeDurable();
     if (!audit.unfinished().get(id)?.lasts) record({ event: 'lasting', id });
-    for (const peer of own.told) post(peer, 'lasting', { id: own.id });
+    for (const peer of own.notified) post(peer, 'lasting', { id: own.id });
   }
 
   /**
@@ -157,7 +162,7 @@ export class Initiator {
   async run(own: OwnRequest): Promise<Outcome> {
     try {
       // Thousands of requests may wait here for days. The calls below would hold some kilobytes for each.
-      while (!own.isApproved && !own.over.signal.aborted) await own.condition.next();
+      while (!own.isApproved && !own.signal.aborted) await own.condition.next();
       const outcome = await (own.caller.runLot ? this.#carryOutLot(own) : this.#carryOut(own));
       this.#chooser.succeeded(own);
       this.#tellEnd(own);
@@ -165,9 +170,7 @@ export class Initiator {
     } catch (cause) {
       throw this.#fail(own, asMpcError(cause));
     } finally {
-      own.unlisten();
-      for (const timer of Object.values(own.timers)) timer?.[Symbol.dispose]();
-      own.decisions[Symbol.dispose]();
+      own[Symbol.dispose]();
       this.#own.delete(own.request.id);
       this.#announcer.forget(own);
       this.#scheduler.remove(own);
@@ -178,7 +181,7 @@ export class Initiator {
   /** Withdraws the request `id`. Returns whether it was open. Throws `USAGE` when it is too late. */
   cancel(id: string, reason = cancelled()): boolean {
     const own = this.#own.get(id);
-    if (own?.isReleased || own?.state === 'done') throw tooLateTo('cancellation', id, own.isReleased);
+    if (own?.isCommitted || own?.state === 'done') throw tooLateTo('cancellation', id, own.isReleased);
     own?.end(byCaller(reason));
     return own !== undefined;
   }
@@ -205,27 +208,58 @@ export class Initiator {
   given(from: PartyName, id: string, name: Uint8Array): void {
     const own = this.#own.get(id);
     if (own?.hasEnded !== false || own.request.operation.name !== 'sign') return;
-    if (own.told.has(from) || own.unrecalled?.has(from)) this.#cutOffs.given(own, from, name);
+    if (own.notified.has(from) || own.unrecalled?.has(from)) this.#cutOffs.given(own, from, name);
   }
 
   /** Passes approvals of people on to all who know of the request `id`, but the one that has sent them. */
   passOn(id: string, approvals: readonly PersonalApproval[], sender?: PartyName): void {
     const own = this.#own.get(id);
-    for (const peer of own?.told ?? [])
+    for (const peer of own?.notified ?? [])
       if (peer !== sender) this.#context.post(peer, 'approvals', { id: own!.id, approvals: [...approvals] });
   }
 
   /** Ends the request `id`, which a person has rejected. Throws `USAGE` when it is too late. */
   refuse(id: string, rejection: PersonalApproval): void {
-    const { self, audit } = this.#context;
     const own = this.#own.get(id);
     if (own === undefined) return;
-    if (own.isReleased || own.state === 'done') throw tooLateTo('rejection', id, own.isReleased);
+    if (own.isCommitted || own.state === 'done') throw tooLateTo('rejection', id, own.isReleased);
     if (own.hasEnded) return;
-    const refusal = personRefusal(rejection);
-    if (audit.unfinished().get(id)?.isApproved)
-      own.end({ error: refusalError(self, refusal, own.request), state: 'rejected' });
-    else this.#decide(own, rejecting('policy', refusal));
+    this.#decide(own, rejecting('policy', personRefusal(rejection)));
+  }
+
+  /** The request `id` for a review, if it waits. Each key of a running batch operation is judged by itself. */
+  reviewed(id: string): Reviewed | undefined {
+    const own = this.#own.get(id);
+    if (own?.step !== 'waiting' || own.ending || own.isReleased || (own.caller.runLot && own.isApproved))
+      return undefined;
+    return {
+      request: own.request,
+      isApproved: own.canvass.approvals.has(own.self),
+      redecode: (valid) => this.#redecode(own, valid),
+      reopen: () => {
+        this.#revoke(own);
+        void this.#waitForPeople(own);
+        if (this.#context.policyApprovals.isWaiting(id)) this.#chooser.askAll(own);
+      },
+      refuse: (decision) => this.#decide(own, decision),
+    };
+  }
+
+  #redecode(own: OwnRequest, valid: ValidRequest): void {
+    const haveHoldersChanged = hasOtherHolders(this.#context, own.request);
+    own.headStart?.callOff();
+    own.redecode(valid);
+    this.#scheduler.changed(own);
+    if (haveHoldersChanged) this.#chooser.holdersChanged(own);
+    this.#chooser.consider(own);
+  }
+
+  /** This party's own approval no longer holds. */
+  #revoke(own: OwnRequest): void {
+    this.#context.record({ event: 'proposed', id: own.request.id });
+    own.headStart?.callOff();
+    own.canvass.forgetAnswer(own.self);
+    this.#chooser.consider(own);
   }
 
   /** Takes what the audit log has of a request of an earlier daemon. The log may be an old image, so the holders are asked. */
@@ -235,13 +269,14 @@ export class Initiator {
     const { id, made, facts } = own.request;
     const logged = audit.unfinished().get(id)!;
     // The peers of an earlier daemon have had sessions of this request, and no name of a session may come twice.
-    own.number = Math.max(0, clock.now().getTime() - made);
+    own.continueAfter(Math.max(0, clock.now().getTime() - made));
+    own.restoreCommitment(logged);
     if (logged.hasBegun && !own.isReleased) throw cutOffAfterShare();
     if (logged.isApproved && !logged.hasBegun)
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
     const rejection = restoreDecisions(this.#context, logged);
-    if (rejection !== undefined) this.refuse(id, rejection);
-    else this.answers.recall(own);
+    if (rejection === undefined) this.answers.recall(own);
+    else this.#decide(own, rejecting('policy', personRefusal(rejection)));
   }
 
   /** Has this party decide, and sends the request. A request that waits for people goes to every holder. */
@@ -249,11 +284,11 @@ export class Initiator {
     const { self, record, isUp, policyApprovals } = this.#context;
     const { canvass } = own;
     const { id } = own.request;
-    if (own.isReleased) canvass.approvals.set(self, 'any');
+    if (own.isReleased) canvass.approve(self, 'any');
     else if (policyApprovals.decides(own.request.operation.name)) void this.#waitForPeople(own);
     else {
       record({ event: 'decided', id, decision: 'approved', by: 'asker' });
-      canvass.approvals.set(self, 'any');
+      canvass.approve(self, 'any');
     }
     if (policyApprovals.isWaiting(id)) canvass.askAll(isUp);
     for (const peer of canvass.asked.keys()) this.#announcer.announce(own, peer);
@@ -269,7 +304,7 @@ export class Initiator {
   }
 
   async #waitForPeople(own: OwnRequest): Promise<void> {
-    const { signal } = own.over;
+    const { signal } = own;
     try {
       const decision = await this.#context.policyApprovals.wait(approvalRequest(own.request), signal);
       if (!signal.aborted) this.#decide(own, decision);
@@ -285,12 +320,17 @@ export class Initiator {
     const event = { event: 'decided', id, ...recorded(decided) } as const;
     if (decided.decision === 'approved') {
       record(event);
-      own.canvass.approvals.set(self, 'any');
+      own.canvass.approve(self, 'any');
       this.#chooser.consider(own);
       this.#hurry(own);
     } else {
       const refusal = refusalOf(decided);
       const error = refusalError(self, refusal, own.request);
+      // The log takes no second decision, and after the gate the outcome is unknown.
+      if (own.isCommitted || this.#context.audit.unfinished().get(id)?.isApproved) {
+        own.end({ error, state: 'rejected' });
+        return;
+      }
       this.#record(own, { state: 'rejected', error, isByRules: isByRules(refusal) }, event);
       own.end({ error, state: 'rejected' });
     }
@@ -301,7 +341,7 @@ export class Initiator {
     // Presignatures are made between the keys.
     this.#scheduler.remove(own);
     await own.caller.runLot!(own);
-    own.over.signal.throwIfAborted();
+    own.signal.throwIfAborted();
     const parties = own.request.participants.parties;
     this.#record(own, { state: 'done', outcome: {}, parties }, { event: 'done', id: own.request.id });
     return {};
@@ -328,9 +368,15 @@ export class Initiator {
   #fail(own: OwnRequest, thrown: MpcError): MpcError {
     const { ending, canvass } = own;
     if (own.lasts && ending !== undefined && ending.state === undefined) return ending.error;
-    const failure = own.share === 'given' ? unfinished(thrown) : thrown;
+    // A signing knows by itself whether its partial signature has left.
+    const isUnknown = own.isCommitted && own.request.operation.name !== 'sign';
+    const failure = isUnknown
+      ? mayHaveTakenEffect(thrown)
+      : own.partialSignature === 'given'
+        ? unfinished(thrown)
+        : thrown;
     const isByPerson = this.#context.policyApprovals.rejection(own.request.id) !== undefined;
-    const state = stateAfter(failure, ending);
+    const state = isUnknown ? 'undecided' : stateAfter(failure, ending);
     const cause = state !== 'undecided' && isByPerson ? (ending?.error ?? failure) : failure;
     const error = isByPerson ? cause : this.#chooser.withHints(own, cause);
     const isByRules =
@@ -342,9 +388,7 @@ export class Initiator {
   }
 
   #record(own: OwnRequest, end: RequestEnd, event: AuditEvent): void {
-    own.move(end.state);
-    own.isRefusedByRules = end.state !== 'done' && end.isByRules;
-    own.caller.ends?.(end);
+    own.conclude(end);
     this.#context.record(event);
   }
 

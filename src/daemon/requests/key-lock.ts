@@ -15,7 +15,7 @@ import type { Clock } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 
-/** The key is in use. The request can be tried again later. */
+/** The key or a daily limit is in use, or the verdict has changed. The request can be tried again later. */
 export class BusyError extends MpcError {
   constructor(what: string) {
     super('DISAGREEMENT', what, { hint: 'ask again when the other operation has ended' });

@@ -2,6 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Outcome } from '../../party/operations/operation.js';
 import type { ControlBody } from '../control-messages.js';
+import { AttemptGate } from './gate.js';
 import type { HeadStart } from './head-start.js';
 import { Batch } from './open-request.js';
 import type { InitiatorContext, Mode, OwnRequest } from './own-request.js';
@@ -16,7 +17,7 @@ interface Options {
 }
 
 /** Runs the next attempt at some requests in one session, together with all other participants. */
-export function beginAttempt(
+export async function beginAttempt(
   context: InitiatorContext,
   batch: readonly OwnRequest[],
   mode: Mode | 'again',
@@ -27,58 +28,39 @@ export function beginAttempt(
   const requests = batch.map((own) => own.request);
   const exclusive = mode === 'exclusive';
   const isAgain = mode === 'again';
+  using running = headStart ? undefined : new Batch(batch, 'running', context.signal);
+  const { signal } = headStart ?? running!;
+  // Before `begin`: no peer must be left waiting in a session, with its amounts reserved.
+  using gate = new AttemptGate(context, requests, { owners: batch, isAgain, signal });
   const kind =
     mode === 'prepared'
       ? request.operation.presignatures?.(request.content, request.participants)
       : undefined;
   const presignatures = kind ? pool.take(kind, countSignatures(requests)) : [];
   const named = presignatures.map(({ binding }) => binding.sid);
-  if (mode === 'prepared' && named.length === 0) for (const own of batch) own.mode = 'shared';
-  const attempts = batch.map((own) => {
-    own.number += 1;
-    own.attempts += 1;
-    return { id: own.id, attempt: own.number };
-  });
+  if (mode === 'prepared' && named.length === 0) for (const own of batch) own.retryAs('shared');
+  const attempts = batch.map((own) => ({ id: own.id, attempt: own.beginAttempt() }));
   const parties = [...request.participants.parties];
   const begin: ControlBody<'begin'> = { requests: attempts, parties, exclusive, presignatures: named };
   if (isAgain) begin.again = true;
   if (headStart !== undefined) begin.early = true;
   for (const peer of peers) post(peer, 'begin', begin);
-  const run = async (running: Pick<Batch, 'signal' | 'released'>): Promise<readonly Outcome[]> => {
-    // This lets `begin` leave first. Then all participants prepare the session at the same time, not one after the other.
-    await (headStart === undefined ? setImmediate() : synced().catch(() => headStart.callOff()));
-    return await runOperation(context, requests, {
-      number: attempts[0]!.attempt,
-      exclusive,
-      owners: batch,
-      isAgain,
-      presignatures,
-      signal: running.signal,
-      tellCallers: (event) => {
-        for (const own of batch) own.caller.emit(event);
-      },
-      opened: headStart && ((signal) => headStart.approved(signal)),
-      presigned,
-      released: () => running.released(),
-      done: (i, outcome) => {
-        batch[i]!.move('done');
-        batch[i]!.caller.ends?.({ state: 'done', outcome, parties });
-      },
-      backupTarget: caller.backupTarget,
-      privateKey: caller.privateKey,
-      maker: caller.maker,
-    });
-  };
-  return headStart === undefined ? during(context, batch, 'running', run) : run(headStart);
-}
-
-/** Runs `act`, which ends with the requests, and with the loss or failure of a participant. */
-export async function during<T>(
-  context: InitiatorContext,
-  batch: readonly OwnRequest[],
-  step: 'reserving' | 'running',
-  act: (running: Batch) => Promise<T>,
-): Promise<T> {
-  using running = new Batch(batch, step, context.signal);
-  return await act(running);
+  // This lets `begin` leave first. Then all participants prepare the session at the same time, not one after the other.
+  await (headStart === undefined ? setImmediate() : synced().catch(() => headStart.callOff()));
+  return await runOperation(context, requests, {
+    number: attempts[0]!.attempt,
+    exclusive,
+    gate,
+    presignatures,
+    signal,
+    tellCallers: (event) => {
+      for (const own of batch) own.caller.emit(event);
+    },
+    opened: headStart && ((signal) => headStart.approved(signal)),
+    presigned,
+    done: (i, outcome) => batch[i]!.conclude({ state: 'done', outcome, parties }),
+    backupTarget: caller.backupTarget,
+    privateKey: caller.privateKey,
+    maker: caller.maker,
+  });
 }

@@ -6,8 +6,6 @@ import type { PersonalApproval } from '../../approvals/assertion.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
-import { NotHolderError } from '../../party/operations/fields.js';
-import { toldOf } from '../../protocol/session/blame.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import {
   type Approval,
@@ -32,11 +30,13 @@ import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { PeerRequests, toldEnding } from './peer-requests.js';
 import { Readings } from './readings.js';
 import { recordFacts } from './request-records.js';
+import { failedCheck, type Reviewed } from './reviews.js';
 import { UnloggedCancellations } from './unlogged-cancellations.js';
 import {
   type AnyRequest,
   approvalRequest,
   describeRequest,
+  isOutdated,
   type ValidRequest,
   validateRequest,
 } from './validate-request.js';
@@ -47,6 +47,8 @@ export type FailureListener = (initiator: PartyName, error: MpcError) => void;
 export interface ParticipantOptions {
   readonly approval: Approval;
   readonly failed: FailureListener;
+  /** Called when a request waits again after an attempt. */
+  readonly review: (id: string) => void;
   /** Told of an error that ends the daemon. */
   readonly fatal: (error: MpcError) => void;
 }
@@ -67,7 +69,10 @@ export class Participant implements Disposable {
     this.#context = context;
     this.#options = options;
     this.#requests = new PeerRequests(context);
-    this.attempts = new PeerAttempts(context, this.#requests, (open) => this.#takeNext(open));
+    this.attempts = new PeerAttempts(context, this.#requests, (open) => {
+      this.#takeNext(open);
+      options.review(open.request.id);
+    });
     this.#cancellations = new UnloggedCancellations(context);
     this.dormant = new DormantRequests(context);
     this.readings = new Readings(context.clock);
@@ -88,7 +93,7 @@ export class Participant implements Disposable {
     if (ending?.ending !== undefined) {
       const losses = this.#losses.get(from);
       await ending.condition.until(() => !this.#requests.has(ending), this.#context.signal);
-      if (ending.told !== undefined || this.#losses.get(from) !== losses) return;
+      if (ending.reportedEnd !== undefined || this.#losses.get(from) !== losses) return;
     }
     // The initiator will ask again when this party is back.
     if (this.#isStopping) return;
@@ -147,7 +152,7 @@ export class Participant implements Disposable {
       this.#context.post(from, 'ended', { id: told.id });
       return key;
     }
-    open.told = told;
+    open.reportEnd(told);
     // What is done there may still be on its way to its end here.
     if (told.state === 'done') this.#requests.endAfterAttempt(open, toldEnding(from, told));
     else this.#requests.end(open, toldEnding(from, told));
@@ -155,17 +160,17 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Takes back the approval of the request `id`. Returns whether there was one. Throws `USAGE` when this party's share of
-   * the signature has left.
+   * Takes back the approval of the request `id`. Returns whether there was one. Throws `USAGE` after the gate.
    */
   withdraw(id: string, reason = ''): boolean {
     const open = this.find(id);
     // After a restart only the log has the approval, until the request has been read again.
     const isUnread = open === undefined ? this.dormant.find(id) !== undefined : open.step === 'received';
     const logged = isUnread ? this.#context.audit.unfinished().get(id) : undefined;
-    if (!open?.isApproved && !logged?.isApproved) return false;
+    if (!open?.isApproved && !open?.isCommitted && !logged?.isApproved) return false;
     const isReleased = open?.isReleased || logged?.hasBegun === true;
-    if (isReleased || open?.state === 'done') throw tooLateTo('rejection', id, isReleased);
+    if (open?.isCommitted || logged?.isCommitted || open?.state === 'done')
+      throw tooLateTo('rejection', id, isReleased);
     const why = printable(reason, MAX_REASON);
     const what = `the approval of the request was taken back here${why && `: ${why}`}`;
     const error = new MpcError('INTERRUPTED', what);
@@ -184,6 +189,33 @@ export class Participant implements Disposable {
     if (open === undefined || this.withdraw(id, decision.reason)) return;
     this.#requests.record(open);
     this.#decide(open, decision);
+  }
+
+  /** The initiator of `id` says which parties lack approvals. */
+  approvalsWanted(from: PartyName, id: string, parties: readonly PartyName[]): void {
+    const open = this.#requests.of(from, id);
+    if (open && this.#context.policyApprovals.decides(open.request.operation.name))
+      open.wantApprovals(parties);
+  }
+
+  /** The request `id` for a review, if it is decoded, and waits. */
+  reviewed(id: string): Reviewed | undefined {
+    const open = this.find(id);
+    // Its decoding may be waiting for the approval policy.
+    open?.condition.changed();
+    if (open?.valid === undefined || open.ending || open.isRunning || open.isReleased || open.hasEnded)
+      return undefined;
+    return {
+      request: open.valid,
+      isApproved: open.isApproved,
+      redecode: (valid) => open.decoded(valid),
+      reopen: () => {
+        open.reopen();
+        this.attempts.release(open);
+        this.#consider(open, open.valid);
+      },
+      refuse: (decision) => this.#decide(open, decision),
+    };
   }
 
   /** Accepts nothing more. Requests that do not last end with `error`, unless their running attempt succeeds. */
@@ -224,7 +256,7 @@ export class Participant implements Disposable {
       open.batch?.abort(error);
       this.attempts.release(open);
       // The next daemon of the peer numbers its attempts by its clock, which may have been set back.
-      open.number = 0;
+      open.continueAfter(0);
     }
   }
 
@@ -247,8 +279,9 @@ export class Participant implements Disposable {
       return this.#refuse(asked, { type: 'not-admitted', reason: 'too many requests are open here' });
     if (logged === undefined) return open;
     this.dormant.forget(id);
-    open.lasts = true;
-    if (logged.hasBegun) open.share = 'given';
+    open.makeDurable();
+    open.restoreCommitment(logged);
+    if (logged.hasBegun) open.storePartialSignature('given');
     const rejection = restoreDecisions(this.#context, logged);
     this.#tellApprovals(open);
     if (rejection === undefined) return open;
@@ -282,10 +315,11 @@ export class Participant implements Disposable {
   #askedAgain(open: PeerRequest, asked: AnyRequest): void {
     if (this.#tellEnded(asked.from, asked.id)) return;
     this.#tellApprovals(open);
-    const isSame = open.request.facts.quorum?.join() === asked.facts.quorum?.join();
-    open.next = isSame || open.approval === 'any' || open.isReleased ? undefined : asked;
-    if (open.next !== undefined) this.#takeNext(open);
+    // The initiator tells again which parties lack approvals.
+    open.wantApprovals([]);
+    if (open.propose(asked)) this.#takeNext(open);
     else if (open.isApproved) this.#answer(open);
+    this.#tellIfWaiting(open);
   }
 
   /** People may have approved here while the initiator was away. */
@@ -294,35 +328,30 @@ export class Participant implements Disposable {
     if (approvals.length > 0) this.#context.post(request.from, 'approvals', { id, approvals });
   }
 
-  /**
-   * Decides on the next proposal, if there is one. An operator names a request by its id alone, so a proposal never changes while
-   * it waits for a decision.
-   */
+  #tellIfWaiting({ id, request }: PeerRequest): void {
+    const { policyApprovals, post } = this.#context;
+    if (policyApprovals.waitsForPeople(request)) post(request.from, 'waits', { id });
+  }
+
+  /** Decides on the next proposal, if there is one. */
   #takeNext(open: PeerRequest): void {
-    const { next } = open;
-    if (next === undefined || open.step !== 'waiting' || open.ending !== undefined) return;
-    open.next = undefined;
-    if (open.approval === 'any' || open.isReleased) return;
+    if (!open.takeProposal()) return;
     this.attempts.release(open);
-    open.approval = undefined;
-    open.request = next;
-    open.attempts += 1;
-    open.move('deciding');
     this.#consider(open);
   }
 
-  #consider(open: PeerRequest): void {
-    this.#decideOn(open).catch((cause: unknown) => this.#options.fatal(asMpcError(cause)));
+  #consider(open: PeerRequest, decoded?: ValidRequest): void {
+    this.#decideOn(open, decoded).catch((cause: unknown) => this.#options.fatal(asMpcError(cause)));
   }
 
-  async #decideOn(open: PeerRequest): Promise<void> {
+  async #decideOn(open: PeerRequest, decoded: ValidRequest | undefined): Promise<void> {
     const { self, policyApprovals } = this.#context;
-    const { signal } = open.over;
+    const { signal } = open;
     let decision: Decision | undefined;
     try {
-      const valid = await this.#read(open);
+      const valid = decoded ?? (await this.#readCurrent(open));
       signal.throwIfAborted();
-      open.valid = valid;
+      open.decoded(valid);
       recordFacts(this.#context, valid);
       // The stored share says with which quorum it can be sent again.
       if (open.isReleased) return this.#approved(open, true);
@@ -331,6 +360,7 @@ export class Participant implements Disposable {
       if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self)) {
         const deciding =
           this.#requests.lots.decisionOn(valid) ?? this.#options.approval(approvalRequest(valid), signal);
+        this.#tellIfWaiting(open);
         // An early `begin` waits for no person.
         open.condition.changed();
         decision = await deciding;
@@ -338,22 +368,37 @@ export class Participant implements Disposable {
     } catch (cause) {
       if (signal.aborted) return;
       this.#options.failed(open.request.from, asMpcError(cause));
-      const type = cause instanceof NotHolderError ? 'not-holder' : 'check';
-      decision = rejecting('rule', { type, reason: toldOf(asMpcError(cause), MAX_REASON) });
+      decision = failedCheck(cause);
     }
     // The initiator has given the request up in the meantime, or is lost.
     if (signal.aborted) return;
     if (decision !== undefined) return this.#decide(open, decision);
-    open.move('waiting');
+    open.decide(undefined);
     this.#takeNext(open);
+  }
+
+  /** Reads the request under the approval policy in force. A failure does not count while a missed policy change may still come. */
+  async #readCurrent(open: PeerRequest): Promise<ValidRequest> {
+    const { policyApprovals } = this.#context;
+    const isBehind = (): boolean => policyApprovals.isBehind(open.request.from);
+    for (;;) {
+      const { policy } = policyApprovals.file;
+      try {
+        const valid = await this.#read(open);
+        if (!isOutdated(this.#context, valid)) return valid;
+      } catch (error) {
+        if (policy === policyApprovals.file.policy && !isBehind()) throw error;
+        await open.condition.until(() => !isBehind(), open.signal);
+      }
+    }
   }
 
   /** Records the request, and reads it, when those before it have been read. */
   async #read(open: PeerRequest): Promise<ValidRequest> {
-    const { request, over } = open;
-    using _place = await this.#requests.pacing.turnOf(request, over.signal);
+    const { request, signal } = open;
+    using _place = await this.#requests.pacing.turnOf(request, signal);
     // The request may have ended since it got its place.
-    over.signal.throwIfAborted();
+    signal.throwIfAborted();
     using _reading = this.readings.begin();
     const isOpen = this.#context.audit.unfinished().has(request.id);
     this.#requests.record(open);
@@ -361,7 +406,7 @@ export class Participant implements Disposable {
     return await validateRequest(
       isOpen ? { ...this.#context, isOpen } : this.#context,
       request,
-      open.isToAll,
+      open.isToAll || this.#context.policyApprovals.decides(request.operation.name),
     );
   }
 
@@ -369,12 +414,17 @@ export class Participant implements Disposable {
    * Whether the operator has approved this proposal before a restart. Otherwise this party decides anew, and the log is told so
    * if it has another proposal or an earlier decision.
    */
-  #keepsApproval({ request: { id, made, facts } }: PeerRequest): boolean {
+  #keepsApproval({ request: { id, made, facts, operation } }: PeerRequest): boolean {
     const { audit, record, clock, policyApprovals } = this.#context;
     const logged = audit.unfinished().get(id)!;
     const isSame = logged.request.quorum?.join() === facts.quorum?.join();
     // A time in the future would let the approval outlast each restart.
-    if (isSame && logged.by === 'user' && !policyApprovals.isInForce && made <= clock.now().getTime())
+    if (
+      isSame &&
+      logged.by === 'user' &&
+      !policyApprovals.decides(operation.name) &&
+      made <= clock.now().getTime()
+    )
       return true;
     if (logged.isApproved || !isSame)
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
@@ -400,7 +450,7 @@ export class Participant implements Disposable {
       this.#approved(open, decided.by === 'policy', reason);
       return;
     }
-    open.move('rejected');
+    open.close('rejected');
     this.#requests.remove(open);
     open.end({ error: new MpcError('REJECTED', reason), state: 'rejected' });
     this.#requests.pacing.failed(open.request);
@@ -410,11 +460,9 @@ export class Participant implements Disposable {
   /** From now on the initiator may begin the request, until it expires. */
   #approved(open: PeerRequest, isForAny: boolean, reason = ''): void {
     const { quorum, receiver } = open.request.facts;
-    open.approval = isForAny || quorum === undefined || receiver === undefined ? 'any' : quorum;
-    open.move('waiting');
+    open.decide(isForAny || quorum === undefined || receiver === undefined ? 'any' : quorum);
     this.#requests.lots.approved(open.request);
     this.#answer(open, reason);
-    open.condition.changed();
     this.#takeNext(open);
   }
 

@@ -40,8 +40,8 @@ export class PeerAnswers {
   }
 
   /** Whether all peers have got the request, and are likely to approve it at once. */
-  areQuick({ peers, told }: OwnRequest): boolean {
-    return peers.every((peer) => told.has(peer) && this.#quick.has(peer));
+  areQuick({ peers, notified }: OwnRequest): boolean {
+    return peers.every((peer) => notified.has(peer) && this.#quick.has(peer));
   }
 
   /** The head start of the request has failed, or has waited in vain. The peers that have not answered are not quick. */
@@ -67,9 +67,7 @@ export class PeerAnswers {
     this.#quick.delete(peer);
     const asked = [...this.#own.values()].filter(({ canvass }) => canvass.asked.has(peer));
     for (const own of asked) {
-      const { approvals, withheld } = own.canvass;
-      for (const peers of [own.told, approvals, own.awaited]) peers.delete(peer);
-      if (own.lasts && withheld.get(peer)?.by === undefined) withheld.delete(peer);
+      own.losePeer(peer);
       own.headStart?.callOff();
       if (own.peers.includes(peer)) own.batch?.abort(error);
       // The peer has forgotten the approval of the lot.
@@ -91,7 +89,7 @@ export class PeerAnswers {
   answer(from: PartyName, id: string, body: ControlBody<'answer'>): void {
     const { approved, reason, quorum, refusal = { type: 'operator', reason } } = body;
     const own = this.#own.get(id);
-    if (!own?.told.has(from) || own.canvass.withheld.has(from)) return;
+    if (!awaitsAnswer(own, from)) return;
     const { approvals, asked } = own.canvass;
     // The peer drops its approval of an earlier proposal when it gets the present one.
     if (approved && quorum !== undefined && quorum.join() !== asked.get(from)?.facts.quorum?.join()) return;
@@ -99,7 +97,7 @@ export class PeerAnswers {
     if (approved && String(approvals.get(from)) === String(approval)) return;
     this.#noteSpeed(own, from, approved);
     const said = (approved ? printable(reason, MAX_REASON) : reasonOf(refusal)) || undefined;
-    if (approved) approvals.set(from, approval);
+    if (approved) own.canvass.approve(from, approval);
     else
       this.#chooser.withhold(own, from, {
         error: refusalError(from, refusal, own.request),
@@ -112,10 +110,23 @@ export class PeerAnswers {
     this.#chooser.consider(own);
   }
 
+  /** The request `id` waits for approvers at `from`, which may have approved it before. */
+  waits(from: PartyName, id: string): void {
+    const own = this.#own.get(id);
+    // Each key of a running batch operation is judged by itself.
+    if (!awaitsAnswer(own, from) || (own.caller.runLot && own.isApproved)) return;
+    this.#noteSpeed(own, from, false);
+    own.canvass.lacksApprovals(from);
+    own.headStart?.callOff();
+    if (own.peers.includes(from)) own.batch?.abort(new BusyError(`a request waits for approvers at ${from}`));
+    this.#chooser.askAll(own);
+    this.#chooser.consider(own);
+  }
+
   /** `from` has reserved the key for the request `id`, or says why not. */
   reserved(from: PartyName, id: string, { turn, answer }: ControlBody<'reserved'>): void {
     const own = this.#own.get(id);
-    if (own?.step !== 'reserving' || own.turn !== turn || !own.awaited.delete(from)) return;
+    if (!own?.reservedAt(from, turn)) return;
     if (answer === 'busy') own.batch?.abort(new BusyError(`another operation comes first at ${from}`));
     if (answer === 'unknown') own.batch?.abort(unknown(from));
     own.condition.changed();
@@ -124,7 +135,7 @@ export class PeerAnswers {
   /** An attempt has failed at `from`. */
   failed(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
     const own = this.#own.get(id);
-    if (attempt !== own?.number || !own.peers.includes(from)) return;
+    if (attempt !== own?.attemptNumber || !own.peers.includes(from)) return;
     if (own.isRunning) own.batch?.abort(failureAt(from, told));
     else own.headStart?.callOff();
   }
@@ -132,7 +143,7 @@ export class PeerAnswers {
   /** The request `id` has ended at `from` for ever. */
   withdrawn(from: PartyName, id: string, { end, reason }: ControlBody<'withdrawn'>): void {
     const own = this.#own.get(id);
-    if (own === undefined || !(own.told.has(from) || own.unrecalled?.has(from))) return;
+    if (own === undefined || !(own.notified.has(from) || own.unrecalled?.has(from))) return;
     const ending = own.unrecalled?.has(from) ? endingAfterRecall(own, from, end) : undefined;
     if (ending !== undefined) own.end(ending);
     else if (end === 'expired' || end === 'refused' || end === 'rejected')
@@ -156,20 +167,21 @@ export class PeerAnswers {
    */
   recall(own: OwnRequest): void {
     const { self, isUp, post, clock } = this.#context;
-    own.unrecalled = new Set(holdersOf(own.request, this.#context).filter((name) => name !== self));
-    for (const peer of own.unrecalled) if (isUp(peer)) post(peer, 'recall', { id: own.id });
-    own.timers.recall = clock.after(ABSENT_MILLIS, () => {
-      own.recalled();
+    const holders = holdersOf(own.request, this.#context).filter((name) => name !== self);
+    for (const peer of holders) if (isUp(peer)) post(peer, 'recall', { id: own.id });
+    const timer = clock.after(ABSENT_MILLIS, () => {
+      own.endRecall();
       for (const peer of own.peers) if (!isUp(peer)) this.#chooser.passOver(own, peer);
       this.#chooser.consider(own);
     });
+    own.beginRecall(holders, timer);
   }
 
   /** `from` has told all that it knows of the end of the request `id`. */
   recalled(from: PartyName, id: string): void {
     const own = this.#own.get(id);
-    if (!own?.unrecalled?.delete(from) || own.unrecalled.size > 0) return;
-    own.recalled();
+    if (!own?.recalledAt(from)) return;
+    own.endRecall();
     this.#chooser.consider(own);
   }
 
@@ -198,7 +210,7 @@ export class PeerAnswers {
       : own.caller.isResumed
         ? this.#peersUp()
         : this.#peersUp().filter((peer) => own.canvass.asked.has(peer));
-    for (const peer of new Set([...own.told, ...others])) post(peer, 'end', { id, state, ...told });
+    for (const peer of new Set([...own.notified, ...others])) post(peer, 'end', { id, state, ...told });
   }
 
   /** Ends a lasting request that is open in the audit log only. */
@@ -207,7 +219,7 @@ export class PeerAnswers {
     const { audit, record, post } = this.#context;
     const logged = audit.unfinished().get(id);
     if (logged === undefined) return;
-    const state = logged.hasBegun ? 'undecided' : stateAfter(error, ending);
+    const state = logged.isCommitted ? 'undecided' : stateAfter(error, ending);
     record(failureRecord(id, error, state));
     const told = { id: fromHex(id)!, state, code: error.code, reason: toldOf(error, MAX_REASON) };
     for (const peer of this.#peersUp()) post(peer, 'end', told);
@@ -229,6 +241,9 @@ export class PeerAnswers {
     return !this.#context.isUp(peer) && !this.#absences.has(peer);
   }
 }
+
+const awaitsAnswer = (own: OwnRequest | undefined, peer: PartyName): own is OwnRequest =>
+  own?.notified.has(peer) === true && own.canvass.asked.has(peer) && !own.canvass.withheld.has(peer);
 
 const STATES: Readonly<Record<FinalEnd, EndState>> = {
   done: 'done',
@@ -255,10 +270,10 @@ function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalE
   return request.operation.name === 'sign'
     ? mayBeSigned(request, peer)
     : {
-        error: new MpcError('PEER_ABORTED', `${peer} says that the request was done`, {
+        error: new MpcError('UNDECIDED', `${peer} says that the request was done`, {
           hint: `the change may have been made just before ${request.from} was killed: see \`ecdsa-mpc keys\` before you ask again`,
         }),
-        state: 'failed',
+        state: 'undecided',
       };
 }
 

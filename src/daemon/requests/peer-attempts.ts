@@ -4,8 +4,9 @@ import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { Presignature } from '../../protocol/presign.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
-import { type ControlBody, failureAt, MAX_ATTEMPTS } from '../control-messages.js';
+import { type ControlBody, failureAt, failureToTell } from '../control-messages.js';
 import { causeOf } from './cut-off-attempts.js';
+import { AttemptGate } from './gate.js';
 import { HEAD_START_MILLIS } from './head-start.js';
 import { BusyError } from './key-lock.js';
 import { Batch } from './open-request.js';
@@ -41,13 +42,13 @@ export class PeerAttempts {
       return;
     }
     if (!on) return this.release(open);
-    open.reservation = turn;
-    const { signal } = open.over;
+    open.wantKey(true);
+    const { signal } = open;
     const expired = (): void =>
       open.batch?.abort(new BusyError(`${from} has kept the key from others for too long`));
     try {
       await open.condition.until(() => !open.isRunning, signal);
-      if (open.reservation === undefined || !this.#requests.has(open)) return;
+      if (!open.wantsKey || !this.#requests.has(open)) return;
       await this.#context.locks.of(open.request.facts.key).reserve(id, from, signal, expired);
       reply('reserved');
     } catch (error) {
@@ -60,8 +61,9 @@ export class PeerAttempts {
   /** Ends the reservation for a request. An attempt that is still running keeps the key until its end. */
   release(open: PeerRequest): void {
     const { id, facts } = open.request;
-    open.reservation = undefined;
-    if (open.isApproved && !open.isRunning) this.#context.locks.of(facts.key).release(id);
+    const wasWanted = open.wantsKey;
+    open.wantKey(false);
+    if (wasWanted && !open.isRunning) this.#context.locks.of(facts.key).release(id);
   }
 
   /** Tells `from` in which attempt this party has given its share for the open request `id`. Returns whether it can send one again. */
@@ -87,8 +89,11 @@ export class PeerAttempts {
       open.condition.changed();
     });
     const isOver = (): boolean =>
-      isLate || !open.isUndecided || attempt <= open.number || policyApprovals.isWaiting(open.request.id);
-    await open.condition.until(isOver, open.over.signal).catch(() => {});
+      isLate ||
+      !open.isUndecided ||
+      attempt <= open.attemptNumber ||
+      policyApprovals.isWaiting(open.request.id);
+    await open.condition.until(isOver, open.signal).catch(() => {});
     // The hello tells of the approval. So it leaves after the record is on the disk, and after the answer.
     await synced();
   }
@@ -96,8 +101,8 @@ export class PeerAttempts {
   /** The initiator of `id` has called off its early attempt. */
   calledOff(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
     const open = this.#requests.of(from, id);
-    if (open === undefined || attempt < open.number) return;
-    open.number = attempt;
+    if (open === undefined || attempt < open.attemptNumber) return;
+    open.continueAfter(attempt);
     open.batch?.abort(failureAt(from, told));
     open.condition.changed();
   }
@@ -107,37 +112,47 @@ export class PeerAttempts {
     from: PartyName,
     { requests, parties, exclusive, presignatures, again, early }: ControlBody<'begin'>,
   ): Promise<void> {
-    const { locks, signal } = this.#context;
+    const { locks, signal, post, synced } = this.#context;
     const batch = requests.map(({ id, attempt }) => this.#enter(from, toHex(id), attempt));
-    for (const open of batch) await open.condition.until(() => !open.isRunning, open.over.signal);
-    const given = again ? [] : batch.filter(({ share }) => share === 'given');
+    for (const open of batch) await open.condition.until(() => !open.isRunning, open.signal);
+    const given = again ? [] : batch.filter((open) => open.partialSignature === 'given');
     for (const { request } of given) this.tellGiven(from, request.id);
     if (given.length > 0) throw tooLate();
     const valid = batch.map((open, i) => this.#approvedFor(open, requests[i]!.attempt, parties));
     checkTogether(valid, exclusive);
     const running = new Batch(batch, 'running', signal);
-    for (const [i, open] of batch.entries()) open.request = open.valid = valid[i]!;
+    for (const [i, open] of batch.entries()) open.runWith(valid[i]!);
     const [{ id, facts }] = valid as [ValidRequest];
     const lock = locks.of(facts.key);
     try {
       using _lock = exclusive ? await lock.exclusive(id, running.signal) : lock.join();
+      // The initiator must hear that it can try again before it sees the session end.
+      const deferred = (error: MpcError): Promise<void> => {
+        post(from, 'failed', { ...requests[0]!, ...failureToTell(error) });
+        return synced();
+      };
+      using gate = new AttemptGate(this.#context, valid, {
+        owners: batch,
+        isAgain: again === true,
+        signal: running.signal,
+        deferred,
+      });
       await runOperation(this.#context, valid, {
         number: requests[0]!.attempt,
         exclusive,
-        owners: batch,
-        isAgain: again === true,
+        gate,
         presignatures: this.#presignatures(valid, presignatures),
         signal: running.signal,
         // Another peer may never approve.
         opened: early && !exclusive ? () => undefined : undefined,
-        released: () => running.released(),
-        done: (i) => batch[i]!.move('done'),
+
+        done: (i) => batch[i]!.close('done'),
       });
       for (const open of batch) if (open.hasEnded) this.#requests.close(open, 'done');
     } catch (cause) {
       const error = asMpcError(cause);
       // Whatever the initiator says later, its users must learn that somebody may have the signatures.
-      const unstored = batch.filter(({ share }) => share !== 'given');
+      const unstored = batch.filter((open) => open.partialSignature !== 'given');
       if (error.code === 'UNDECIDED') for (const open of unstored) this.#requests.fail(open, error);
       // The initiator learns whether a session with the stored shares can do better.
       throw unstored.length < batch.length ? causeOf(error) : error;
@@ -151,9 +166,7 @@ export class PeerAttempts {
   #enter(from: PartyName, id: string, number: number): PeerRequest {
     const open = this.#requests.of(from, id);
     if (!open?.isApproved) throw notApproved();
-    if (number <= open.number || open.attempts >= MAX_ATTEMPTS) throw tooLate();
-    open.number = number;
-    open.attempts += 1;
+    if (!open.admitAttempt(number)) throw tooLate();
     // For the initiator, the earlier attempt is over.
     open.batch?.abort(new MpcError('PEER_ABORTED', 'the initiator has begun another attempt'));
     return open;
@@ -163,7 +176,8 @@ export class PeerAttempts {
   #approvedFor(open: PeerRequest, number: number, named?: readonly PartyName[]): ValidRequest {
     const { self, clock } = this.#context;
     const { valid, approval, request } = open;
-    if (number !== open.number || open.step !== 'waiting' || !this.#requests.has(open)) throw tooLate();
+    if (number !== open.attemptNumber || open.step !== 'waiting' || !this.#requests.has(open))
+      throw tooLate();
     // Timers stand still while a machine is suspended.
     if (clock.now() >= open.until) throw notBegunInTime(request.from);
     if (approval === undefined) throw notApproved();

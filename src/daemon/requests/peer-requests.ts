@@ -57,14 +57,14 @@ export class PeerRequests {
     const load = this.#loads.get(from) ?? { count: 0, bytes: 0 };
     if (!hasRoom(load, bytes)) return undefined;
     const until = expiryOf(request, this.#context);
-    const open = new PeerRequest(
+    const open: PeerRequest = new PeerRequest(
       request,
       isToAll,
       clock.now(),
       new Date(until),
       policyApprovals.open(id, operation.name),
+      at(clock, until, () => this.#expire(open)),
     );
-    open.expiry = at(clock, until, () => this.#expire(open));
     this.#open.set(id, open);
     this.#loads.set(from, load);
     this.#counted.set(open, bytes);
@@ -78,7 +78,7 @@ export class PeerRequests {
     const { audit, emit, self } = this.#context;
     if (open.step !== 'received') return;
     if (!audit.unfinished().has(open.request.id)) recordRequested(this.#context, open.request);
-    open.move('deciding');
+    open.recorded();
     if (open.lasts) this.keep(open);
     emit(requestEvent(self, open.request));
   }
@@ -90,7 +90,7 @@ export class PeerRequests {
     if (open.ending !== undefined) return;
     const { audit, record } = this.#context;
     const { id } = open.request;
-    open.lasts = true;
+    open.makeDurable();
     if (audit.unfinished().get(id)?.lasts === false) record({ event: 'lasting', id });
   }
 
@@ -109,7 +109,7 @@ export class PeerRequests {
 
   /** Records the end of a request that is to end, once nothing of it runs. */
   settle(open: PeerRequest): void {
-    const { ending, told, request } = open;
+    const { ending, reportedEnd: told, request } = open;
     if (ending === undefined || open.isRunning || !this.has(open)) return;
     this.#endLot(request, ending);
     const isLogged = this.#context.audit.unfinished().has(request.id);
@@ -117,7 +117,7 @@ export class PeerRequests {
     if (!isLogged || (open.lasts && ending.state === undefined)) this.remove(open);
     else if (told?.state === 'done' && open.isApproved && isLot(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
-    else if (open.share === 'given') this.#closeGiven(open, ending.error);
+    else if (open.partialSignature === 'given') this.#closeGiven(open, ending.error);
     else if (told !== undefined && !open.isReleased && this.#wasNotNeeded(open, told))
       this.close(open, told.state, unneededRecord(request.id, told));
     else this.fail(open, ending.error);
@@ -125,11 +125,12 @@ export class PeerRequests {
 
   /** Records that the request has ended without a result. */
   fail(open: PeerRequest, error: MpcError): void {
-    const { ending, isReleased, request } = open;
+    const { ending, isCommitted, isReleased, request } = open;
     if (!this.has(open)) return;
-    const after = stateAfter(error, ending);
-    // Without this party's share, its quorum has no signature.
-    const state = after === 'undecided' && !isReleased ? 'failed' : after;
+    const after =
+      ending?.state === 'done' && isCommitted && !isReleased ? 'undecided' : stateAfter(error, ending);
+    // Nothing has taken effect with this party unless it has passed the gate.
+    const state = after === 'undecided' && !isCommitted ? 'failed' : after;
     const isFinal = state === 'undecided' || ending?.state !== undefined;
     this.close(open, state, failureRecord(request.id, error, isFinal ? state : undefined), error);
   }
@@ -139,7 +140,7 @@ export class PeerRequests {
     const { record, emit, self: party } = this.#context;
     const { id, from, operation } = open.request;
     const done = state === 'done';
-    if (!open.hasEnded) open.move(state);
+    if (!open.hasEnded) open.close(state);
     if (event !== undefined) record(event);
     // The initiator's word alone must not count as a success.
     if (done && open.isApproved && !isLot(operation.name)) this.pacing.succeeded(open.request);
@@ -154,12 +155,11 @@ export class PeerRequests {
     const { id, facts, from } = open.request;
     this.#open.delete(id);
     this.#uncount(open);
-    open.decisions[Symbol.dispose]();
-    open.expiry?.[Symbol.dispose]();
+    open[Symbol.dispose]();
     if (open.isApproved) this.#context.locks.of(facts.key).release(id, open.state === 'done');
     open.condition.changed();
     this.#condition.changed();
-    if (open.told !== undefined) this.#context.post(from, 'ended', { id: open.id });
+    if (open.reportedEnd !== undefined) this.#context.post(from, 'ended', { id: open.id });
   }
 
   /** Resolves when no request is left. Rejects with the signal's reason. */
@@ -179,7 +179,7 @@ export class PeerRequests {
 
   /** Ends a request that was kept open to send its stored share again. */
   #closeGiven(open: PeerRequest, error: MpcError): void {
-    const event = this.#context.shares.endRecord(open.request.id, open.told, error);
+    const event = this.#context.shares.endRecord(open.request.id, open.reportedEnd, error);
     if (event.event === 'done') this.close(open, 'done', event);
     else this.close(open, 'undecided', event, unfinished(error));
   }

@@ -13,7 +13,8 @@ import { BATCH } from '../presignatures/flights.js';
 import type { CutOffAttempts } from './cut-off-attempts.js';
 import { AT_ONCE_MILLIS, HeadStart } from './head-start.js';
 import { BusyError, type KeyLock } from './key-lock.js';
-import { beginAttempt, during } from './own-attempts.js';
+import { Batch } from './open-request.js';
+import { beginAttempt } from './own-attempts.js';
 import type { InitiatorContext, Mode, OwnRequest, Queue } from './own-request.js';
 import { RequestQueue } from './request-queue.js';
 import { countSignatures, sessionKindOf, signaturesOf, type ValidRequest } from './validate-request.js';
@@ -36,13 +37,15 @@ const MAX_LOSSES = 3;
 /** First pause after a loss: each party notices the restart of a peer at another time, and ends what it does then. */
 const LOSS_PAUSE_MILLIS = 500;
 
-/** First and longest pause when the key is busy. Pauses are random: two requests that collide would collide again. */
+/** First pause, and the longest of the first ten, when the key is busy. Pauses are random: two requests that collide would collide again. */
 const BUSY_PAUSE_MILLIS = 200;
 const BUSY_PAUSE_MAX_MILLIS = 5_000;
 
 export interface SchedulerListeners {
   /** Called when a request waits again after an attempt, since its peers may have answered otherwise in the meantime. */
   readonly waits: (own: OwnRequest) => void;
+  /** Called when an attempt has to be repeated later, perhaps since the verdict has changed. */
+  readonly deferred: (own: OwnRequest) => void;
   /** Called when the head start of a request has come to nothing. */
   readonly wasSlow: (own: OwnRequest) => void;
   /** Called when approved requests begin so many signatures. */
@@ -105,7 +108,8 @@ export class Scheduler {
 
   async #startEarly(own: OwnRequest): Promise<void> {
     const headStart = new HeadStart(this.#context, own, own.request);
-    own.headStart = this.#headStart = headStart;
+    this.#headStart = headStart;
+    own.startEarly(headStart);
     const { signal } = headStart;
     try {
       using _lock = await this.#context.locks.of(own.request.facts.key).share(signal);
@@ -122,35 +126,36 @@ export class Scheduler {
 
   /** Runs the request once it is approved. Tries again until it is done, or a failure will not pass by itself. */
   async run(own: OwnRequest): Promise<Outcome> {
-    const { over, request } = own;
+    const { signal, request } = own;
     let losses = 0;
     for (let pauses = 0; ; ) {
       try {
         return await this.#attempt(own);
       } catch (error) {
         // A party that has given out its share of a signature makes no other one.
-        if (own.isReleased && own.share !== 'given') throw error;
+        if (own.isReleased && own.partialSignature !== 'given') throw error;
         if (own.ending !== undefined) throw own.ending.error;
         if (own.attempts >= MAX_ATTEMPTS) {
           own.end({ error: asMpcError(error), state: 'failed' });
           throw error;
         }
+        if (error instanceof BusyError) this.#listeners.deferred(own);
         const again = this.#cutOffs.failed(own, asMpcError(error));
-        if (again === 'later') await this.#pause(LOSS_PAUSE_MILLIS * 2 ** pauses++, over.signal);
+        if (again === 'later') await this.#pause(LOSS_PAUSE_MILLIS, pauses++, signal);
         if (again !== undefined) continue;
         // A party has withdrawn. Another one may take its place.
         if (own.peers.some((peer) => own.canvass.withheld.has(peer))) continue;
-        if (own.size > 1 && isRefusal(error)) {
+        if (own.batchSize > 1 && isRefusal(error)) {
           // Perhaps because of another request. Halves find out which.
-          own.most = own.size >> 1;
+          own.halveBatch();
           continue;
         }
         if (isLoss(error) && !own.lasts) losses += 1;
         const next = losses > MAX_LOSSES ? undefined : nextMode(own.mode, error, request);
         if (next === undefined) throw error;
-        own.mode = next;
+        own.retryAs(next);
         const millis = error instanceof BusyError ? BUSY_PAUSE_MILLIS : isLoss(error) ? LOSS_PAUSE_MILLIS : 0;
-        if (millis > 0) await this.#pause(millis * 2 ** pauses++, over.signal);
+        if (millis > 0) await this.#pause(millis, pauses++, signal);
       }
     }
   }
@@ -159,15 +164,15 @@ export class Scheduler {
   async #attempt(own: OwnRequest): Promise<Outcome> {
     for (;;) {
       this.#listeners.waits(own);
-      await own.condition.until(() => own.isApproved, own.over.signal);
+      await own.condition.until(() => own.isApproved, own.signal);
       // The request may have ended, or lost an approval, while this function woke up.
-      if (own.over.signal.aborted || !own.isApproved) continue;
+      if (own.signal.aborted || !own.isApproved) continue;
       const early = own.headStart?.finish(own.request);
       if (early !== undefined) {
         this.#began([own]);
         return await early;
       }
-      own.isAgain = own.cutOff !== undefined;
+      own.planSession();
       const outcome = await (own.isAgain
         ? this.#runAgain(own)
         : own.mode === 'exclusive'
@@ -179,21 +184,15 @@ export class Scheduler {
   }
 
   /** Runs the request with others that wait for the same signers. Undefined when it has to be approved again. */
-  async #runTogether(own: OwnRequest): Promise<Outcome | undefined> {
-    const queue = this.#queueOf(own);
-    own.queue = queue;
-    try {
-      const outcome = queue.wait(own);
-      this.#condition.changed();
-      return await outcome;
-    } finally {
-      own.queue = undefined;
-    }
+  #runTogether(own: OwnRequest): Promise<Outcome | undefined> {
+    const outcome = own.waitIn(this.#queueOf(own));
+    this.#condition.changed();
+    return outcome;
   }
 
   /** Finishes the attempt that was cut off, in a session of its own. Undefined when the request has to be approved again. */
   async #runAgain(own: OwnRequest): Promise<Outcome | undefined> {
-    const { signal } = own.over;
+    const { signal } = own;
     using _lock = await this.#context.locks.of(own.request.facts.key).share(signal);
     using _place = await this.#places.enter(signal);
     signal.throwIfAborted();
@@ -308,7 +307,7 @@ export class Scheduler {
 
   /** Runs the request while nothing else runs on its key. Undefined when it has to be approved again. */
   async #runAlone(own: OwnRequest): Promise<Outcome | undefined> {
-    const { signal } = own.over;
+    const { signal } = own;
     const lock = this.#context.locks.of(own.request.facts.key);
     try {
       await lock.free(signal);
@@ -329,31 +328,28 @@ export class Scheduler {
   /** Has all participants reserve the key, and waits until nothing runs on the key here. */
   async #lockExclusively(own: OwnRequest, lock: KeyLock): Promise<Disposable> {
     const { id } = own.request;
-    own.turn += 1;
-    return await during(this.#context, [own], 'reserving', async ({ signal }) => {
-      const expired = (): void => own.batch?.abort(keptWaiting([...own.awaited]));
-      await lock.reserve(id, this.#context.self, signal, expired);
-      for (const peer of own.peers) {
-        own.awaited.add(peer);
-        this.#context.post(peer, 'reserve', { id: own.id, turn: own.turn, on: true });
-      }
-      await own.condition.until(() => own.awaited.size === 0, signal);
-      return await lock.exclusive(id, signal);
-    });
+    using reserving = new Batch([own], 'reserving', this.#context.signal);
+    const { signal } = reserving;
+    await lock.reserve(id, this.#context.self, signal, () => own.batch?.abort(keptWaiting(own.awaited)));
+    own.beginReservation();
+    for (const peer of own.peers)
+      this.#context.post(peer, 'reserve', { id: own.id, turn: own.turn, on: true });
+    await own.condition.until(() => own.awaited.length === 0, signal);
+    return await lock.exclusive(id, signal);
   }
 
   /** Ends all reservations of the key for this request. */
   #release(own: OwnRequest): void {
     const { locks, post } = this.#context;
     locks.of(own.request.facts.key).release(own.request.id);
-    own.awaited.clear();
+    own.endReservation();
     if (own.turn === 0) return;
-    for (const peer of own.told) post(peer, 'reserve', { id: own.id, turn: own.turn, on: false });
+    for (const peer of own.notified) post(peer, 'reserve', { id: own.id, turn: own.turn, on: false });
   }
 
-  /** Waits for half to all of so many milliseconds. Throws the signal's reason. */
-  #pause(millis: number, signal: AbortSignal): Promise<void> {
-    const longest = Math.min(millis, BUSY_PAUSE_MAX_MILLIS);
+  /** Waits for a random time that grows with the `earlier` pauses. All attempts together outlast a stalled session at a peer. */
+  #pause(first: number, earlier: number, signal: AbortSignal): Promise<void> {
+    const longest = Math.min(first * 2 ** earlier, BUSY_PAUSE_MAX_MILLIS * Math.max(1, earlier / 10));
     const [byte = 0] = this.#context.random(1);
     return pause(this.#context.clock, (longest * (1 + byte / 255)) / 2, signal);
   }
@@ -369,7 +365,7 @@ function batchOf(waiting: readonly OwnRequest[], ready: number): readonly OwnReq
   let [count, most] = [0, MAX_ITEMS];
   const end = waiting.findIndex((own, i) => {
     count += signaturesOf(own.request);
-    most = Math.min(most, own.most);
+    most = Math.min(most, own.batchLimit);
     return count > room || i >= most;
   });
   return end < 0 ? waiting : waiting.slice(0, end);

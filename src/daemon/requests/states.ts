@@ -1,5 +1,5 @@
 /** The states of a request. One table of transitions serves the initiator and the participants. */
-import type { MpcError } from '../../core/errors.js';
+import { MpcError } from '../../core/errors.js';
 import { END_STATES, type FAILED_STATES, REQUEST_STATES } from '../../core/request-states.js';
 
 export { END_STATES, REQUEST_STATES };
@@ -56,3 +56,20 @@ export const byCaller = (error: MpcError): Ending => ({
   error,
   state: error.code === 'TIMEOUT' ? 'expired' : error.code === 'UNREACHABLE' ? 'failed' : 'cancelled',
 });
+
+/** The error for an operation other than signing that fails after the initiator's gate. The code for cheating stays, as an alarm. */
+export function mayHaveTakenEffect(failure: MpcError): MpcError {
+  const { code, message, culprits, hint } = failure;
+  if (code === 'UNDECIDED') return failure;
+  const check =
+    'see `ecdsa-mpc status` and `ecdsa-mpc keys`, and repeat the command if the change is missing at a party';
+  return new MpcError(
+    code === 'PROTOCOL' || code === 'EQUIVOCATION' ? code : 'UNDECIDED',
+    `${message}; the operation may still take effect`,
+    {
+      culprits,
+      cause: failure,
+      hint: hint === undefined ? check : `${hint}; ${check}`,
+    },
+  );
+}

@@ -2,6 +2,7 @@
 import { toHex } from '../../core/bytes.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
+import { formatPolicy } from '../../crypto/access/policy.js';
 import { checkReleased, lossesOf } from '../../party/backups/losses.js';
 import type { PartyEvent } from '../../party/events.js';
 import type { LotEntry } from '../../party/lots/entry.js';
@@ -16,6 +17,7 @@ import type {
   RequestFacts,
 } from '../../party/operations/operation.js';
 import { operationOf, type Request } from '../../party/operations/table.js';
+import { newestOf } from '../../party/sharings.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import { hashOfContent, type Identity, requestId } from '../../storage/audit/request-id.js';
 import type { ApprovalRequest } from '../approvals/approval-request.js';
@@ -45,6 +47,8 @@ export interface ValidRequest extends AnyRequest {
   readonly shownAt: readonly PartyName[];
   /** The messages to sign, as this party has read them. */
   readonly messages: readonly ReadMessage[];
+  /** The hash of the approval policy whose lists were used for that. */
+  readonly decodedUnder: string | undefined;
 }
 
 export function describeRequest(from: PartyName, content: Request): AnyRequest {
@@ -105,8 +109,55 @@ export async function validateRequest(
   const shownAt = isToAll ? holdersOf({ operation, participants }, party) : parties;
   if (!parties.includes(from)) throw new NotHolderError(takesNoPart(from, parties));
   if (!shownAt.includes(party.store.party)) throw refused(takesNoPart(party.store.party, parties));
+  const decodedUnder = party.policyApprovals?.hashFor(operation.name);
   const messages = (await operation.read?.(content, party)) ?? [];
-  return { id, from, made, content, operation, facts, bytes, participants, shownAt, messages };
+  return { id, from, made, content, operation, facts, bytes, participants, shownAt, messages, decodedUnder };
+}
+
+/** Whether the approval policy or the key's holders have changed since this party decoded the request. */
+export const isOutdated = (party: KeyHolder, request: ValidRequest): boolean =>
+  request.decodedUnder !== party.policyApprovals?.hashFor(request.operation.name) ||
+  hasOtherHolders(party, request);
+
+export function hasOtherHolders({ store }: KeyHolder, { participants: { sharing } }: ValidRequest): boolean {
+  if (sharing === undefined) return false;
+  const stored = store.key(sharing.keyId);
+  if (stored === undefined) return true;
+  const { policy } = newestOf(stored).sharing;
+  return policy !== sharing.policy && formatPolicy(policy) !== formatPolicy(sharing.policy);
+}
+
+/** Decodes an open request again. A proposed quorum stays, since each attempt checks its own. Throws as {@link validateRequest} does. */
+export async function decodeAgain(party: KeyHolder, request: ValidRequest): Promise<ValidRequest> {
+  const { operation, content } = request;
+  let { participants } = request;
+  if (hasOtherHolders(party, request)) {
+    const stored = operation.choice && party.store.key(participants.sharing!.keyId);
+    const sharing = stored && newestOf(stored).sharing;
+    participants = sharing
+      ? { ...participants, sharing, policy: sharing.policy }
+      : operation.participants(content, party);
+  }
+  const decodedUnder = party.policyApprovals?.hashFor(operation.name);
+  const messages = (await operation.read?.(content, party)) ?? [];
+  return {
+    ...request,
+    participants,
+    shownAt: holdersOf({ operation, participants }, party),
+    messages,
+    decodedUnder,
+  };
+}
+
+/** `proposal` with what {@link decodeAgain} has found for another proposal of the same request. */
+export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): ValidRequest {
+  if (proposal.content === decoded.content) return decoded;
+  const {
+    content,
+    facts,
+    participants: { parties },
+  } = proposal;
+  return { ...decoded, content, facts, participants: { ...decoded.participants, parties } };
 }
 
 /**
@@ -130,11 +181,11 @@ export function withParties(
   const content = operation.choice?.with(request.content, parties);
   if (content === undefined) throw refused(`the request is not for ${parties.join(', ')}`);
   if (!parties.includes(from)) throw new NotHolderError(takesNoPart(from, parties));
-  const { id, made, bytes, messages, shownAt } = request;
+  const { id, made, bytes, messages, shownAt, decodedUnder } = request;
   const { quorum, receivers } = operation.facts(content);
   const facts = Object.assign({}, request.facts, { quorum, receivers });
   const participants = operation.participants(content, { ...party, isOpen: true });
-  return { id, from, made, content, operation, facts, bytes, participants, messages, shownAt };
+  return { id, from, made, content, operation, facts, bytes, participants, messages, shownAt, decodedUnder };
 }
 
 /** The parties that see a request while it waits for people. */

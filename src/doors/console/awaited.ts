@@ -1,10 +1,14 @@
 /** For which people each request waits at this console. Judging is slow, so an answer is kept until its grounds change. */
 import { setImmediate } from 'node:timers/promises';
+import { approversOf } from '../../approvals/checks.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import type { Judgement } from '../../approvals/rules.js';
 import { asMpcError } from '../../core/errors.js';
 import { isGivenUnder } from '../../daemon/approvals/open-decisions.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { approvalRequest, type ValidRequest } from '../../daemon/requests/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
+import { awaitsApprovers } from '../../service/open-requests.js';
 
 /** Approvals expire, and limits per day fill. So an answer is kept for so long at most. */
 const KEEP_MILLIS = 30_000;
@@ -31,12 +35,13 @@ export class Awaited {
     const common = [policyApprovals.file.policy?.hash, ...policyApprovals.people.suspended].join();
     const all = new Map<string, ReadonlySet<string>>();
     let turn = clock.millis();
-    for (const { valid } of requests) {
+    for (const listed of requests) {
+      const { valid } = listed;
       if (clock.millis() - turn > TURN_MILLIS) {
         await setImmediate();
         turn = clock.millis();
       }
-      if (valid === undefined || !policyApprovals.waitsForPeople(valid)) continue;
+      if (valid === undefined || !awaitsApprovers(this.#context, listed)) continue;
       const grounds = `${common} ${policyApprovals.given(valid.id).length}`;
       let answer = this.#answers.get(valid);
       if (answer?.grounds !== grounds || answer.until <= turn) {
@@ -54,7 +59,11 @@ export class Awaited {
     if (policy === undefined) return new Set();
     const people = new Set<string>();
     try {
-      for (const person of policyApprovals.judge(approvalRequest(valid)).people) people.add(person);
+      const judgement = policyApprovals.judge(approvalRequest(valid));
+      for (const person of judgement.decision === 'approved'
+        ? furtherApprovers(policy, judgement)
+        : judgement.people)
+        if (!policyApprovals.people.suspended.has(person)) people.add(person);
     } catch (error) {
       // One damaged key must not hide the requests for other keys.
       if (asMpcError(error).code === 'BUG') throw error;
@@ -63,4 +72,14 @@ export class Awaited {
       if (console === self && isGivenUnder(policy, approval, clock.now())) people.delete(approval.person);
     return people;
   }
+}
+
+/** The approvers whom another party may need for a request that is allowed here: those of the rules that still wait, or else all. */
+function furtherApprovers(policy: ApprovalPolicy, { verdicts }: Judgement): readonly string[] {
+  const waiting = policy.rules.filter(({ name }) =>
+    verdicts.some(({ rule, state }) => rule === name && state === 'waits'),
+  );
+  return waiting.length === 0
+    ? [...policy.people.keys()]
+    : waiting.flatMap((rule) => approversOf(rule, policy));
 }

@@ -23,6 +23,8 @@ const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationO
 export interface ShownRequest extends RequestDescription {
   /** Whether any quorum may sign. `quorum` is then the asker's proposal. */
   readonly isAnyQuorum: boolean;
+  /** Whether this party has passed the gate, so that a rejection is too late. */
+  readonly isCommitted: boolean;
   /** The kind of the first message. */
   readonly kind: string | undefined;
   /** The typed parts of its summary. */
@@ -146,6 +148,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     isSpelt: listed.valid?.messages.some((each) => hasOwnEscapes(each)) ?? false,
     warnings: graveWords(described.grave),
     isAnyQuorum: receiver !== undefined,
+    isCommitted: listed.isCommitted,
     explanation: explanationOf(service, described),
   };
 }

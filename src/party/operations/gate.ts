@@ -2,8 +2,20 @@
  * The gate, as operations see it. Each operation has a commit point: the last moment before this party sends or stores what lets
  * others complete it, or else before it uses the result. The gate runs there. Daemons and commands each supply their own.
  */
+
+import type { PartyName } from '../../core/errors.js';
 import { invariant } from '../../core/errors.js';
-import type { ShareFacts } from './operation.js';
+
+/** The shares of signatures that this party is about to give out. */
+export interface ShareFacts {
+  readonly keyId: Uint8Array;
+  readonly epoch: number;
+  readonly quorum: readonly PartyName[];
+  readonly receivers: readonly PartyName[];
+  readonly digests: readonly Uint8Array[];
+  /** The names of the presignatures: the sids that they were made with. Of Schnorr signatures: the names of their nonces. */
+  readonly presignatures: readonly Uint8Array[];
+}
 
 /** Resolves when this party may go on, and the record of that is on the disk. A signing names its partial signatures. */
 export type Gate = (signing?: ShareFacts) => Promise<void>;

@@ -24,7 +24,7 @@ import type { PartyEvent } from '../events.js';
 import type { KeyRing, OperationContext } from '../key-ring.js';
 import type { PeerState } from '../quorum.js';
 import type { KeyKind } from '../session.js';
-import type { Gate, GatedRun } from './gate.js';
+import type { Gate, GatedRun, ShareFacts } from './gate.js';
 
 /** A request is what all participants get from the initiator, and approve. */
 interface NamedRequest {
@@ -122,6 +122,8 @@ export interface KeyHolder {
 
 /** The approval policy in force. */
 export interface ChangeablePolicy {
+  /** The hash of the policy, if it has a part in decoding requests for this operation. */
+  hashFor(operation: OperationName): string | undefined;
   /** Throws `CONFIG` or `DISAGREEMENT` unless `text` is a sound file that can follow the one in force. */
   checkNext(text: string): void;
   /** The changes that a file with this text would make, in words, and the warnings about them. */
@@ -227,17 +229,6 @@ export interface RunContext
     ImportInputs,
     KeygenInputs,
     PolicyInputs {}
-
-/** The shares of signatures that this party is about to give out. */
-export interface ShareFacts {
-  readonly keyId: Uint8Array;
-  readonly epoch: number;
-  readonly quorum: readonly PartyName[];
-  readonly receivers: readonly PartyName[];
-  readonly digests: readonly Uint8Array[];
-  /** The names of the presignatures: the sids that they were made with. Of Schnorr signatures: the names of their nonces. */
-  readonly presignatures: readonly Uint8Array[];
-}
 
 /** This party's shares of one attempt, one for each digest. */
 export interface StoredSigning extends ShareFacts {

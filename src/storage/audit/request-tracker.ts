@@ -234,8 +234,6 @@ export class RequestTracker {
       return `is ${event.event}, and ${id} asks for ${operation}`;
     // An initiator whose folder is an old image may learn from a peer that its share has left.
     if (event.event === 'undecided' && (open.lasts || open.isCommitted)) return undefined;
-    if (event.event === 'undecided' && operation !== SIGN)
-      return `is undecided, and ${id} has not passed the gate`;
     if (event.event === 'committed' && operation === SIGN) return `is committed, and ${id} asks for ${SIGN}`;
     if (!open.isApproved) return `is ${event.event}, and ${id} is not approved`;
     if (event.event === 'signing') return this.#faultOfSigning(event, open);

@@ -202,11 +202,12 @@ function complete(draft: Draft, record: AuditRecord): void {
   if (record.event === 'decided')
     Object.assign(draft, { by: record.by, rule: record.rule, rules: record.rules });
   if ((record.event === 'signing' || record.event === 'committed') && record.rule !== undefined) {
-    const { rule, rules, approvers = [] } = record;
-    const people = draft.people?.filter(
-      ({ person, decision }) => decision === 'rejected' || approvers.includes(person),
-    );
-    Object.assign(draft, { rule, rules, people: people?.length ? people : undefined });
+    const { rule, rules, approvers } = record;
+    Object.assign(draft, { rule, rules });
+    if (approvers !== undefined)
+      draft.people = draft.people?.filter(
+        ({ person, decision }) => decision === 'rejected' || approvers.includes(person),
+      );
   }
   if (record.event === 'proposed' || record.event === 'signing') {
     draft.quorum = record.quorum ?? draft.quorum;

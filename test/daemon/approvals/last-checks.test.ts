@@ -5,8 +5,6 @@ import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
-import { runOperation } from '#src/daemon/requests/run-operation.js';
-import { describeRequest, validateRequest } from '#src/daemon/requests/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -14,7 +12,6 @@ import {
   ask,
   assertSigned,
   DaemonsWithKey,
-  failure,
   nobody,
   recordsOf,
   signContent,
@@ -70,10 +67,10 @@ test('an approval ends with its time, its file and the suspension of its person'
   ];
   for (const end of ends) {
     approve();
-    policyApprovals.confirm([request]);
+    policyApprovals.admit([request]);
     end();
-    assert.throws(() => policyApprovals.confirm([request]), {
-      message: /does not allow the request any more: closest rule "two people": waits/,
+    assert.throws(() => policyApprovals.admit([request]), {
+      message: /does not allow the request at the moment/,
     });
   }
 });
@@ -99,52 +96,12 @@ test('a request is judged again before it begins', async (context) => {
   const id = fromHex(await waitingAt(bob))!;
   await approveAt(bob, { ...bob, self: 'alice' });
   await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
+  context.mock.method(bob.daemon.reviews, 'review', () => 1);
   bob.context.policyApprovals.suspend('ann', true);
   const { mock } = context.mock.method(bob.context, 'during', async () => assert.fail('it has begun'));
   const begin = { requests: [{ id, attempt: 1 }], exclusive: false, presignatures: [] };
   await bob.daemon.receive('alice', 'begin', encodeControl('begin', begin));
   assert.equal(mock.callCount(), 0);
-});
-
-test('a request that does not fit this party any more does not begin, whoever has approved it', async (context) => {
-  const { daemons } = await shared.make();
-  const bob = await daemons.start('bob');
-  const { policyApprovals } = bob.context;
-  const text = JSON.stringify({ ...JSON.parse(policy), previous: policyApprovals.install(policy).hash });
-  const content = approvals.requestOf({ text }, { ...bob.context, isUp: () => true });
-  const request = await validateRequest(bob.context, describeRequest('alice', content));
-  policyApprovals.install(policyWith(TWO_PEOPLE));
-  context.mock.method(bob.context, 'during', async () => assert.fail('it has begun'));
-  const attempt = {
-    number: 1,
-    exclusive: true,
-    owners: [],
-    isAgain: false,
-    signal: nobody().signal,
-    released() {},
-    done() {},
-  };
-  await assert.rejects(runOperation(bob.context, [request], attempt), { message: /does not follow/ });
-});
-
-test('a request is judged again before the share leaves', async () => {
-  const { daemons, sharing } = await shared.make();
-  await daemons.startAll({ policy });
-  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
-  const first = ask(daemons, 'alice', sharing);
-  await approveAt(alice, bob);
-  await first;
-  const { during, policyApprovals } = bob.context;
-  Object.assign(bob.context, {
-    during: (...asked: Parameters<typeof during>) => {
-      policyApprovals.install(policyWith(TWO_PEOPLE));
-      return during(...asked);
-    },
-  });
-  const second = ask(daemons, 'alice', sharing);
-  await approveAt(alice, bob);
-  await failure(second);
-  assert.equal(recordsOf(daemons, 'bob', 'signing').length, 1);
 });
 
 test('a change that is done cannot be rejected while its session closes', async () => {
@@ -173,5 +130,8 @@ test('a change that is done cannot be rejected while its session closes', async 
   await approveAt(alice, bob);
   await changed;
   await until(() => recordsOf(daemons, 'bob', 'done').length === 1, 'the change at bob');
-  assert.deepEqual(told, Array(2).fill('the rejection is too late: the request is done'));
+  assert.deepEqual(
+    told,
+    Array(2).fill('the rejection is too late: the request is done, or this party has committed to it'),
+  );
 });

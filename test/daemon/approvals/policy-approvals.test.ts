@@ -7,7 +7,6 @@ import type { PartyName } from '#src/core/errors.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { Sharing } from '#src/protocol/key-share.js';
-import { policyFile } from '../../support/approvals/approvals.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import {
   assertAgreement,
@@ -124,6 +123,7 @@ test('a daemon whose program skips the rules gets no share of the others', async
   alice.context.policyApprovals.isInForce = false;
   const { signed } = askFor(daemons, sharing);
   const id = await waitingAt(bob);
+  await until(() => alice.daemon.initiator.find(id)!.canvass.isToAll, 'bob says that he waits');
   // It believes, or pretends, that bob has approved.
   const answer = encodeControl('answer', { id: fromHex(id)!, approved: true, reason: '' });
   await alice.daemon.receive('bob', 'answer', answer);
@@ -169,71 +169,6 @@ test('approvals that do not count are refused, each with its own words', async (
     encodeControl('approvals', { id: fromHex(id)!, approvals: [given] }),
   );
   assert.deepEqual([bob.context.policyApprovals.given(id), warnings], [[], []]);
-});
-
-test('what was approved under an earlier file is judged again before it begins', async (context) => {
-  const { daemons, sharing } = await shared.make();
-  await daemons.startAll({ policy: policyWith(TWO_PEOPLE) });
-  const bob = daemons.at('bob');
-  const content = signContent(sharing);
-  void bob.daemon.receive('alice', 'request', encodeControl('request', { content }));
-  await approveAt(bob, { ...bob, self: 'alice' });
-  await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
-  bob.context.policyApprovals.install(policyWith({ ...TWO_PEOPLE, name: 'the same' }));
-  const { mock: posted } = context.mock.method(bob.context, 'post');
-  const id = fromHex(describeRequest('alice', content).id)!;
-  const begin = encodeControl('begin', {
-    requests: [{ id, attempt: 1 }],
-    exclusive: false,
-    presignatures: [],
-  });
-  await bob.daemon.receive('alice', 'begin', begin);
-  const [, subject, body] = posted.calls.at(-1)!.arguments;
-  assert.equal(subject, 'failed');
-  assert.match(
-    JSON.stringify(body),
-    /the approval policy does not allow the request any more: closest rule "the same": waits for 2 more/,
-  );
-  assert.deepEqual(recordsOf(daemons, 'bob', 'signing'), []);
-  await settled();
-});
-
-test('a request that was read with another list of tokens is read anew', async () => {
-  const { daemons, sharing } = await shared.make();
-  const rules = [{ ...TWO_PEOPLE, approvals: 0, consoles: undefined }];
-  await daemons.startAll({ policy: JSON.stringify({ ...policyFile(), rules }) });
-  const { policyApprovals } = daemons.at('bob').context;
-  const content = signContent(sharing);
-  const id = describeRequest('alice', content).id;
-  using _open = policyApprovals.open(id);
-  const messages = [{ ...itemOf(randomBytes(1)), summary: '', fields: [], facts: {}, digests: [] }];
-  const request = { id, from: 'alice', operation: 'sign' as const, summary: '', messages };
-  policyApprovals.confirm([request]);
-  policyApprovals.install(JSON.stringify({ ...policyFile(), rules, tokens: [] }));
-  const message =
-    'the list of tokens, chains, contracts or wallets has changed since the request was read: ask again';
-  assert.throws(() => policyApprovals.confirm([request]), { code: 'DISAGREEMENT', message });
-  assert.equal((await policyApprovals.wait(request, new AbortController().signal)).reason, message);
-});
-
-test('amounts are counted when a share is about to leave, and no more leaves than a day allows', async () => {
-  const { daemons } = await shared.make();
-  const rule = { name: 'small', operation: 'sign', chain: 1, asset: 'ETH', perDay: '1', approvals: 0 };
-  const { context } = await daemons.start('bob', { policy: policyWith(rule) });
-  const { policyApprovals } = context;
-  const id = '00'.repeat(32);
-  using _open = policyApprovals.open(id);
-  const facts = { chain: 1, asset: 'ETH', amount: '0.6' };
-  const messages = [
-    { ...itemOf(randomBytes(1)), kind: 'ethereum', summary: '', fields: [], facts, digests: [] },
-  ];
-  const request = { id, from: 'alice', operation: 'sign' as const, summary: '', messages };
-  policyApprovals.confirm([request]);
-  policyApprovals.confirm([request]);
-  policyApprovals.confirm([request], true);
-  assert.throws(() => policyApprovals.confirm([request]), {
-    message: /would make 1.2 in 24 hours, above 1$/,
-  });
 });
 
 test('a person who decides the same again does not fill the log', async () => {

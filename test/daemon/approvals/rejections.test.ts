@@ -11,7 +11,8 @@ import {
   MAX_APPROVALS,
   type Subject,
 } from '#src/daemon/control-messages.js';
-import { approvalRequest, describeRequest } from '#src/daemon/requests/validate-request.js';
+import { AttemptGate } from '#src/daemon/requests/gate.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { explain, giveApproval } from '#src/service/approvals.js';
@@ -278,11 +279,13 @@ test('no approval takes the place of a rejection, and no share leaves after it',
   const { policyApprovals } = bob.context;
   policyApprovals.add(id, rejectionAt(bob, id));
   policyApprovals.add(id, decisionAt(bob, 'cleo', id));
-  assert.deepEqual([policyApprovals.waiting, explain(bob, { id }).decision], [[id], 'rejected']);
-  const request = approvalRequest(bob.daemon.participant.list()[0]!.valid!);
-  for (const isInForce of [true, false]) {
-    policyApprovals.isInForce = isInForce;
-    assert.throws(() => policyApprovals.confirm([request], true), {
+  assert.equal(explain(bob, { id }).decision, 'rejected');
+  const open = bob.daemon.participant.list()[0]!;
+  const attempt = { owners: [open], isAgain: false, signal: open.signal };
+  for (const decodedUnder of [open.valid!.decodedUnder, undefined]) {
+    policyApprovals.isInForce = decodedUnder !== undefined;
+    const request = { ...open.valid!, decodedUnder };
+    assert.throws(() => new AttemptGate(bob.context, [request], attempt), {
       message: 'cleo has rejected the request',
     });
   }
@@ -343,7 +346,9 @@ for (const at of ['alice', 'bob'])
       const error = await failure(late);
       assert.ok(error instanceof MpcError);
       const why =
-        moment === 'done' ? 'the request is done' : 'this party has given out its share of the signature';
+        moment === 'done'
+          ? 'the request is done, or this party has committed to it'
+          : 'this party has given out its share of the signature';
       assert.equal(error.message, `the rejection is too late: ${why}`);
       await end;
       assert.deepEqual([alice.faults, bob.faults], [[], []]);

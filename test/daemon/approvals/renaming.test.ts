@@ -65,8 +65,18 @@ test('one person cannot rename a key past its rule, and explain and the audit lo
     faultsIn(withoutBea),
     /without the approvals that its rule needs; "side": needs the people of a rule for approvals/,
   );
+  assert.match(faultsIn(withoutBea), /names bea as an approver of \w+, without an approval/);
   // A log of an earlier version does not say which names a request has changed.
-  assert.equal(faultsIn(withoutBea.map((record) => ({ ...record, names: undefined }))), '');
+  assert.equal(
+    faultsIn(
+      withoutBea.map((record) => ({
+        ...record,
+        names: undefined,
+        ...(record.event === 'committed' && { rule: undefined }),
+      })),
+    ),
+    '',
+  );
   const otherRule = records.map((record) =>
     record.event === 'decided' ? { ...record, rule: 'rehearsals' } : record,
   );

@@ -8,10 +8,20 @@ import { readContent } from '#src/content/content.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { Awaited } from '#src/doors/console/awaited.js';
+import { awaitsApprovers, findRequest } from '#src/service/open-requests.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { PAYEE, policyFile } from '../../support/approvals/approvals.js';
-import { policyWith } from '../../support/approvals/people.js';
-import { Daemons, failure, nobody, recordsOf, signContent } from '../../support/daemons/daemons.js';
+import { approveAt, decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
+import {
+  assertAgreement,
+  Daemons,
+  failure,
+  nobody,
+  recordsOf,
+  signContent,
+} from '../../support/daemons/daemons.js';
+import { atCounting } from '../../support/daemons/gate.js';
 import { keyOn } from '../../support/input/content.js';
 import { valuesOf } from '../../support/protocol/memory-network.js';
 import { Homes } from '../../support/storage/stores.js';
@@ -34,19 +44,21 @@ after(() => {
 const SMALL = { name: 'small', operation: 'sign', chain: 1, asset: 'ETH', perDay: '1', approvals: 0 };
 const TRANSACTION = { type: 'eip1559', chainId: 1, to: PAYEE, gas: 21_000n, maxFeePerGas: 1n } as const;
 
-async function start() {
+const LARGE = { name: 'large', operation: 'sign', chain: 1, asset: 'ETH', approvals: 2, consoles: 2 };
+
+async function start(...rules: Record<string, unknown>[]) {
   const sharing = await generated;
   const daemons = new Daemons(homes.copy());
   made.push(daemons);
-  await daemons.startAll({ policy: policyWith(SMALL) });
+  await daemons.startAll({ policy: policyWith(SMALL, ...rules) });
   for (const self of PARTIES) {
     const { keystore } = daemons.at(self);
     keystore.changeTerms(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, kinds: ['ethereum'] });
   }
-  const pay = (eth: string, receivers = ['alice']) => {
+  const pay = (eth: string, receivers = ['alice'], initiator = 'alice') => {
     const message = hexToBytes(serializeTransaction({ ...TRANSACTION, value: parseEther(eth) }));
     const content = signContent(sharing, { items: [{ kind: 'ethereum', path: [], message }], receivers });
-    return daemons.at('alice').daemon.ask(content, nobody());
+    return daemons.at(initiator).daemon.ask(content, nobody());
   };
   /** As the disk has it, once nothing is open. */
   const spent = async (): Promise<string[]> => {
@@ -60,14 +72,10 @@ async function start() {
     );
   };
   /** `self` refuses at the last moment, when its share would leave. */
-  const refuseLate = (self: PartyName): void => {
-    const { policyApprovals } = daemons.at(self).context;
-    const confirm = policyApprovals.confirm.bind(policyApprovals);
-    policyApprovals.confirm = (requests, isSigning) => {
-      if (isSigning) throw new MpcError('DISAGREEMENT', 'not now');
-      return confirm(requests);
-    };
-  };
+  const refuseLate = (self: PartyName): void =>
+    atCounting(daemons.at(self), () => {
+      throw new MpcError('DISAGREEMENT', 'not now');
+    });
   return { daemons, pay, spent, refuseLate };
 }
 
@@ -84,20 +92,18 @@ test('a request stays counted where its share has left, though no signature came
   const { daemons, pay, spent } = await start();
   // bob, who is the only receiver, fails once the share of alice has left.
   const { context } = daemons.at('bob');
-  const { synced, policyApprovals } = context;
-  const confirm = policyApprovals.confirm.bind(policyApprovals);
-  policyApprovals.confirm = (requests, isSigning) => {
-    if (isSigning)
-      Object.assign(context, {
-        synced: async () => {
-          Object.assign(context, { synced });
-          await until(() => recordsOf(daemons, 'alice', 'signing').length > 0, 'alice gives out her share');
-          await daemons.at('alice').context.synced();
-          throw new MpcError('FILE', 'the disk is full');
-        },
-      });
-    return confirm(requests, isSigning);
-  };
+  const { synced } = context;
+  atCounting(daemons.at('bob'), (count) => {
+    Object.assign(context, {
+      synced: async () => {
+        Object.assign(context, { synced });
+        await until(() => recordsOf(daemons, 'alice', 'signing').length > 0, 'alice gives out her share');
+        await daemons.at('alice').context.synced();
+        throw new MpcError('FILE', 'the disk is full');
+      },
+    });
+    return count();
+  });
   assert.equal((await failure(pay('0.5', ['bob']))).code, 'UNDECIDED');
   assert.deepEqual(await spent(), ['0.5', '0']);
 });
@@ -106,8 +112,7 @@ test('of requests that together pass a limit, those that fit are signed and coun
   const { pay, spent } = await start();
   const ends = await Promise.allSettled(Array.from({ length: 4 }, () => pay('0.3')));
   const signed = ends.filter(({ status }) => status === 'fulfilled').length;
-  assert.ok(signed >= 1 && signed <= 3, `${signed} were signed`);
-  assert.equal((await spent())[0], ['0.3', '0.6', '0.9'][signed - 1]);
+  assert.deepEqual([signed, await spent()], [3, ['0.9', '0.9']]);
 });
 
 test('requests of one session are judged by their sum before the session begins', async () => {
@@ -130,11 +135,68 @@ test('requests of one session are judged by their sum before the session begins'
     summary: '',
     messages: [message],
   }));
-  using _first = policyApprovals.open(requests[0]!.id);
-  using _second = policyApprovals.open(requests[1]!.id);
-  for (const isSigning of [false, true])
-    assert.throws(() => policyApprovals.confirm(requests, isSigning), /would exceed a limit per day/);
-  policyApprovals.confirm(requests.slice(1), true);
+  assert.throws(() => policyApprovals.admit(requests), /would exceed a limit per day/);
+  const [first, second] = [requests.slice(0, 1), requests.slice(1)];
+  {
+    using _reserved = policyApprovals.admit(first);
+    assert.throws(() => policyApprovals.admit(second), /at the moment/);
+    assert.equal(
+      policyApprovals.decisionOn(second[0]!)?.decision,
+      'approved',
+      'a reservation denies nothing',
+    );
+  }
+  policyApprovals.admit(second).count();
+  assert.match(policyApprovals.decisionOn(first[0]!)!.reason!, /would make 1.2 in 24 hours, above 1$/);
+});
+
+test('of two payments at two parties that do not both fit the limit, one is signed and only that one counts', async () => {
+  const { pay, spent } = await start();
+  await pay('0.1');
+  const ends = await Promise.allSettled(PARTIES.map((party) => pay('0.6', [party], party)));
+  assert.deepEqual(ends.map((end) => (end.status === 'rejected' ? end.reason.code : 'signed')).sort(), [
+    'REJECTED',
+    'signed',
+  ]);
+  assert.deepEqual(await spent(), ['0.7', '0.7']);
+});
+
+test('in a burst, the payments beyond the limit wait for approvers, and the log names what allowed each', async () => {
+  const { daemons, pay } = await start(LARGE);
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const paid = Promise.all(Array.from({ length: 4 }, () => pay('0.3')));
+  await waitingAt(alice);
+  const id = alice.context.policyApprovals.waiting[0]!;
+  await until(
+    () => awaitsApprovers(bob.context, findRequest(bob.daemon, 'bob', id)!),
+    'the console of bob asks',
+  );
+  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
+  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  await paid;
+  for (const party of PARTIES)
+    assert.deepEqual(
+      recordsOf(daemons, party, 'signing')
+        .map((line) => JSON.parse(line))
+        .map(({ rule, approvers }) => [rule, approvers?.sort()]),
+      [...Array(3).fill(['small', undefined]), ['large', ['ann', 'bea']]],
+    );
+  await assertAgreement(daemons);
+});
+
+test('a payment that needs approvers only at a peer is shown at every console', async () => {
+  const { daemons, pay } = await start(LARGE);
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  bob.context.policyApprovals.spending.inherit([], Number.POSITIVE_INFINITY);
+  const paid = pay('0.1');
+  const id = await waitingAt(bob);
+  const listed = () => [findRequest(alice.daemon, 'alice', id)!];
+  await until(
+    async () => (await new Awaited(alice.context).of(listed())).get(id)?.has('ann'),
+    'the console of alice asks',
+  );
+  await approveAt(alice, bob);
+  assert.equal((await paid).signatures?.length, 1);
 });
 
 test('no coin gets past the sums by being attached to a call', async () => {

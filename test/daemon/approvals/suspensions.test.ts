@@ -245,27 +245,6 @@ test('a suspended person cannot reject a change of the approval policy, and can 
   await removed;
 });
 
-test('a rejection of a change does not stand at a party that hears of the suspension later', async (context) => {
-  const { daemons, alice, bob, charlie } = await started();
-  const { post } = charlie.context;
-  const { mock } = context.mock.method(charlie.context, 'post', (...posted: Parameters<typeof post>) => {
-    if (posted[0] !== 'bob') post(...posted);
-  });
-  setAt(charlie, true);
-  await suspendedAt(daemons, ['alice', 'charlie']);
-  const removed = propose(alice, WITHOUT_CLEO);
-  const id = await waitingAt(bob);
-  rejectAt(bob, id);
-  await approveAt(alice, bob);
-  await settled();
-  assert.deepEqual(bob.context.policyApprovals.waiting, [id]);
-  mock.restore();
-  charlie.daemon.linkUp('bob');
-  await removed;
-  await until(() => !policyOf(bob).people.has('cleo'), 'the change at bob');
-  await assertAgreement(daemons);
-});
-
 test('a person who is not suspended rejects a change at any console', async () => {
   const { daemons, alice, bob } = await started();
   for (const daemon of [alice, bob]) {

@@ -17,14 +17,21 @@ for (const client of [undefined, 'shop'])
     let made = 0;
     const announce = (isToAll: boolean): OwnRequest => {
       const request = { id: String(++made), bytes: 2000, facts: { client } };
-      const own = { request, canvass: { isToAll, asked: new Map([['bob', request]]) }, told: new Set() };
+      const notified = new Set();
+      const own = {
+        sentTo: (peer: string) => notified.add(peer),
+        approvalsWantedBy: [],
+        request,
+        canvass: { isToAll, asked: new Map([['bob', request]]) },
+        notified,
+      };
       announcer.announce(own as never, 'bob');
       return own as never;
     };
     const waiting = Array.from({ length: 10_000 }, () => announce(true));
-    const kept = waiting.find(({ told }) => told.size === 0);
+    const kept = waiting.find(({ notified }) => notified.size === 0);
     assert.ok(kept !== undefined && waiting.indexOf(kept) > 4000);
-    assert.ok(announce(false).told.has('bob'));
+    assert.ok(announce(false).notified.has('bob'));
     for (const { request } of waiting.slice(0, 3)) announcer.ended('bob', request.id);
-    assert.ok(kept.told.has('bob'));
+    assert.ok(kept.notified.has('bob'));
   });

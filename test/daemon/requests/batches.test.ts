@@ -2,7 +2,6 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { NOTHING_COUNTED } from '#src/approvals/spending.js';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { Caller } from '#src/daemon/requests/own-request.js';
@@ -245,11 +244,12 @@ test('a request that is not approved keeps no other from being signed', async (c
 test('a request that a signer does not take part in any more fails alone', async (context) => {
   const { daemons, sharing, alice, bob } = await start();
   const sizes = sizesOf(alice);
-  const { policyApprovals } = bob.context;
   let refused = '';
-  context.mock.method(policyApprovals, 'confirm', (requests: readonly { readonly id: string }[]) => {
-    if (requests.some(({ id }) => id === refused)) throw new MpcError('DISAGREEMENT', 'not today');
-    return NOTHING_COUNTED;
+  const { participants } = sign;
+  context.mock.method(sign, 'participants', (...[content, party]: Parameters<typeof participants>) => {
+    const open = bob.daemon.participant.find(refused);
+    if (open?.isRunning && open.request.content === content) throw new MpcError('DISAGREEMENT', 'not today');
+    return participants(content, party);
   });
   const asking = askTogether(alice, sharing, 8);
   await until(() => bob.daemon.participant.list().length === 8, 'all requests');

@@ -118,7 +118,7 @@ test('a longer proposal frees no more room than its request has taken', async ()
   const requests = new PeerRequests((await daemons.start('bob')).context);
   const sized = (bytes: number) => ({ ...describeRequest('alice', signContent(sharing)), bytes });
   const open = requests.add(sized(100), false)!;
-  open.request = { ...open.request, bytes: 200 };
+  Object.assign(open.request, { bytes: 200 });
   requests.remove(open);
   assert.equal(requests.add(sized(MAX_OPEN_BYTES + 1), false), undefined);
 });

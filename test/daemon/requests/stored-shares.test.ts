@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { copyFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { NOTHING_COUNTED } from '#src/approvals/spending.js';
 import { fromHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
@@ -15,6 +14,7 @@ import { printId } from '#src/protocol/key-share.js';
 import { decisionAt } from '../../support/approvals/people.js';
 import { COIN_CURVES, type CoinCurve } from '../../support/daemons/coins.js';
 import { assertAgreement, nobody, refreshContent } from '../../support/daemons/daemons.js';
+import { atCounting } from '../../support/daemons/gate.js';
 import {
   nameOf,
   type Payment,
@@ -395,17 +395,14 @@ for (const victim of ['alice', 'bob'])
   onKeys(
     `a request counts once when ${victim} is killed between its sum and its record`,
     async (payments) => {
-      const { policyApprovals } = payments.daemons.at(victim).context;
-      const confirm = policyApprovals.confirm.bind(policyApprovals);
-      const killed = new Promise<void>((resolve) => {
-        policyApprovals.confirm = (requests, isSigning) => {
-          const counted = confirm(requests, isSigning);
-          if (!isSigning) return counted;
+      const killed = new Promise<void>((resolve) =>
+        atCounting(payments.daemons.at(victim), (count) => {
+          count();
           payments.daemons.kill(victim);
           resolve();
-          return NOTHING_COUNTED;
-        };
-      });
+          return { recorded() {}, takeBack() {} };
+        }),
+      );
       const payment = await payments.pay();
       await killed;
       await payments.start(victim, payment);
@@ -425,7 +422,7 @@ onKeys(
     const lock = context.locks.of(printId(payments.sharing.keyId));
     await lock.reserve('the test', 'alice', context.signal, () => {});
     const [other, kept] = [await payments.pay('alice', false), await payments.pay('alice', false)];
-    await until(() => daemon.initiator.list().every(({ queue }) => queue !== undefined), 'both are approved');
+    await until(() => daemon.initiator.list().every(({ isApproved }) => isApproved), 'both are approved');
     daemon.initiator.keep(kept.id);
     const killed = payments.killAt('bob', sends('bob', SHARE));
     lock.release('the test');

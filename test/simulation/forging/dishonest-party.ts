@@ -11,6 +11,7 @@ import type { PartyName } from '#src/core/errors.js';
 import { allOf, type Policy, parsePolicy, policyBytes } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { CONTROL_SCHEMAS, encodeRequest, type Subject } from '#src/daemon/control-messages.js';
+import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { runOperation } from '#src/daemon/requests/run-operation.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { operationOf, type Request, requestSchema } from '#src/party/operations/table.js';
@@ -249,13 +250,16 @@ export class DishonestParty implements Distortion {
     const attempt = {
       number: 1,
       exclusive: true,
-      owners: [],
-      isAgain: false,
       signal,
-      released: () => {},
       done: () => {},
     };
-    const done = await runOperation({ ...context, record: () => {} }, [valid], attempt).then(
+    const run = async (): Promise<void> => {
+      const unrecorded = { ...context, record: () => {} };
+      const requests = [{ ...valid, decodedUnder: undefined }];
+      using gate = new AttemptGate(unrecorded, requests, { owners: [], isAgain: false, signal });
+      await runOperation(unrecorded, requests, { ...attempt, gate });
+    };
+    const done = await run().then(
       () => true,
       () => false,
     );

@@ -2,6 +2,7 @@
 import { asMpcError } from '#src/core/errors.js';
 import { challengeFor, freezeChallengeFor } from '#src/doors/console/challenge.js';
 import { suspend as suspendByPasskey, suspensionChallenge } from '#src/doors/console/sections/suspending.js';
+import { awaitsApprovers, findRequest } from '#src/service/open-requests.js';
 import type { Authenticator } from '../../support/approvals/approvals.js';
 import type { Cluster } from './cluster.js';
 import { originOf, PASSKEYS } from './fixtures.js';
@@ -52,7 +53,10 @@ export const approve = (cluster: Cluster, site: Site, approver: string, id: stri
 
 /** Two approvers, from `first` on, approve at two consoles where the request waits. */
 export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
-  const consoles = cluster.sites.filter(({ running }) => running?.waiting.isWaiting(id));
+  const consoles = cluster.sites.filter(({ running, name }) => {
+    const listed = running && findRequest(running.daemon, name, id);
+    return listed && awaitsApprovers(running.context, listed);
+  });
   const approvers = Object.keys(cluster.trace.honest('policy').at(-1)!.file.people);
   const start = Math.max(0, approvers.indexOf(first));
   for (const i of [start, start + 1].slice(0, consoles.length)) {

@@ -21,7 +21,6 @@ export interface KnownViolation {
 
 const RESTORE: readonly Cause[] = ['loss with backups'];
 const REPLACE: readonly Cause[] = ['loss without backups'];
-const RESHARE: readonly Cause[] = ['reshare', 'reshare-all'];
 const DISTURBANCE: readonly Cause[] = [...FAULTS, ...RESTORE, ...REPLACE];
 
 const suspendsFalsely = ({ steps }: Plan): boolean =>
@@ -37,13 +36,6 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     after: [['suspend']],
     seed: 375,
   },
-  /** "auto" approves a change of the approval policy, and so of the rule for lifting freezes. */
-  'auto-lifts-freeze': {
-    symptoms: { 'G3 rules': /takes part in approvals/ },
-    after: [['change-policy']],
-    where: ({ approval }) => approval === 'auto',
-    seed: 39,
-  },
   /** A policy change or a lifting that was rejected or cancelled while it ran is in force. */
   'rejected-change-comes-into-force': {
     symptoms: { 'G4 failure': /^(approvals|unfreeze) .*(has rejected|was cancelled)/ },
@@ -55,18 +47,6 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     symptoms: { 'G4 failure': /^(approvals|unfreeze) (?!.*(has rejected|was cancelled))/ },
     after: [[...DISTURBANCE, 'suspend', 'reject', 'unfreeze']],
     seed: 357,
-  },
-  /** An operation on a key that is cut off in its last round ends `failed`, though it may have taken effect. */
-  'failed-key-operation-takes-effect': {
-    symptoms: { 'G4 failure': /^(keygen|refresh|reshare|terms|delete) (?!.*(has rejected|was cancelled))/ },
-    after: [[...DISTURBANCE, ...RESHARE]],
-    seed: 17,
-  },
-  /** The same when it is rejected or cancelled while it runs. */
-  'stopped-key-operation-takes-effect': {
-    symptoms: { 'G4 failure': /^(keygen|refresh|reshare|terms|delete) .*(has rejected|was cancelled)/ },
-    after: [['reject', 'cancel']],
-    seed: 338,
   },
   /** Such an operation can leave holders with different attributes, which `status` does not mention. */
   'different-attributes-go-unreported': {
@@ -97,69 +77,17 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
         .some(({ by = '' }) => trace.last('prohibited', { subject: by })),
     seed: 14081,
   },
-  /** A change of the token list ends the payments that wait. */
-  'new-token-rejects-waiting': {
-    symptoms: { 'G8 early end': /the list of tokens/ },
-    after: [['change-policy']],
-    seed: 608,
-  },
   /** A party that has missed a policy change refuses a payment before it has caught up. */
   'returning-party-judges-by-old-file': {
     symptoms: { 'G8 early end': /does not take part.*is not @payees/ },
     after: [['change-policy']],
     seed: 228955,
   },
-  /** A payment ends because too many approvers are suspended at the moment. */
-  'suspension-ends-waiting-request': {
-    symptoms: { 'G8 early end': /and only \d can be given/ },
-    after: [['suspend']],
-    seed: 65,
-  },
-  /** A payment that was allowed, and needs approvers by the time it runs, fails. */
-  'burst-fails-instead-of-waiting': {
-    symptoms: { 'G8 early end': /does not allow the request any more: closest rule "large": waits/ },
-    after: [],
-    seed: 2,
-  },
-  /** Two signers each count another payment. Neither is signed, and the limit is used up. */
-  'two-payments-burn-the-limit': {
-    symptoms: { 'G8 early end': /(policy|any more): closest rule "small": the amount/ },
-    after: [],
-    where: ({ hasLargePayments }) => !hasLargePayments,
-    seed: 694718,
-  },
-  /** Only a peer needs approvers for a payment, so only its console asks for them. */
-  'peer-at-its-limit-stalls': {
-    symptoms: { 'G8 progress': /^sign .* too few consoles/ },
-    after: [['pay']],
-    where: (_, fact, trace) =>
-      fact.type === 'open' &&
-      fact.waitsFor.some((party) => trace.last('signing', { party }) ?? trace.last('lost', { party })),
-    seed: 20,
-  },
   /** A party drops approvals while its approval policy or its clock differs, and never gets them again. */
   'dropped-approvals-stay-away': {
     symptoms: { 'G8 progress': /has two approvals/ },
     after: [['change-policy', 'jump-clock']],
     seed: 907,
-  },
-  /** Approvals become void when some parties have decided, and only the others ask for new ones. */
-  'approved-request-is-not-shown-again': {
-    symptoms: { 'G8 progress': /too few consoles/ },
-    after: [['change-policy', 'jump-clock']],
-    seed: 487,
-  },
-  /** Another rule allows the payment by the time of the signing, and the log still names the first. */
-  'record-names-outdated-rule': {
-    symptoms: { 'G3 record': /do not allow/ },
-    after: [['change-policy', 'suspend']],
-    seed: undefined,
-  },
-  /** A proposal stays open when the policy that it would replace is gone. */
-  'stale-proposal-stays': {
-    symptoms: { 'G8 progress': /no longer in force/ },
-    after: [['change-policy']],
-    seed: 114,
   },
 
   // Disks and clocks

@@ -175,10 +175,7 @@ export class Observer {
       this.#whenStored(() => cluster.note({ type: 'failed', party, id, reason: `${code}: ${reason}` }));
   }
 
-  #signing({ id, quorum }: AuditEventOf<'signing'>): void {
-    const records = this.#machine.disk.log.filter((each) => 'id' in each && each.id === id);
-    const rule = records.findLast((each) => each.event === 'decided')?.rule;
-    const approvers = records.flatMap((each) => (each.event === 'approval' ? [each.person] : []));
+  #signing({ id, quorum, rule, approvers = [] }: AuditEventOf<'signing'>): void {
     this.look();
     this.#cluster.note({ type: 'signing', party: this.#machine.self, id, quorum, rule, approvers });
   }

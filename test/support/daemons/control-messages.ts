@@ -113,6 +113,8 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   withdrawn: { id, end: 'expired', reason: '' },
   recall: { id },
   recalled: { id },
+  waits: { id },
+  'approvals-wanted': { id, by: ['bob'] },
   given: { id, presignature: id },
   pending: { ids: [id] },
   rejection: {

@@ -21,7 +21,7 @@ import type { Caller } from '#src/daemon/requests/own-request.js';
 import type { TransportLogger } from '#src/network/log.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { newNonce } from '#src/party/operations/fields.js';
-import type { Outcome, PresignatureKind, ShareFacts } from '#src/party/operations/operation.js';
+import type { Outcome, PresignatureKind } from '#src/party/operations/operation.js';
 import type { SignRequest } from '#src/party/operations/sign.js';
 import type { Request } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
@@ -34,6 +34,7 @@ import { folderOnDisk } from '#src/storage/files/folder.js';
 import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
 import { Journal } from '#src/storage/journal/journal.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
+import type { ShareFacts } from '../../../src/party/operations/gate.js';
 import { type Intercept, MemoryCluster, testParty, valuesOf } from '../protocol/memory-network.js';
 import { assertSignature } from '../protocol/signatures.js';
 import { settled } from '../settled.js';
@@ -216,7 +217,7 @@ export class Daemons {
 
   /** Ends the daemon of `self` as a kill would: it writes and sends nothing more. The others learn of it. */
   kill(self: PartyName): void {
-    const { end, keystore, audit, journal, daemon, context } = this.at(self);
+    const { end, keystore, audit, journal, daemon } = this.at(self);
     this.#running.delete(self);
     this.#cluster.network(self);
     audit[Symbol.dispose]();
@@ -224,7 +225,6 @@ export class Daemons {
     keystore[Symbol.dispose]();
     end.abort(new MpcError('INTERRUPTED', `${self} was killed`));
     daemon[Symbol.dispose]();
-    context.policyApprovals[Symbol.dispose]();
   }
 
   /** The lines in the audit log of `self`, whose daemon may run or not. */

@@ -25,15 +25,14 @@ const auditHint = (id: string): string => `see \`ecdsa-mpc audit show --request 
 export function lostEnd(id: string, operation: string, end: FinalEnd): Failure {
   const hint = `${auditHint(id)}; the journal may be an old copy`;
   if (end === 'done' || end === 'signing')
-    return operation === 'sign'
-      ? {
-          state: 'undecided',
-          error: new MpcError('UNDECIDED', 'the request may be signed, and its result is lost', { hint }),
-        }
-      : {
-          state: 'failed',
-          error: new MpcError('FILE', 'the request was done, and its result is lost', { hint }),
-        };
+    return {
+      state: 'undecided',
+      error: new MpcError(
+        'UNDECIDED',
+        `the request may be ${operation === 'sign' ? 'signed' : 'done'}, and its result is lost`,
+        { hint },
+      ),
+    };
   const state = end === 'refused' ? 'rejected' : end;
   const code = (
     { rejected: 'REJECTED', cancelled: 'INTERRUPTED', expired: 'TIMEOUT', failed: 'FILE' } as const
@@ -55,16 +54,16 @@ export function missingRecord(
     >;
     return { event: 'done', id, key: keyId, epoch, signatures: signatures?.map(usualHex) };
   }
-  const { state, error } = failureOf(stored, isSigning);
-  return failureRecord(id, error, logged.hasBegun ? 'undecided' : state);
+  const { state, error } = failureOf(stored);
+  return failureRecord(id, error, logged.isCommitted ? 'undecided' : state);
 }
 
-function failureOf(stored: LastingRequest | undefined, isSigning: boolean): Failure {
+function failureOf(stored: LastingRequest | undefined): Failure {
   const error = stored?.end && errorOf(stored.end);
   if (stored !== undefined && error !== undefined) return { state: stored.state as Failure['state'], error };
   if (stored === undefined)
     return { state: 'failed', error: new MpcError('FILE', 'the journal has lost the request') };
   // The log cannot take a result whose approval or signing it lacks.
   const lacking = new MpcError('FILE', 'the journal has the request as done, and this log lacks its records');
-  return { state: isSigning ? 'undecided' : 'failed', error: lacking };
+  return { state: 'undecided', error: lacking };
 }

@@ -14,6 +14,7 @@ import { tooLateTo } from '../open-request.js';
 import type { Caller, OwnRequest, RequestEnd } from '../own-request.js';
 import { cancelled } from '../request-errors.js';
 import type { RequestState } from '../states.js';
+import { mayHaveTakenEffect } from '../states.js';
 import type { ValidRequest } from '../validate-request.js';
 import type { Entry, Limits } from './catalogue.js';
 import { type Failure, lostEnd, missingRecord } from './healing.js';
@@ -129,7 +130,7 @@ export class LastingRequests {
       this.#add(own.request, keeping);
     } catch (error) {
       if (!(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
-      if (!own.isReleased) initiator.giveUp(id, error);
+      if (!own.isCommitted) initiator.giveUp(id, error);
       return false;
     }
     initiator.keep(id);
@@ -202,7 +203,8 @@ export class LastingRequests {
     const own = initiator.find(id);
     if (own !== undefined) initiator.cancel(id, cancelled(reason));
     else if (this.isOpen(id)) {
-      if (this.#context.audit.unfinished().get(id)?.hasBegun) throw tooLateTo('cancellation', id, true);
+      const logged = this.#context.audit.unfinished().get(id);
+      if (logged?.isCommitted) throw tooLateTo('cancellation', id, logged.hasBegun);
       this.#end(id, { state: 'cancelled', error: cancelled(reason) });
     }
     if (own?.hasEnded === false) await this.#untilEnded(id, {});
@@ -276,8 +278,13 @@ export class LastingRequests {
     const { initiator } = this.#daemon;
     if (!this.isOpen(id)) return;
     if (initiator.find(id) === undefined) {
-      if (this.#context.audit.unfinished().get(id)?.hasBegun)
-        this.#keepEnd(id, 'undecided', failedEnd(afterShare(error)));
+      const logged = this.#context.audit.unfinished().get(id);
+      if (logged?.isCommitted)
+        this.#keepEnd(
+          id,
+          'undecided',
+          failedEnd(logged.hasBegun ? afterShare(error) : mayHaveTakenEffect(error)),
+        );
       else this.#keepEnd(id, state, failedEnd(error));
       this.#wake(id);
     }

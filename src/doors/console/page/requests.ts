@@ -13,6 +13,8 @@ import { count } from './words.js';
 
 /** The messages of open requests by the id of their request, which is a hash of them. */
 const read = new Map<string, Messages>();
+/** The approval policy and the summaries with which each was fetched. A daemon decodes a request again when its lists change. */
+const fetchedWith = new WeakMap<Messages, string>();
 
 export const REQUESTS: Page<void> = {
   name: 'requests',
@@ -25,7 +27,7 @@ export const REQUESTS: Page<void> = {
       ? undefined
       : notice(
           'plain',
-          `Passkeys decide only on freezes here: the settings of this daemon say “${state.status.approval}”.`,
+          `Passkeys decide only on freezes${state.status.approval === 'manual' ? '' : ' and policy changes'} here: the settings of this daemon say “${state.status.approval}”.`,
         ),
     passkeyNotice(state),
     search(state),
@@ -92,18 +94,18 @@ const item = (request: Request, state: ConsoleState): HTMLElement =>
     element('div', { class: 'stand' }, element('div', {}, standing(request)), decisions(request, state)),
   );
 
-function decisions({ id, state, explanation }: Request, { person, forMe }: ConsoleState): Part {
-  // Nobody can approve what they cannot read.
-  if (state !== 'waiting' || explanation === undefined || !read.has(id)) return undefined;
+function decisions({ id, state, explanation, isCommitted }: Request, { person, forMe }: ConsoleState): Part {
+  if (explanation === undefined) return undefined;
   const isWanted = person === undefined || forMe.includes(id);
   const hasApproved = explanation.given.some(
     (each) => each.person === person && each.decision === 'approved',
   );
   return buttons(
-    hasApproved && !isWanted
+    // Nobody can approve what they cannot read.
+    state !== 'waiting' || !read.has(id) || (hasApproved && !isWanted)
       ? undefined
       : button('Approve…', 'approved', id, { class: isWanted ? 'first' : undefined }),
-    button('Reject…', 'rejected', id, { class: 'danger' }),
+    isCommitted ? undefined : button('Reject…', 'rejected', id, { class: 'danger' }),
   );
 }
 
@@ -141,13 +143,15 @@ function askToDecide(
 }
 
 /** Reads the messages of new requests, and forgets those of old ones. */
-async function readMessages({ requests }: ConsoleState): Promise<void> {
+async function readMessages({ requests, approvals }: ConsoleState): Promise<void> {
   for (const id of read.keys()) if (!requests.some((request) => request.id === id)) read.delete(id);
-  for (const { id } of requests) {
-    if (read.has(id)) continue;
+  for (const { id, contents } of requests) {
+    const version = JSON.stringify([approvals.hash, contents]);
+    if (fetchedWith.get(read.get(id) ?? []) === version) continue;
     try {
       const { messages } = await ask<CommandResult<'request'>>(`/requests/${id}`);
       read.set(id, messages);
+      fetchedWith.set(messages, version);
     } catch {
       // The request has ended in the meantime, or the next state tells what is wrong.
     }

@@ -127,7 +127,8 @@ const reasonOf = ({ state, reason, people }: Story): Part =>
     : reason && readable(reason, true);
 
 function endOf({ state, operation, quorum, receivers, unneeded }: Story): Part {
-  if (state === 'undecided') return [strong('Undecided'), ': a share has left, so the request may be signed'];
+  if (state === 'undecided')
+    return [strong('Undecided'), ': the request may be signed, or may have taken effect'];
   if (state !== 'done') return strong(capital(state));
   // A party that was not needed knows only the quorum that was proposed to it.
   if (unneeded) return [strong('Done'), ' by other parties, without this one'];

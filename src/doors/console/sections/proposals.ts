@@ -73,7 +73,7 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
   const { policy } = policyApprovals.file;
   const askOperator = 'ask an operator to propose the change at the command line';
   // In another mode this party would approve its own request, and its peers might, too.
-  if (policy === undefined || !policyApprovals.isInForce)
+  if (policy === undefined || !policyApprovals.decides('approvals'))
     throw forbidden(`the approval policy does not decide at ${self}`, askOperator);
   if (person === undefined)
     throw forbidden('only a person who has signed in can propose changes', 'sign in with your passkey');

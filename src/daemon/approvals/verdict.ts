@@ -1,0 +1,71 @@
+/** The verdict of the approval policy on a request: a pure function, which runs whenever an input has changed, and at the gate. */
+import type { PersonalApproval } from '../../approvals/assertion.js';
+import type { KeyNames } from '../../approvals/key-names.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import {
+  type Circumstances,
+  type Given,
+  type JudgedRequest,
+  type Judgement,
+  judge,
+} from '../../approvals/rules.js';
+import { judgeLot } from '../lots/judge-lot.js';
+import type { ApprovalRequest } from './approval-request.js';
+import { personRefusal, policyRefusal, type Refusal } from './why-not.js';
+
+export interface VerdictInputs {
+  readonly request: ApprovalRequest;
+  readonly policy: ApprovalPolicy;
+  /** Whether the initiator may have a successor of `policy`. */
+  readonly isBehind: boolean;
+  readonly key: KeyNames;
+  readonly approvals: readonly Given[];
+  readonly rejection: PersonalApproval | undefined;
+  readonly suspended: ReadonlySet<string>;
+  readonly spent: Circumstances['spent'];
+  /** The same with what other requests have reserved, if they have. */
+  readonly spentOrReserved: Circumstances['spent'] | undefined;
+  readonly now: Date;
+}
+
+/** `judgement` has the rules and approvers that allow the request, or the approvers for whom it waits. */
+export type Verdict = { readonly judgement: Judgement } & (
+  | { readonly is: 'allow' }
+  | {
+      readonly is: 'wait';
+      readonly until: 'approved' | 'suspension lifted' | 'reservation ended' | 'caught up';
+    }
+  | { readonly is: 'deny'; readonly refusal: Refusal }
+);
+
+/** A suspension, a reservation and a missed policy change only delay a request. They never deny it. */
+export function verdictOf(inputs: VerdictInputs): Verdict {
+  const { request, policy, key, approvals, rejection, suspended, spent, spentOrReserved, now } = inputs;
+  const judgeWith = (circumstances: Circumstances): Judgement => {
+    const judgeOne = (one: JudgedRequest): Judgement => judge(policy, one, approvals, circumstances);
+    return request.keys ? judgeLot(request, judgeOne) : judgeOne({ ...request, ...key });
+  };
+  const strict = judgeWith({ now, suspended, spent: spentOrReserved ?? spent });
+  if (rejection !== undefined) return { is: 'deny', refusal: personRefusal(rejection), judgement: strict };
+  if (strict.decision === 'approved') return { is: 'allow', judgement: strict };
+
+  const judgement = spentOrReserved === undefined ? strict : judgeWith({ now, suspended, spent });
+  if (judgement.decision === 'approved') return { is: 'wait', until: 'reservation ended', judgement };
+  const deny = (): Verdict => ({ is: 'deny', refusal: policyRefusal(judgement), judgement });
+  // Approvers decide on a batch operation as a whole, and are not asked for its keys.
+  if (request.lot !== undefined) return deny();
+  if (judgement.decision === 'waiting') return { is: 'wait', until: 'approved', judgement };
+  if (suspended.size > 0) {
+    const { decision, people } = judgeWith({ now, spent });
+    const others = people.filter((person) => !suspended.has(person));
+    if (decision !== 'rejected')
+      return {
+        is: 'wait',
+        until: 'suspension lifted',
+        judgement: { ...judgement, decision: 'waiting', people: others },
+      };
+  }
+  return inputs.isBehind
+    ? { is: 'wait', until: 'caught up', judgement: { ...judgement, decision: 'waiting' } }
+    : deny();
+}

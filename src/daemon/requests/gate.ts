@@ -1,0 +1,148 @@
+/**
+ * The daemon's gate: the one check at the commit point of every operation. A request passes only if the current rules allow it,
+ * nobody has rejected or cancelled it, and its key is not frozen. It is then counted and recorded, and the record is on the disk.
+ */
+import type { Counted } from '../../approvals/spending.js';
+import { toHex } from '../../core/bytes.js';
+import type { ErrorCode, MpcError } from '../../core/errors.js';
+import { checkUnfrozen } from '../../party/freezes/check.js';
+import { refused } from '../../party/operations/fields.js';
+import type { ShareFacts } from '../../party/operations/gate.js';
+import type {} from '../../party/operations/operation.js';
+import { printId } from '../../protocol/key-share.js';
+import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
+import type { Admission } from '../approvals/policy-approvals.js';
+import type { DaemonContext } from '../context.js';
+import { AttemptShares } from './attempt-shares.js';
+import { BusyError } from './key-lock.js';
+import type { OpenRequest } from './open-request.js';
+import { approvalRequest, isOutdated, partsOf, type ValidRequest } from './validate-request.js';
+
+type Context = Pick<
+  DaemonContext,
+  'self' | 'cluster' | 'store' | 'clock' | 'policyApprovals' | 'shares' | 'record' | 'sync' | 'synced'
+>;
+
+interface GateOptions {
+  /** The open requests, in the order of the list. */
+  readonly owners: readonly OpenRequest[];
+  /** Whether the session finishes an earlier attempt, with stored partial signatures. */
+  readonly isAgain: boolean;
+  readonly signal: AbortSignal;
+  /** Awaited before the session ends because the verdict has changed. The requests stay open. */
+  readonly deferred?: ((error: BusyError) => Promise<void>) | undefined;
+}
+
+/** The codes for a wrong partial signature at its only receiver. ECDSA cannot name its sender. */
+const WRONG_SHARE: readonly ErrorCode[] = ['EQUIVOCATION', 'PROTOCOL'];
+
+/** The gate of one session. It holds the reservation of the session's amounts until they are counted, or it is disposed. */
+export class AttemptGate implements Disposable {
+  readonly shares: AttemptShares;
+  readonly #context: Context;
+  readonly #requests: readonly ValidRequest[];
+  readonly #options: GateOptions;
+  /** A partial signature that is sent again has been judged, counted and recorded. */
+  readonly #isRepeated: boolean;
+  #admission: Admission | undefined;
+  #counted: Counted | undefined;
+
+  /** Throws what would stop the requests at the gate: {@link BusyError} if a later attempt may pass. */
+  constructor(context: Context, requests: readonly ValidRequest[], options: GateOptions) {
+    this.#context = context;
+    this.#requests = requests;
+    this.#options = options;
+    this.shares = new AttemptShares(context, requests, options.owners, options.isAgain);
+    this.#isRepeated = options.isAgain && this.shares.isGiven(requests[0]!.id);
+    this.#checkDecoding();
+    this.checkKeys();
+    this.#admit();
+  }
+
+  /** The attributes of the key may have changed since the requests were approved. */
+  checkKeys(): void {
+    for (const { operation, content } of this.#requests) operation.participants(content, this.#context);
+  }
+
+  /** See `Gate` in party/operations/gate.ts. Nothing can come between the checks and the records. */
+  async pass(signing?: ShareFacts): Promise<void> {
+    const { store, record } = this.#context;
+    const { owners, signal, deferred } = this.#options;
+    signal.throwIfAborted();
+    if (signing !== undefined) checkUnfrozen(store, signing.keyId);
+    try {
+      this.#checkDecoding();
+      this.#admit();
+    } catch (error) {
+      if (error instanceof BusyError) await deferred?.(error);
+      throw error;
+    }
+    if (!this.#isRepeated) {
+      this.#counted = this.#admission?.count();
+      if (signing !== undefined) this.shares.give();
+      for (const event of this.#records(signing)) record(event);
+    }
+    for (const owner of owners) owner.passGate(signing !== undefined);
+    await this.#context.synced();
+    this.#counted?.recorded();
+  }
+
+  /** The session has failed. Every failure after a partial signature has left is `UNDECIDED`; after a bug, nobody knows. */
+  failed({ code }: MpcError): void {
+    if (WRONG_SHARE.includes(code) && !this.#isRepeated) this.shares.erase();
+    if (code !== 'UNDECIDED' && code !== 'BUG') this.#counted?.takeBack((id) => this.shares.isGiven(id));
+  }
+
+  [Symbol.dispose](): void {
+    this.#admission?.[Symbol.dispose]();
+    this.#admission = undefined;
+  }
+
+  #checkDecoding(): void {
+    if (!this.#isRepeated && this.#requests.some((request) => isOutdated(this.#context, request)))
+      throw new BusyError('the approval policy or the holders have changed since the request was decoded');
+  }
+
+  /** Computes the verdicts, and reserves the amounts. A verdict ignores the session's own reservation. */
+  #admit(): void {
+    const { policyApprovals } = this.#context;
+    for (const { id, facts } of this.#requests) {
+      const rejection = policyApprovals.rejection(id) ?? (facts.lot && policyApprovals.rejection(facts.lot));
+      if (rejection) throw refused(`${rejection.approval.person} has rejected the request`);
+    }
+    this[Symbol.dispose]();
+    if (!this.#isRepeated && policyApprovals.decides(this.#requests[0]!.operation.name))
+      this.#admission = policyApprovals.admit(this.#requests.map(approvalRequest));
+  }
+
+  #records(signing: ShareFacts | undefined): AuditEvent[] {
+    const requests = this.#requests;
+    if (signing === undefined)
+      return requests.map(({ id }, i) => ({ event: 'committed', id, ...this.#grounds(i) }));
+    const key = printId(signing.keyId);
+    const digests = partsOf(requests, signing.digests);
+    const presignatures = partsOf(requests, signing.presignatures);
+    return requests.map(({ id }, i) => ({
+      event: 'signing',
+      id,
+      key,
+      epoch: signing.epoch,
+      quorum: [...signing.quorum],
+      receivers: [...signing.receivers],
+      digests: digests[i]!.map(toHex),
+      presignatures: presignatures[i]!.map(toHex),
+      ...this.#grounds(i),
+    }));
+  }
+
+  #grounds(index: number): Pick<AuditEventOf<'committed'>, 'rule' | 'rules' | 'approvers'> | undefined {
+    const judgement = this.#admission?.judgements[index];
+    if (judgement === undefined) return undefined;
+    const { rule, rules, approvers } = judgement;
+    return {
+      rule,
+      rules: rules.length > 1 ? [...rules] : undefined,
+      approvers: approvers.length > 0 ? [...approvers] : undefined,
+    };
+  }
+}

@@ -1,0 +1,181 @@
+/**
+ * Computes the verdict on open requests again when one of its inputs has changed, and has each request follow it. Thousands may
+ * wait, so a review of all of them runs in slices. Safety never depends on a review: the gate computes the verdict itself.
+ */
+import { asMpcError, type MpcError } from '../../core/errors.js';
+import { NotHolderError } from '../../party/operations/fields.js';
+import { toldOf } from '../../protocol/session/blame.js';
+import { type Decision, rejecting } from '../approvals/approval-request.js';
+import type { DaemonContext } from '../context.js';
+import { MAX_REASON } from '../control-messages.js';
+import { recordFacts } from './request-records.js';
+import {
+  type AnyRequest,
+  approvalRequest,
+  decodeAgain,
+  entriesOf,
+  hasOtherHolders,
+  isOutdated,
+  type ValidRequest,
+} from './validate-request.js';
+
+/** Approvals expire, and rules know the time of day and the last 24 hours. */
+const PERIOD_MILLIS = 60_000;
+/** After so many messages, calls or keys, the daemon does other work for so many milliseconds. */
+const SLICE = 32;
+const PAUSE_MILLIS = 10;
+/** The holders of a key finish a change of it at slightly different times. */
+const KEY_MILLIS = 1_000;
+
+/** An open request that is not running, with the transitions that a review can cause. */
+export interface Reviewed {
+  readonly request: ValidRequest;
+  /** Whether this party has approved it. */
+  readonly isApproved: boolean;
+  readonly redecode: (request: ValidRequest) => void;
+  readonly reopen: () => void;
+  readonly refuse: (decision: Decision) => void;
+}
+
+/** The initiator or the participant. */
+interface Role {
+  list(): readonly { readonly request: AnyRequest }[];
+  reviewed(id: string): Reviewed | undefined;
+}
+
+/** The decision on a request that does not fit this party's keys or settings, or cannot be decoded. */
+export const failedCheck = (cause: unknown): Decision =>
+  rejecting('rule', {
+    type: cause instanceof NotHolderError ? 'not-holder' : 'check',
+    reason: toldOf(asMpcError(cause), MAX_REASON),
+  });
+
+export class Reviews implements Disposable {
+  readonly #context: DaemonContext;
+  readonly #roles: readonly [Role, Role];
+  readonly #fatal: (error: MpcError) => void;
+  /** The ids that the next slices review, in order. */
+  readonly #due = new Set<string>();
+  readonly #decoding = new Set<string>();
+  readonly #changedKeys = new Set<string | undefined>();
+  readonly #timers = new Map<'period' | 'slice' | 'keys', Disposable>();
+
+  constructor(context: DaemonContext, roles: readonly [Role, Role], fatal: (error: MpcError) => void) {
+    this.#context = context;
+    this.#roles = roles;
+    this.#fatal = fatal;
+  }
+
+  /** A request is open, so time can change a verdict. */
+  opened(): void {
+    if (this.#context.policyApprovals.file.policy !== undefined)
+      this.#after('period', PERIOD_MILLIS, () => this.reviewAll());
+  }
+
+  /** Reviews the first requests at once, unless slices are running: a flood of changes must not speed them up. */
+  reviewAll(isAffected: (request: AnyRequest) => boolean = () => true): void {
+    for (const role of this.#roles)
+      for (const { request } of role.list()) if (isAffected(request)) this.#due.add(request.id);
+    if (this.#due.size > 0) this.opened();
+    if (!this.#timers.has('slice')) this.#slice();
+  }
+
+  /** The key may have another name, or other holders. */
+  keyChanged(key: string): void {
+    this.#changedKeys.add(key);
+    this.#after('keys', KEY_MILLIS, () => {
+      const keys = new Set(this.#changedKeys);
+      this.#changedKeys.clear();
+      this.reviewAll(({ facts }) => keys.has(facts.key));
+    });
+  }
+
+  /** Returns how much there was to judge. */
+  review(id: string): number {
+    const { policyApprovals } = this.#context;
+    const reviewed = this.#find(id);
+    if (reviewed === undefined) return 1;
+    const { request, isApproved } = reviewed;
+    try {
+      if (isOutdated(this.#context, request))
+        this.#decode(request).catch((cause: unknown) => this.#failed(cause));
+      else if (!isApproved) policyApprovals.settle(approvalRequest(request));
+      else if (
+        policyApprovals.decides(request.operation.name) &&
+        policyApprovals.decisionOn(approvalRequest(request))?.decision !== 'approved'
+      )
+        reviewed.reopen();
+    } catch (cause) {
+      this.#failed(cause);
+    }
+    return (
+      entriesOf(request.content)?.length ??
+      request.messages.reduce((sum, { calls }) => sum + (calls?.length ?? 1), 0)
+    );
+  }
+
+  [Symbol.dispose](): void {
+    for (const timer of this.#timers.values()) timer[Symbol.dispose]();
+  }
+
+  #find(id: string): Reviewed | undefined {
+    return this.#roles[0].reviewed(id) ?? this.#roles[1].reviewed(id);
+  }
+
+  async #decode(request: ValidRequest): Promise<void> {
+    const context = this.#context;
+    const { locks, policyApprovals } = context;
+    const {
+      id,
+      from,
+      facts: { key },
+    } = request;
+    if (this.#decoding.has(id)) return;
+    // A new holder would refuse the request until the resharing has finished there.
+    if (hasOtherHolders(context, request) && locks.takenBy(key, id)) return this.keyChanged(key!);
+    const { policy } = policyApprovals.file;
+    this.#decoding.add(id);
+    try {
+      const decoded = await decodeAgain(context, request).finally(() => this.#decoding.delete(id));
+      const reviewed = this.#find(id);
+      if (reviewed?.request === request) {
+        recordFacts(context, decoded);
+        reviewed.redecode(decoded);
+      }
+    } catch (cause) {
+      if (asMpcError(cause).code === 'FILE' || policyApprovals.isBehind(from)) return;
+      if (policy === policyApprovals.file.policy) return this.#find(id)?.refuse(failedCheck(cause));
+    }
+    this.review(id);
+  }
+
+  /** A key that cannot be read is tried again in the next period. A failing audit log ends the daemon by itself. */
+  #failed(cause: unknown): void {
+    const error = asMpcError(cause);
+    if (error.code === 'BUG') this.#fatal(error);
+  }
+
+  #slice(): void {
+    let judged = 0;
+    for (const id of this.#due) {
+      if (judged >= SLICE) {
+        this.#after('slice', PAUSE_MILLIS, () => this.#slice());
+        return;
+      }
+      this.#due.delete(id);
+      judged += Math.max(this.review(id), 1);
+    }
+  }
+
+  #after(name: 'period' | 'slice' | 'keys', millis: number, act: () => void): void {
+    const { clock, signal } = this.#context;
+    if (this.#timers.has(name) || signal.aborted) return;
+    this.#timers.set(
+      name,
+      clock.after(millis, () => {
+        this.#timers.delete(name);
+        act();
+      }),
+    );
+  }
+}

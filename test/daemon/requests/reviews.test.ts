@@ -1,0 +1,148 @@
+// Waiting requests follow changes of the approval policy, its lists, the suspensions and the key's holders.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { AttemptGate } from '#src/daemon/requests/gate.js';
+import { approvals } from '#src/party/operations/approvals.js';
+import { reshare } from '#src/party/operations/reshare.js';
+import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import {
+  ask,
+  assertAgreement,
+  assertSigned,
+  DaemonsWithKey,
+  failure,
+  hasRequests,
+  nobody,
+  signContent,
+  type TestDaemon,
+} from '../../support/daemons/daemons.js';
+import { until } from '../../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const shared = new DaemonsWithKey(PARTIES, 2);
+after(() => shared[Symbol.dispose]());
+
+const CHANGES = { name: 'changes', operation: 'approvals', approvals: 2 };
+const policy = policyWith(TWO_PEOPLE, CHANGES, { name: 'holders', operation: 'reshare', approvals: 0 });
+
+async function start(parties = PARTIES) {
+  const { daemons, sharing } = await shared.make();
+  for (const party of parties) await daemons.start(party, { policy });
+  return { daemons, sharing, alice: daemons.at('alice'), bob: daemons.at('bob') };
+}
+
+/** Proposes the policy in force with other fields. */
+async function propose({ daemon, context }: TestDaemon, fields: object) {
+  const { hash: previous, text } = context.policyApprovals.file.policy!;
+  const content = approvals.requestOf(
+    { text: JSON.stringify({ ...JSON.parse(text), previous, ...fields }) },
+    context,
+  );
+  const own = daemon.open(await daemon.read(content), nobody());
+  return { id: own.request.id, ended: daemon.run(own) };
+}
+
+async function approve(id: string, first: TestDaemon, second: TestDaemon): Promise<void> {
+  await until(() => [first, second].every(({ waiting }) => waiting.isWaiting(id)), 'both consoles ask');
+  first.daemon.exchange.decide(id, decisionAt(first, 'ann', id));
+  second.daemon.exchange.decide(id, decisionAt(second, 'bea', id));
+}
+
+async function change(alice: TestDaemon, bob: TestDaemon, fields: object): Promise<void> {
+  const { id, ended } = await propose(alice, fields);
+  await Promise.all([ended, approve(id, alice, bob)]);
+  await until(() => bob.daemon.participant.find(id) === undefined, 'the change at bob');
+}
+
+test('an approved request waits again after a policy change, is decoded with the new lists, and is signed', async () => {
+  const { daemons, sharing, alice, bob } = await start(['alice', 'bob']);
+  const signed = ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] });
+  const id = await waitingAt(bob);
+  await approve(id, alice, bob);
+  await until(() => bob.daemon.participant.find(id)?.isApproved, 'the approval');
+  const open = bob.daemon.participant.find(id)!;
+  const before = open.valid!;
+  await change(alice, bob, { tokens: [] });
+  await approve(id, alice, bob);
+  assert.notEqual(open.valid!.messages, before.messages);
+  assert.throws(
+    () => new AttemptGate(bob.context, [before], { owners: [open], isAgain: false, signal: open.signal }),
+    /since the request was decoded/,
+  );
+  await daemons.start('charlie', { policy: alice.context.policyApprovals.file.policy!.text });
+  assertSigned(sharing, await signed);
+});
+
+test('a waiting request ends when no rule allows it any more, and so does a proposal for the replaced policy', async () => {
+  const { daemons, sharing, alice, bob } = await start();
+  const payment = failure(ask(daemons, 'alice', sharing));
+  const stale = failure((await propose(alice, { tokens: [] })).ended);
+  await change(alice, bob, { rules: [CHANGES] });
+  assert.match((await payment).message, /denied by the approval policy/);
+  assert.match((await stale).message, /does not follow/);
+  await hasRequests(bob, 0);
+  await assertAgreement(daemons);
+});
+
+test('a request waits while too many approvers are suspended', async () => {
+  const { daemons, sharing, alice } = await start();
+  const { policyApprovals } = alice.context;
+  for (const person of policyApprovals.file.policy!.people.keys()) policyApprovals.suspend(person, true);
+  const failed = failure(ask(daemons, 'alice', sharing));
+  alice.daemon.initiator.cancel(await waitingAt(alice));
+  assert.equal((await failed).code, 'INTERRUPTED');
+});
+
+test('a waiting request gets a quorum of the new holders, or ends if it names a removed one', async () => {
+  const { daemons, sharing, alice } = await start();
+  const fixed = failure(ask(daemons, 'alice', sharing));
+  const free = alice.daemon.ask(signContent(sharing, { receiver: 'alice' }), nobody());
+  await hasRequests(daemons.at('charlie'), 2);
+  await alice.daemon.ask(
+    reshare.requestOf(reshare.order.parse({ remove: ['bob'] }), alice.context),
+    nobody(),
+  );
+  assert.match((await fixed).message, /no quorum|bob has no key/);
+  await hasRequests(daemons.at('charlie'), 1);
+  await approveAt(alice, daemons.at('charlie'));
+  assert.equal((await free).signatures?.length, 1);
+  await assertAgreement(daemons);
+});
+
+test('approvers decide on a policy change in place of "auto" and a hook, but not of the operator', async () => {
+  const { alice, bob } = await start(['alice', 'bob']);
+  const useMode = (by: string): void => {
+    for (const { context } of [alice, bob]) {
+      context.policyApprovals.isInForce = false;
+      Object.assign(context.settings, { approval: { by } });
+    }
+  };
+  for (const by of ['auto', 'command']) {
+    useMode(by);
+    await change(alice, bob, {});
+  }
+  useMode('manual');
+  assert.equal(bob.context.policyApprovals.decides('approvals'), false);
+});
+
+test('an approval reviews its own request, and a suspension reviews all, a few at a time', async (context) => {
+  const { daemons, sharing } = await shared.make();
+  const clock = new TestClock();
+  const bob = await daemons.start('bob', { policy, clock });
+  const { policyApprovals } = bob.context;
+  for (let n = 0; n < 90; n += 1)
+    await bob.daemon.receive('alice', 'request', encodeControl('request', { content: signContent(sharing) }));
+  await until(() => policyApprovals.waiting.length === 90, 'all wait');
+  const id = await waitingAt(bob);
+  const { mock } = context.mock.method(policyApprovals, 'verdictOn');
+  bob.daemon.exchange.decide(id, decisionAt(bob, 'ann', id));
+  assert.equal(mock.callCount(), 1);
+  policyApprovals.suspend('ann', true);
+  assert.equal(mock.callCount(), 33);
+  clock.pass(10);
+  clock.pass(10);
+  assert.equal(mock.callCount(), 91);
+});
