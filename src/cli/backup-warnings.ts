@@ -7,7 +7,8 @@ import { withSelf } from './with-self.js';
 
 type Backups = Status['backups'];
 
-const CREATE_SHARES: ReadonlySet<string> = new Set<OperationName>([
+/** The operations that give a party new shares. */
+export const CREATE_SHARES: ReadonlySet<string> = new Set<OperationName>([
   'keygen',
   'import',
   'refresh',

@@ -17,6 +17,7 @@ import { describeKeys, describeOutcome, describePublicKey } from '../service/des
 import { freezeByOperator } from '../service/freezes.js';
 import type { CommandOrder, CommandResult } from '../service/schemas.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
+import { CREATE_SHARES } from './backup-warnings.js';
 import { partyOptions } from './party-command.js';
 import { readFiles } from './party-files.js';
 import type { KeyCommand, PartyAccess, PartyKeys } from './party-keys.js';
@@ -61,8 +62,6 @@ const HANDLERS: Handlers = {
   },
 };
 
-const MAKE_SHARES: ReadonlySet<string> = new Set(['keygen', 'import', 'refresh', 'refresh-all']);
-
 /** Opens the state folder of the party, runs `body` with its keys, and closes the folder. */
 export async function withStoredKeys<T>(
   access: PartyAccess,
@@ -75,7 +74,7 @@ export async function withStoredKeys<T>(
       async operate(name, order) {
         const { backup, approval } = readFiles(options, self).settings;
         const autoBackup =
-          backup && MAKE_SHARES.has(name) ? new AutoBackup(backup, cluster, self) : undefined;
+          backup && CREATE_SHARES.has(name) ? new AutoBackup(backup, cluster, self) : undefined;
         // Only operations need the network.
         const party = {
           ...partyOptions({ self, cluster, emit }, options, context),

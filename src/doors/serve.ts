@@ -9,6 +9,7 @@ import { randomBytes } from '../core/bytes.js';
 import { systemClock } from '../core/clock.js';
 import { asMpcError, MpcError } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
+import { withHint } from '../core/with-hint.js';
 import { cutOff } from '../daemon/assemble.js';
 import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
 import { checkKeys } from '../daemon/keys/check-keys.js';
@@ -245,8 +246,7 @@ class Server implements ServiceControl {
 
   #tellReloaded(error?: MpcError): void {
     const { settings, context } = this.#host;
-    const reason =
-      error && printable(error.hint === undefined ? error.message : `${error.message}: ${error.hint}`);
+    const reason = error && printable(withHint(error));
     context.emit({ event: 'reloaded', party: context.self, approval: settings.approval.by, reason });
   }
 

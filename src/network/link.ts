@@ -8,6 +8,7 @@
  */
 import { equalBytes, randomBytes, toHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
+import { withHint } from '../core/with-hint.js';
 import type { ShownCertificate } from './certificate.js';
 import type { Connection } from './connection.js';
 import type { Frame } from './frame.js';
@@ -117,7 +118,7 @@ export class Link {
   /** Notes a disagreement that only a user can end. The next good connection clears it. */
   disagree(error: MpcError): void {
     if (this.up) return;
-    this.note(`${error.message}: ${error.hint}`, 'warn');
+    this.note(withHint(error), 'warn');
     this.#disagreement = error;
     this.#events.changed();
   }

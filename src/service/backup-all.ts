@@ -1,6 +1,7 @@
 /** The command `backup-all`: completes the configured backup folder, and reports on each key. */
 import { setImmediate } from 'node:timers/promises';
 import { asMpcError, MpcError, throwIfAborted } from '../core/errors.js';
+import { withHint } from '../core/with-hint.js';
 import type { AutoBackup } from '../party/backups/auto-backup.js';
 import { manifestsOf } from '../party/backups/manifests.js';
 import type { BackupContext } from '../party/backups/stored-backup.js';
@@ -44,7 +45,7 @@ export async function backUpAll(
   const { store, signal } = context;
   const keys = store.list();
   const backedUp: Result['backedUp'] = [];
-  const left: Result['left'] = store.faults.map((fault) => ({ reason: reasonOf(fault) }));
+  const left: Result['left'] = store.faults.map((fault) => ({ reason: withHint(fault) }));
   for (const { keyId, terms } of keys) {
     // Lets a daemon serve requests between keys that need no new backup.
     await setImmediate();
@@ -60,7 +61,7 @@ export async function backUpAll(
       else left.push({ ...key, reason });
     } catch (error) {
       if (signal.aborted || !(error instanceof MpcError)) throw error;
-      left.push({ ...key, reason: reasonOf(error) });
+      left.push({ ...key, reason: withHint(error) });
     }
   }
   return { event: 'backup-all', party: store.party, backedUp, left };
@@ -88,6 +89,3 @@ async function backUpKey(
   if (found !== undefined) return found.file;
   throw new MpcError('BACKUP', 'the backup cannot be read back', { hint: 'check the backup folder' });
 }
-
-const reasonOf = ({ message, hint }: MpcError): string =>
-  hint === undefined ? message : `${message}: ${hint}`;

@@ -8,6 +8,7 @@ import { solanaAddressOf } from '../content/solana/address.js';
 import { equalBytes, toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { printable } from '../core/untrusted.js';
+import { withHint } from '../core/with-hint.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
 import { publicKeyPem } from '../crypto/curve/pem.js';
 import { describeMessage, graveIn } from '../daemon/approvals/approval-request.js';
@@ -167,7 +168,7 @@ export function describeKeys(
   return {
     keys: rest.slice(0, MAX_DESCRIBED).map(({ keyId }) => describeWithFreezes(store, store.key(keyId)!)),
     moreKeys: rest.length > MAX_DESCRIBED ? rest.length - MAX_DESCRIBED : undefined,
-    damagedKeys: damaged.length > 0 ? damaged.map(({ message, hint }) => `${message}: ${hint}`) : undefined,
+    damagedKeys: damaged.length > 0 ? damaged.map(withHint) : undefined,
   };
 }
 

@@ -5,7 +5,8 @@ import type { BackupPlace } from '../../config/settings.js';
 import { fromHex } from '../../core/bytes.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
-import { defaultBackupFolder } from '../../party/backups/auto-backup.js';
+import { withHint } from '../../core/with-hint.js';
+import { defaultBackupFolder, freeBackupFile } from '../../party/backups/auto-backup.js';
 import { manifestName } from '../../party/backups/manifest-file.js';
 import { validManifest } from '../../party/backups/manifests.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
@@ -122,7 +123,7 @@ async function backUpAll(
       say(`✓ ${step}: ${displayPath(file)}`);
     } catch (error) {
       if (!(error instanceof MpcError && OF_ONE_KEY.has(error.code))) throw error;
-      const reason = error.hint === undefined ? error.message : `${error.message}: ${error.hint}`;
+      const reason = withHint(error);
       left.push({ keyId, name, reason });
       say(`✗ ${step}: ${reason}`);
     }
@@ -180,11 +181,6 @@ function hasManifest(self: PartyName, key: KeyDescription, place: Place): boolea
   return key.awaitsTerms ?? isDeepStrictEqual(found, [key.epoch, key.name, key.kinds, key.state]);
 }
 
-/** A name like those that a daemon gives. No file is ever replaced. */
-function freeFile(self: PartyName, { keyId, epoch }: KeyDescription, { recipient, folder }: Place): string {
-  const stem = join(folder, `${self}-${keyId.slice(0, 8)}-epoch-${epoch}-to-${recipient.slice(0, 8)}`);
-  for (let count = 1; ; count++) {
-    const file = `${stem}${count === 1 ? '' : `-${count}`}.backup`;
-    if (!exists(file)) return file;
-  }
-}
+/** A name like those that a daemon gives. */
+const freeFile = (self: PartyName, { keyId, epoch }: KeyDescription, { recipient, folder }: Place): string =>
+  freeBackupFile(folder, `${self}-${keyId.slice(0, 8)}-epoch-${epoch}-to-${recipient.slice(0, 8)}`);

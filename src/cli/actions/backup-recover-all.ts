@@ -4,6 +4,7 @@ import { type ClusterConfig, clusterParty, loadCluster, partiesOf } from '../../
 import { equalBytes, type Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
+import { withHint } from '../../core/with-hint.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import type { BackupManifest } from '../../party/backups/manifest-file.js';
 import { type BackupFile, type Opened, restoreManifest, restoreShare } from '../../party/backups/restore.js';
@@ -236,7 +237,7 @@ async function recoverAll(
     if (!recovered.has(keyId) && newest.every(isThere)) present.push(keyId);
     for (const each of allOf(backups).filter((file) => !isThere(file))) {
       const [closed, error] = [whyClosed(each.backup, key), errors.get(each.backup)];
-      const reason = error ? `${error.message}${error.hint ? `: ${error.hint}` : ''}` : closed;
+      const reason = error ? withHint(error) : closed;
       // An old folder has backups for earlier recovery keys, and with parties that have left the cluster.
       const isOld = earlier.includes(each) && (closed !== undefined || error?.code === 'CONFIG');
       (isOld ? skipped : left).push({

@@ -4,7 +4,8 @@
  */
 import { fromHex } from '../../core/bytes.js';
 import { pause } from '../../core/clock.js';
-import { asMpcError, type MpcError } from '../../core/errors.js';
+import { asMpcError } from '../../core/errors.js';
+import { withHint } from '../../core/with-hint.js';
 import { manifestsOf, revisionOf } from '../../party/backups/manifests.js';
 import { storedName } from '../../party/choose-key.js';
 import { printId } from '../../protocol/key-share.js';
@@ -98,7 +99,7 @@ export class BackupKeeper implements Disposable {
       return [`the backup folder cannot be used, so backups and refreshes fail: ${this.#folderError}`];
     const failures = [...(backups.auto?.failures ?? [])]
       .slice(0, MAX_PROBLEMS)
-      .map(([key, error]) => `the backup of ${storedName(store, key) ?? key} failed: ${textOf(error)}`);
+      .map(([key, error]) => `the backup of ${storedName(store, key) ?? key} failed: ${withHint(error)}`);
     return [...failures, ...manifestsOf(store).problems.values()].slice(0, MAX_PROBLEMS);
   }
 
@@ -126,7 +127,7 @@ export class BackupKeeper implements Disposable {
         this.#identity = identity;
         this.#folderError = undefined;
       } catch (error) {
-        this.#folderError = textOf(asMpcError(error));
+        this.#folderError = withHint(asMpcError(error));
       }
       this.#report();
     };
@@ -166,7 +167,7 @@ export class BackupKeeper implements Disposable {
         }
       } catch (error) {
         if (signal.aborted) return;
-        warn(textOf(asMpcError(error)));
+        warn(withHint(asMpcError(error)));
       }
     }
     this.#isWorking = false;
@@ -195,6 +196,3 @@ export class BackupKeeper implements Disposable {
 }
 
 const hasBackups = ({ backups }: Pick<ListedKey, 'backups'>): boolean => backups.length > 0;
-
-const textOf = ({ message, hint }: MpcError): string =>
-  hint === undefined ? message : `${message}: ${hint}`;

@@ -6,6 +6,7 @@ import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { withHint } from '../../core/with-hint.js';
 import type { TransportLogger } from '../../network/log.js';
 import { inForce } from '../../party/key-ring.js';
 import { expectedAs } from '../../party/operations/reshare.js';
@@ -129,7 +130,7 @@ export class Confirmations {
   /** A damaged key must not let a message of a peer end the daemon, which serves other keys, too. */
   #tellDamage(peer: PartyName, error: unknown): void {
     if (!(error instanceof MpcError && error.code === 'FILE')) throw error;
-    this.#logger.warn({ peer, reason: `${error.message}: ${error.hint}` }, 'a key cannot be used');
+    this.#logger.warn({ peer, reason: withHint(error) }, 'a key cannot be used');
   }
 
   /**

@@ -3,6 +3,7 @@ import { toHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { CollectedBytes } from '../../core/collected-bytes.js';
 import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
+import { withHint } from '../../core/with-hint.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import { signsDigests, type Unnamed } from '../../service/sign-unnamed.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
@@ -123,8 +124,7 @@ export class Requests {
       if (!signal.aborted) this.#failures.set(name, { code, at: this.#clock.millis() });
       const [oldest] = this.#failures.keys();
       if (this.#failures.size > MAX_FAILURES) this.#failures.delete(oldest!);
-      const hint = error.hint === undefined ? '' : `: ${error.hint}`;
-      throw new CallError(code, `no signature with the key ${nameOf(key)}: ${error.message}${hint}`);
+      throw new CallError(code, `no signature with the key ${nameOf(key)}: ${withHint(error)}`);
     }
   }
 }

@@ -23,6 +23,14 @@ export const defaultBackupFolder = (cluster: Pick<ClusterConfig, 'path'>, self: 
 export const backupStem = (self: PartyName, { keyId, epoch, shid }: Sharing): string =>
   [self, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');
 
+/** A path that does not exist yet. No backup is ever replaced: the file may be for an earlier recovery key. */
+export function freeBackupFile(folder: string, stem: string): string {
+  for (let count = 1; ; count++) {
+    const file = join(folder, `${stem}${count === 1 ? '' : `-${count}`}.backup`);
+    if (!exists(file)) return file;
+  }
+}
+
 export class AutoBackup {
   readonly folder: string;
   /** The fingerprint of the recovery key. */
@@ -56,9 +64,10 @@ export class AutoBackup {
       if (manifestsOf(context.store).hanging === this.folder)
         throw new MpcError('FILE', `${this.folder} does not answer`, { hint: 'check its mount' });
       this.prepareFolder();
+      const file = freeBackupFile(this.folder, backupStem(share.self, share.sharing));
       return (
         this.find(context.store, share.sharing) ??
-        (await backUpStored(share, { recipient: this.#recipient, file: this.#freeFile(share) }, context))
+        (await backUpStored(share, { recipient: this.#recipient, file }, context))
       );
     } catch (error) {
       if (isBackupFailure(error)) this.#fail(share.sharing.keyId, error);
@@ -115,15 +124,6 @@ export class AutoBackup {
   #fail(keyId: Uint8Array, error: MpcError): void {
     this.failures.set(printId(keyId), error);
     this.failed();
-  }
-
-  /** No backup is ever replaced: the file may be for an earlier recovery key. */
-  #freeFile({ self, sharing }: KeyShare): string {
-    const stem = join(this.folder, backupStem(self, sharing));
-    for (let count = 1; ; count++) {
-      const file = `${stem}${count === 1 ? '' : `-${count}`}.backup`;
-      if (!exists(file)) return file;
-    }
   }
 }
 

@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
+import { withHint } from '../../core/with-hint.js';
 import { printId } from '../../protocol/key-share.js';
 import { displayPath, isPlainFile, PUBLIC, putInPlace } from '../../storage/files/files.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
@@ -90,7 +91,7 @@ export class Manifests {
         if (!(error instanceof MpcError)) throw error;
         this.problems.set(
           printId(keyId),
-          `the backup manifest of ${nameOf(key)} was not updated: ${error.message}: ${error.hint}`,
+          `the backup manifest of ${nameOf(key)} was not updated: ${withHint(error)}`,
         );
       }
     }

@@ -6,6 +6,7 @@ import { formatPolicy } from '../../crypto/access/policy.js';
 import { printId } from '../../protocol/key-share.js';
 import { displayPath } from '../../storage/files/files.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import { backupStem } from '../backups/auto-backup.js';
 import { type BackupTarget, newTarget } from '../backups/stored-backup.js';
 import { chooseKey } from '../choose-key.js';
 import { inForce } from '../key-ring.js';
@@ -119,9 +120,6 @@ export function backupsOf(
   const { recipient } = newTarget({ to, file: join(folder, `${self}-new.backup`) });
   return {
     recipient,
-    backupTarget: ({ sharing: { keyId, epoch, shid } }) => {
-      const name = [self, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');
-      return { recipient, file: join(folder, `${name}.backup`) };
-    },
+    backupTarget: ({ sharing }) => ({ recipient, file: join(folder, `${backupStem(self, sharing)}.backup`) }),
   };
 }

@@ -8,14 +8,14 @@ import { addressesOf } from '../../content/addresses.js';
 import { solanaAddressOf } from '../../content/solana/address.js';
 import { equalBytes } from '../../core/bytes.js';
 import { printId } from '../../protocol/key-share.js';
-import { nameOf } from '../../storage/keystore/terms.js';
+import { nameOf, numberOf } from '../../storage/keystore/terms.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { inForce, newestOf } from '../key-ring.js';
 import { askedBy, keyField } from './fields.js';
 import { gated } from './gate.js';
 import type { OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
-import { BEFORE_STORING, changeFields, changeTerms, holdersOf, numberOf } from './terms.js';
+import { BEFORE_STORING, changeFields, changeTerms, holdersOf } from './terms.js';
 
 const DAY_MILLIS = 24 * 3_600_000;
 const DEFAULT_DAYS = 30;

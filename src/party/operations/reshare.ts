@@ -20,7 +20,7 @@ import {
 } from '../../protocol/stored-sharing.js';
 import type { KnownSharing } from '../../protocol/succession.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
+import { highestNumber, type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
 import { backupField } from '../backups/backup-field.js';
 import { type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
@@ -45,7 +45,7 @@ import { setUpKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
 import type { BackupInputs, BackupOutcome, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
-import { highestNumber, keptState, stateField, textOf } from './terms.js';
+import { keptState, stateField, textOf } from './terms.js';
 
 const order = z.strictObject({
   key: keyField,

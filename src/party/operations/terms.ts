@@ -58,8 +58,6 @@ const request = z.strictObject({
 });
 type TermsRequest = z.output<typeof request>;
 
-export { highestNumber, numberOf };
-
 /**
  * Without daemons each party proposes a number of its own. A change that was cut off, or a recovery, lets them differ. It
  * is a broadcast, so that a peer cannot have others store different numbers.

@@ -10,6 +10,7 @@ import type { IncomingMessage } from 'node:http';
 import { toHex } from '../../../core/bytes.js';
 import type { Clock } from '../../../core/clock.js';
 import { memoized } from '../../../core/memoized.js';
+import { withHint } from '../../../core/with-hint.js';
 import { messageDigest } from '../../../crypto/curve/digest.js';
 import type { Client } from '../../../service/clients/clients.js';
 import { type ClientRequest, REMEMBERED_MILLIS } from '../../../service/clients/requests.js';
@@ -42,7 +43,7 @@ export function attemptOf({ headers, socket }: IncomingMessage, clock: Clock, gu
       if (!(error instanceof AuthenticationError)) throw error;
       // boto3 gives equal calls within one second the same signature. It retries after this error, with a later time.
       await new Promise<void>((resolve) => clock.after(1_000, resolve));
-      throw new KmsError('ThrottlingException', `${error.message}: ${error.hint}`);
+      throw new KmsError('ThrottlingException', withHint(error));
     }
   };
   return {
