@@ -14,17 +14,20 @@ import { manifestsOf } from '#src/party/backups/manifests.js';
 import { backUpStored } from '#src/party/backups/stored-backup.js';
 import { makeSharing, printId } from '#src/protocol/key-share.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { HoldersOfKey } from '../support/daemons/holders.js';
+import { HOLDERS, HoldersOfKey } from '../support/daemons/holders.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { command } from '../support/processes/command.js';
 import { newRecoveryKey } from '../support/protocol/backups.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 
+const makeCluster = clusterFolders();
 const shared = new HoldersOfKey();
 const { folder: root, remove } = temporaryFolder();
 after(() => {
   shared[Symbol.dispose]();
   remove();
 });
-const { recipient, privateKey } = await newRecoveryKey('hpke-p256');
+const { recipient, privateKey, privatePem } = await newRecoveryKey('hpke-p256');
 const holders = await shared.start();
 const { keyId } = holders.sharing;
 const NAME = manifestName('alice', keyId);
@@ -217,4 +220,13 @@ test('a party that has left a key does not recover its old share', async () => {
       .backups.map(({ epoch }) => epoch),
     [1],
   );
+});
+
+test('recovery from a single file warns if the party has left the key', async () => {
+  const { cwd } = await makeCluster('left', HOLDERS);
+  writeFileSync(join(cwd, 'passphrase'), 'a passphrase for tests', { mode: 0o600 });
+  writeFileSync(join(cwd, 'key.pem'), privatePem, { mode: 0o600 });
+  const flags = ['--self=bob', '--recovery-key=key.pem', '--passphrase-file=passphrase'];
+  const { stderr } = await command(['backup', 'recover', join(bob, '1.backup'), ...flags], { cwd });
+  assert.match(stderr, /superseded: its manifest says that bob no longer holds the key/);
 });

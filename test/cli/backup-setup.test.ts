@@ -176,6 +176,20 @@ test('a recovered machine backs up its shares to a new folder', async () => {
   assert.equal(JSON.parse(read('recovered/settings.json')).backup.folder, at('fresh'));
 });
 
+test('`backup create` warns before it creates the configured folder, which may be a missing mount', async () => {
+  fs.rmSync(at('mount'), { recursive: true });
+  assert.match((await run('alice', 'backup create --all')).stderr, /the backup folder mount is missing/);
+});
+
+test('a refresh with a backup file of its own keeps the configured folder current', async () => {
+  const line = 'refresh --key=first';
+  await Promise.all([
+    run('alice', `${line} --backup-to=one.pub.pem --backup-out=own.backup`),
+    run('bob', line),
+  ]);
+  await run('alice', 'backup verify mount backups/bob');
+});
+
 test('a key without its manifest, or with a damaged share, is named, and the others are backed up', async () => {
   fs.mkdirSync(at(`blocked/${filesIn('mount', 'manifest')[0]}`), { recursive: true });
   const blocked = await run('alice', 'backup setup one.pub.pem --folder=blocked', 5);

@@ -10,6 +10,10 @@ export async function backUpNewShare(
   { isRequired = false }: { readonly isRequired?: boolean } = {},
 ): Promise<MadeBackupFile | undefined> {
   const context = { ...session, store: keys.store, emit, clock, beforeBackup };
-  if (backupTarget !== undefined) return await backUpStored(share, backupTarget(share), context);
-  return await (isRequired ? autoBackup?.backUp(share, context) : autoBackup?.tryBackUp(share, context));
+  if (backupTarget === undefined)
+    return await (isRequired ? autoBackup?.backUp(share, context) : autoBackup?.tryBackUp(share, context));
+  const made = await backUpStored(share, backupTarget(share), context);
+  // The configured folder must stay current, too. The events are about the backup that the user has asked for.
+  await autoBackup?.tryBackUp(share, { ...context, emit() {} });
+  return made;
 }

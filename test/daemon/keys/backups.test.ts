@@ -15,7 +15,7 @@ import { recoverShare } from '#src/protocol/backup/backup.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { createBackup } from '#src/service/create-backup.js';
-import { describeKey } from '#src/service/describe.js';
+import { describeBackupStatus, describeKey } from '#src/service/describe.js';
 import {
   ask,
   assertSigned,
@@ -181,4 +181,21 @@ test('a folder that takes the place of another gets all backups, and the first i
   renameSync(`${mount}.away`, mount);
   await daemon.backups.checkFolder();
   await until(() => manifest()!.attributes!.name === 'renamed', 'the new name');
+});
+
+test('a party without a share is not advised to back it up', async () => {
+  const { daemons, sharing } = await shared.make();
+  const settings = { backup: { to, folder: mkdtempSync(join(folder, 'all-')) } };
+  {
+    using store = await daemons.homes.open('bob');
+    store.eraseKey(sharing.keyId);
+  }
+  for (const self of sharing.parties) await daemons.start(self, settings);
+  const alice = daemons.at('alice');
+  const status = () => describeBackupStatus(alice, alice.keystore.list());
+  await until(
+    () => status().missing[0]?.parties.join() === 'bob' && alice.daemon.epochs.differsInAny('bob'),
+    'the reports',
+  );
+  assert.equal(status().hints, undefined);
 });
