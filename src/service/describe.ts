@@ -357,14 +357,19 @@ export function describeBackupStatus(
     daemon,
   }: {
     readonly context: Pick<DaemonContext, 'self' | 'backups'>;
-    readonly daemon: Pick<Daemon, 'coverage' | 'backups'>;
+    readonly daemon: Pick<Daemon, 'coverage' | 'backups' | 'epochs'>;
   },
   keys: readonly ListedKey[],
 ): Status['backups'] {
-  const { coverage } = daemon;
+  const { coverage, epochs } = daemon;
   const missing = coverage.missing(keys);
   const problems = daemon.backups.problems();
-  const concerned = missing.flatMap(({ parties }) => parties);
+  // A party without a current share has nothing to back up. The report on stale shares says what to do.
+  const concerned = missing.flatMap(({ key, parties }) =>
+    parties.filter(
+      (party) => coverage.folderOf(party) !== 'ready' || !epochs.differs(party, printId(key.keyId)),
+    ),
+  );
   if (coverage.folderOf(self) !== 'ready') concerned.push(self);
   const hints = backupHints(self, concerned, (party) => coverage.folderOf(party));
   return {
