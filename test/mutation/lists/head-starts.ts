@@ -36,7 +36,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a head start misses a freeze',
     file: 'daemon/requests/run-operation',
-    edits: [['await opened?.(run.signal); checkKey();', 'await opened?.(run.signal);']],
+    edits: [['gate.checkKeys();', '']],
     named: 'frozen during a head start',
     ...early,
   },

@@ -42,10 +42,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a proposal changes before the operator',
-    file: 'daemon/requests/participant',
+    file: 'daemon/requests/peer-request',
     edits: [
-      ["open.step !== 'waiting' ||", ''],
-      ["open.move('deciding');", ''],
+      ["this.step !== 'waiting' ||", ''],
+      ['this.reopen();', ''],
     ],
     test: 'daemon/requests/one-id',
     named: 'a proposal does not change while it waits',
@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a resumed request begins before the holders have answered',
     file: 'daemon/requests/chooser',
-    edits: [['|| own.timers.recall !== undefined', '']],
+    edits: [['|| own.isRecalling', '']],
     test: 'daemon/requests/peers-of-lasting',
     named: 'waits for an absent holder',
   },
@@ -123,7 +123,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a cancelled request begins',
     file: 'daemon/requests/scheduler',
-    edits: [['own.over.signal.aborted || !own.isApproved', 'false']],
+    edits: [['own.signal.aborted || !own.isApproved', 'false']],
     test: 'daemon/requests/guards',
     named: 'cancelled just after its last approval',
   },

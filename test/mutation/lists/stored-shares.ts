@@ -55,8 +55,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a share is sent again after a rejection',
-    file: 'daemon/requests/run-operation',
-    edits: [['policyApprovals.checkNotStopped(approved);', ';']],
+    file: 'daemon/requests/gate',
+    edits: [['if (rejection) throw', 'if (rejection && !this.#isRepeated) throw']],
     test,
     named: 'a share is not sent again',
   },
@@ -90,8 +90,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a share that can be sent again is not counted',
-    file: 'daemon/requests/run-operation',
-    edits: [['(each) => kept.isGiven(each)', '']],
+    file: 'daemon/requests/gate',
+    edits: [['(id) => this.shares.isGiven(id)', '']],
     test,
     named: 'both kinds of requests',
   },

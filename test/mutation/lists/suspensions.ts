@@ -82,13 +82,6 @@ export const mutants: readonly Mutant[] = [
     named: 'with another file lifts nothing',
   },
   {
-    name: 'a party that has not heard of the suspension ends the change',
-    file: 'daemon/approvals/exchange',
-    edits: [['!policyApprovals.isChange(id)', 'true']],
-    test: 'daemon/approvals/suspensions',
-    named: 'hears of the suspension later',
-  },
-  {
     name: 'a suspended person rejects a change',
     file: 'daemon/approvals/open-decisions',
     edits: [['!this.#state.people.suspended.has(person)', 'true']],

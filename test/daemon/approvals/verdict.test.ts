@@ -1,0 +1,66 @@
+// The verdict is a function of its inputs alone, and denies only for a cause that waiting cannot remove.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import { parseAcceptedPolicy } from '#src/approvals/parse.js';
+import { type VerdictInputs, verdictOf } from '#src/daemon/approvals/verdict.js';
+import { policyWith } from '../../support/approvals/people.js';
+
+const ETHER = { operation: 'sign', chain: 1, asset: 'ETH' };
+const SMALL = { ...ETHER, name: 'small', perDay: '1', approvals: 0 };
+const LARGE = { ...ETHER, name: 'large', approvals: 2 };
+const facts = { chain: 1, asset: 'ETH', amount: '0.6' };
+const messages = [
+  { kind: 'ethereum', path: [], message: new Uint8Array(), summary: '', fields: [], facts, digests: [] },
+];
+const approvals = [
+  { person: 'ann', console: 'alice' },
+  { person: 'bea', console: 'bob' },
+];
+const half = (): string => '0.5';
+
+function said(rules: Record<string, unknown>[], inputs: Partial<VerdictInputs> = {}): string {
+  const verdict = verdictOf({
+    request: { id: '', from: 'alice', operation: 'sign', summary: '', messages },
+    policy: parseAcceptedPolicy(policyWith(...rules), 'the policy'),
+    isBehind: false,
+    key: { keyName: undefined, names: [] },
+    approvals: [],
+    rejection: undefined,
+    suspended: new Set(),
+    spent: () => '0',
+    spentOrReserved: undefined,
+    now: new Date(0),
+    ...inputs,
+  });
+  const { rule, approvers } = verdict.judgement;
+  if (verdict.is === 'allow') return `allow: ${[rule, ...approvers].join(' ')}`;
+  return verdict.is === 'wait' ? `wait: ${verdict.until}` : `deny: ${verdict.refusal.type}`;
+}
+
+test('spend totals and approvals choose the rule', () => {
+  assert.equal(said([SMALL, LARGE]), 'allow: small');
+  assert.equal(said([SMALL], { spent: half }), 'deny: policy');
+  assert.equal(said([SMALL, LARGE], { spent: half }), 'wait: approved');
+  assert.equal(said([SMALL, LARGE], { spent: half, approvals }), 'allow: large ann bea');
+});
+
+test('a reservation neither denies nor calls for approvers', () => {
+  for (const rules of [[SMALL], [SMALL, LARGE]])
+    assert.equal(said(rules, { spentOrReserved: half }), 'wait: reservation ended');
+});
+
+test('a suspension delays only what could be allowed without it', () => {
+  const suspended = new Set(parseAcceptedPolicy(policyWith(LARGE), 'the policy').people.keys());
+  assert.equal(said([LARGE], { approvals, suspended }), 'wait: suspension lifted');
+  assert.equal(said([SMALL], { spent: half, suspended }), 'deny: policy');
+});
+
+test('a party that may have missed a policy change does not deny yet', () => {
+  assert.equal(said([SMALL], { spent: half, isBehind: true }), 'wait: caught up');
+});
+
+test('a rejection denies, whatever else holds', () => {
+  const rejection = { person: 'cleo', decision: 'rejected' } as PersonalApproval;
+  assert.equal(said([SMALL, LARGE], { approvals, rejection, isBehind: true }), 'deny: person');
+});
