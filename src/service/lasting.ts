@@ -142,7 +142,7 @@ export function recentLasting(
   const { at, isByRules, error } = request.end;
   const isSigned = toldResult(context.self, request, false)?.signatures !== undefined;
   const isAnswer = isSigned || (error?.code === 'REJECTED' && !isByRules);
-  return isAnswer && context.clock.now().getTime() < at + REMEMBERED_MILLIS ? request : undefined;
+  return isAnswer && daemon.lasting.millisSinceEnd(request.id, at) < REMEMBERED_MILLIS ? request : undefined;
 }
 
 export const notKept = (): MpcError =>

@@ -202,6 +202,17 @@ test('a repeated order is one request, however each call waits for it, and also 
   assert.notDeepEqual(await signed({ ...order, note: 'tax' }), first);
 });
 
+test('a clock that is set forward makes no repetition a new request', async ({ mock }) => {
+  const pair = await LastingPair.of(shared);
+  const session = new ClientSession(pair.context, pair.addClient('shop'));
+  pair.decide(APPROVED);
+  const order = { items: [{ message: 'aGk=' }], detach: true };
+  const { id, outcome } = await session.ask('sign', order);
+  await outcome;
+  mock.method(session.clock, 'now', () => new Date(Date.now() + 3_600_000));
+  assert.equal((await session.ask('sign', order)).id, id);
+});
+
 test('a repetition with detach makes the open request last', async () => {
   const pair = await LastingPair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));

@@ -162,7 +162,7 @@ export class Participant implements Disposable {
   /**
    * Takes back the approval of the request `id`. Returns whether there was one. Throws `USAGE` after the gate.
    */
-  withdraw(id: string, reason = ''): boolean {
+  withdraw(id: string, reason = '', refusal?: Refusal): boolean {
     const open = this.find(id);
     // After a restart only the log has the approval, until the request has been read again.
     const isUnread = open === undefined ? this.dormant.find(id) !== undefined : open.step === 'received';
@@ -177,7 +177,7 @@ export class Participant implements Disposable {
     if (open === undefined) this.dormant.fail(id, error, 'rejected');
     else {
       this.#requests.end(open, { error, state: 'rejected' });
-      this.#refuse(open.request, { type: 'operator', reason: why });
+      this.#refuse(open.request, refusal ?? { type: 'operator', reason: why });
     }
     return true;
   }
@@ -186,7 +186,7 @@ export class Participant implements Disposable {
   refuse(id: string, rejection: PersonalApproval): void {
     const open = this.find(id);
     const decision = rejecting('policy', personRefusal(rejection));
-    if (open === undefined || this.withdraw(id, decision.reason)) return;
+    if (open === undefined || this.withdraw(id, decision.reason, decision.refusal)) return;
     this.#requests.record(open);
     this.#decide(open, decision);
   }

@@ -96,7 +96,9 @@ export class PeerAnswers {
     const approval = quorum ?? 'any';
     if (approved && String(approvals.get(from)) === String(approval)) return;
     this.#noteSpeed(own, from, approved);
-    const said = (approved ? printable(reason, MAX_REASON) : reasonOf(refusal)) || undefined;
+    // An approver's own words come with the signed rejection.
+    const told = refusal.type === 'person' ? { ...refusal, reason: '' } : refusal;
+    const said = (approved ? printable(reason, MAX_REASON) : reasonOf(told)) || undefined;
     if (approved) own.canvass.approve(from, approval);
     else
       this.#chooser.withhold(own, from, {

@@ -128,7 +128,7 @@ export class SegmentReader {
     const head = bufferOf(this.bytes(0, 32)).toString('latin1');
     const version = Number(/^ecdsa-mpc journal ([1-9]\d*)\n/.exec(head)?.[1]);
     if (version > JOURNAL_VERSION) throw newerVersion(join(this.#folder.path, this.#name));
-    if (version !== JOURNAL_VERSION) throw damaged(this.#folder, this.#name);
+    if (Number.isNaN(version)) throw damaged(this.#folder, this.#name);
   }
 
   #frameAt(offset: number): Frame | undefined {

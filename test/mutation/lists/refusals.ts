@@ -65,4 +65,11 @@ export const mutants: readonly Mutant[] = [
     test: 'doors/lasting',
     named: 'however each call waits',
   },
+  {
+    name: 'a jump of the clock has a repetition signed',
+    file: 'daemon/requests/lasting/lasting-requests',
+    edits: [['this.#endedAt.get(this.entry(id))', 'undefined']],
+    test: 'doors/lasting',
+    named: 'a clock that is set forward',
+  },
 ];

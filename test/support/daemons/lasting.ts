@@ -44,6 +44,7 @@ export class LastingPair {
   readonly #clock: Clock = {
     ...systemClock,
     now: () => new Date(Date.now() + this.ahead),
+    millis: () => systemClock.millis() + this.ahead,
     after: (millis, act) => systemClock.after(millis === ANSWER_MILLIS && this.isImpatient ? 0 : millis, act),
   };
 

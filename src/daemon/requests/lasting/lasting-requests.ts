@@ -56,6 +56,8 @@ export class LastingRequests {
   readonly #waiting = new Map<string, Set<() => void>>();
   /** By the name of a repetition. */
   readonly #turns = new Map<string, Semaphore>();
+  /** When requests that can be repeated have ended, by the clock that nobody sets. */
+  readonly #endedAt = new WeakMap<Entry, number>();
   #resuming: Resuming | undefined;
 
   /** Knows all stored requests at once. They go on after {@link resume}. */
@@ -150,6 +152,13 @@ export class LastingRequests {
   /** What is known of a lasting request without reading the disk. */
   entry(id: string): Entry | undefined {
     return this.#store.catalogue.get(id);
+  }
+
+  /** How long ago the request `id` has ended, whose stored end has the time `at`. A clock that is set forward makes it no longer. */
+  millisSinceEnd(id: string, at: number): number {
+    const { clock } = this.#context;
+    const ended = this.#endedAt.get(this.entry(id)!);
+    return ended === undefined ? clock.now().getTime() - at : clock.millis() - ended;
   }
 
   isOpen(id: string): boolean {
@@ -297,6 +306,8 @@ export class LastingRequests {
     if (open === undefined || open.until !== undefined) return;
     const at = clock.now().getTime();
     this.#tell(open, this.#store.end(open, state, { at, ...end }, at + settings.keepResultsMillis));
+    const ended = this.entry(id);
+    if (ended?.name !== undefined) this.#endedAt.set(ended, clock.millis());
   }
 
   /** The open entry stays until the listeners have been told. So a start sees whether they may have missed the end. */
