@@ -196,6 +196,11 @@ test('a repeated order is one request, however each call waits for it, and also 
       );
       assert.deepEqual(first, second, text);
     }
+  const session = new ClientSession(pair.context, pair.addClient('bank'));
+  const twins = await Promise.all(
+    [true, false, true].map((detach) => session.ask('sign', { items: [{ message: 'aGk=' }], detach })),
+  );
+  assert.equal(new Set(twins.map(({ id }) => id)).size, 1);
   const order = orderOf('pay', { note: 'rent' });
   const first = await signed(order);
   assert.deepEqual(await signed(Object.fromEntries(Object.entries(order).reverse())), first);
