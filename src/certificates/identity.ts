@@ -6,9 +6,11 @@
  * nothing: a party that moves to another host keeps its certificate.
  */
 
+import type { X509Certificate } from 'node:crypto';
 import { type ClusterConfig, clusterParty } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { fingerprintOf } from '../network/certificate.js';
+import { type PartyIdentity, partySigner } from '../network/party-signature.js';
 import {
   checkAuthority,
   checkKeyMatches,
@@ -30,6 +32,8 @@ export interface Identity {
   readonly fingerprint: string;
   /** When the certificate expires. */
   readonly expires: Date;
+  readonly authority: X509Certificate;
+  readonly sign: PartyIdentity['sign'];
 }
 
 /** The identity of the party `self`, checked at `now`. Throws `CERTIFICATE`, or `USAGE` for an unknown name. */
@@ -49,5 +53,7 @@ export function loadIdentity(cluster: ClusterConfig, self: PartyName, now = new 
     caFingerprint: fingerprintOf(authority),
     fingerprint: fingerprintOf(certificate),
     expires: new Date(certificate.validTo),
+    authority,
+    sign: partySigner(self, certificate, key),
   };
 }

@@ -28,7 +28,7 @@ import { StoredShares } from './requests/stored-shares.js';
 
 /** The links of a party to its peers, and its sessions with them. */
 export interface Peers
-  extends Pick<DaemonContext, 'cluster' | 'compute' | 'isUp' | 'fingerprintOf' | 'during'>,
+  extends Pick<DaemonContext, 'cluster' | 'compute' | 'isUp' | 'fingerprintOf' | 'identity' | 'during'>,
     Pick<Distances, 'roundTripTo'> {
   /** Sends a control message at once. */
   readonly send: (to: PartyName, subject: Subject, body: Uint8Array) => Promise<void>;
@@ -123,6 +123,7 @@ export function assemble(parts: DaemonParts): Assembled {
     compute: peers.compute,
     isUp: peers.isUp,
     fingerprintOf: peers.fingerprintOf,
+    identity: peers.identity,
     shares,
     synced,
     post(to, subject, body) {

@@ -4,6 +4,7 @@ import type { Settings } from '../config/settings.js';
 import type { Random } from '../core/bytes.js';
 import type { Clock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
+import type { PartyIdentity } from '../network/party-signature.js';
 import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
 import type { KeyKind, SessionContext } from '../party/session.js';
@@ -44,6 +45,7 @@ export interface DaemonContext extends Recording {
   readonly isUp: (peer: PartyName) => boolean;
   /** SHA-256 of the certificate of a party: this one's, or what a peer has shown on its present connection. */
   readonly fingerprintOf: (party: PartyName) => string | undefined;
+  readonly identity: PartyIdentity;
   /** Sends a control message. If its receiver is lost, that is reported as a loss of the peer. */
   readonly post: <S extends Subject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
   /** Runs sessions for a key of this kind, until the time-out of an operation or `signal`. */

@@ -194,6 +194,7 @@ const peersOf = (party: Party): Peers => ({
     return party.cluster;
   },
   compute: party.compute,
+  identity: party.identity,
   isUp: (peer) => party.peerFacts(peer).up,
   roundTripTo: (peer) => party.roundTripTo(peer),
   fingerprintOf: (name) => party.fingerprintOf(name),

@@ -13,6 +13,7 @@ import type { PartyName } from '../core/errors.js';
 import { MpcError } from '../core/errors.js';
 import { engineName } from '../crypto/math/modpow.js';
 import type { TransportLogger } from '../network/log.js';
+import { type PartyIdentity, verifyPartySignature } from '../network/party-signature.js';
 import { type PeerFacts, TlsTransport } from '../network/tls-transport.js';
 import { WorkerPool } from '../protocol/compute/pool.js';
 import type { Compute } from '../protocol/session/run.js';
@@ -87,6 +88,7 @@ export interface Party {
    * SHA-256 of the certificate (DER) that a party uses, 64 lower-case hex digits: this one, or a peer on the present connection.
    */
   fingerprintOf(party: PartyName): string | undefined;
+  readonly identity: PartyIdentity;
   /** The cluster file in force. */
   readonly cluster: ClusterConfig;
   /**
@@ -121,6 +123,8 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
   const started = await startTransport(options);
   const { transport } = started;
   let { certificate }: { certificate: Certificate } = started;
+  const fingerprintOf: Party['fingerprintOf'] = (party) =>
+    party === self ? certificate.fingerprint : transport.peerFacts(party).certificate?.fingerprint;
   if (engineName() === 'bigint') {
     const reason = 'OpenSSL cannot compute powers here; BigInt is slow, and not in constant time';
     logger.warn({ reason }, 'exponentiation falls back to BigInt');
@@ -163,8 +167,17 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
       get certificateExpires() {
         return certificate.expires;
       },
-      fingerprintOf: (party) =>
-        party === self ? certificate.fingerprint : transport.peerFacts(party).certificate?.fingerprint,
+      fingerprintOf,
+      identity: {
+        sign: (digest) => certificate.sign(digest),
+        verify: (signed, digest) =>
+          verifyPartySignature(signed, digest, {
+            authority: certificate.authority,
+            parties: cluster.parties,
+            inUse: transport.parties.includes(signed.party) ? fingerprintOf(signed.party) : undefined,
+            now: new Date(),
+          }),
+      },
       get cluster() {
         return cluster;
       },
@@ -210,18 +223,18 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
   }
 }
 
-/** The part of an identity that is kept. Nothing of it is secret. */
-type Certificate = Pick<Identity, 'fingerprint' | 'expires' | 'caFingerprint'>;
+/** The part of an identity that is kept. The private key behind `sign` stays inside OpenSSL. */
+type Certificate = Omit<Identity, 'ca' | 'cert' | 'key'>;
 
 /**
  * The transport of this party, and the certificate that it uses. The private key is a variable of this function and not of
  * {@link withParty}, which runs as long as the party: after the return only OpenSSL has the key.
  */
 async function startTransport({ cluster, self, logger }: PartyOptions) {
-  const { caFingerprint, fingerprint, expires, ca, cert, key } = loadIdentity(cluster, self);
+  const { ca, cert, key, ...certificate } = loadIdentity(cluster, self);
   const { parties } = cluster;
   const transport = await TlsTransport.start({ self, parties, ca, cert, key, logger });
-  return { transport, certificate: { fingerprint, expires, caFingerprint } };
+  return { transport, certificate };
 }
 
 /**
@@ -234,7 +247,8 @@ async function renewCertificate(
   used: Certificate,
   cluster: ClusterConfig,
 ): Promise<Certificate> {
-  const { caFingerprint, fingerprint, expires, ca, cert, key } = loadIdentity(cluster, self);
+  const { ca, cert, key, ...certificate } = loadIdentity(cluster, self);
+  const { caFingerprint, fingerprint } = certificate;
   if (caFingerprint !== used.caFingerprint)
     throw new MpcError(
       'CERTIFICATE',
@@ -243,7 +257,7 @@ async function renewCertificate(
     );
   if (fingerprint === used.fingerprint) return used;
   await transport.renew({ ca, cert, key });
-  return { fingerprint, expires, caFingerprint };
+  return certificate;
 }
 
 async function connect(

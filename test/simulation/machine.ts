@@ -30,6 +30,7 @@ import { fileError } from '#src/storage/files/files.js';
 import type { SecretFolder } from '#src/storage/files/folder.js';
 import { Journal } from '#src/storage/journal/journal.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
+import { testIdentity } from '../support/daemons/identity.js';
 import { FolderInMemory } from '../support/storage/growing-folder.js';
 import { Sessions } from './sessions.js';
 import type { Listener, Wires, World } from './world.js';
@@ -300,6 +301,7 @@ export class Machine {
         compute,
         isUp: (peer) => wires.isUp(self, peer),
         roundTripTo: () => wires.roundTrip,
+        identity: testIdentity(self),
         fingerprintOf: (name) =>
           name === self || wires.isUp(self, name) ? toHex(hash('certificate', [name])) : undefined,
         send: async (to, subject, body) => {

@@ -53,6 +53,14 @@ export const reason = z
 const base64url = (bytes: number) =>
   z.string().regex(new RegExp(`^[\\w-]{1,${Math.ceil((bytes * 4) / 3)}}$`), 'not base64url');
 
+/** A signature with a party's TLS key, and its certificate (DER). The CA issues these directly, so there is no longer chain. */
+export const partySignature = z.strictObject({
+  party,
+  certificate: base64url(12 * 1024),
+  signature: base64url(5 * 1024),
+});
+export const gateRecords = z.array(partySignature).max(MAX_PARTIES);
+
 /** The approval or rejection of a person, with all that it takes to check it again: daemon/approvals/assertion.ts. */
 export const personalApproval = {
   person: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a person'),

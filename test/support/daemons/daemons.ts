@@ -40,6 +40,7 @@ import { assertSignature } from '../protocol/signatures.js';
 import { settled } from '../settled.js';
 import { Homes, itemOf } from '../storage/stores.js';
 import { until } from '../until.js';
+import { testIdentity } from './identity.js';
 
 export interface TestDaemon {
   readonly self: PartyName;
@@ -94,6 +95,8 @@ const testFingerprint = (party: PartyName): string => toHex(messageDigest(new Te
 export class Daemons {
   readonly homes: Homes;
   readonly #cluster: MemoryCluster;
+  /** Setting a party's entry replaces the certificate of its signatures. */
+  readonly certificates = new Map<PartyName, string>();
   readonly #running = new Map<PartyName, TestDaemon>();
   /** Keeps this process alive, as the sockets of real daemons do. Timers of the clock do not. */
   readonly #alive = setInterval(() => {}, 60_000);
@@ -164,6 +167,7 @@ export class Daemons {
         cluster: session.cluster,
         compute: party.compute,
         isUp: (peer) => this.#running.has(peer),
+        identity: testIdentity(self, this.certificates),
         fingerprintOf: (name) =>
           name === self || this.#running.has(name) ? testFingerprint(name) : undefined,
         send: (to, subject, body) => party.router.sendControlMessage(to, subject, body),

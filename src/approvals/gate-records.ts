@@ -1,0 +1,35 @@
+/**
+ * A gate record is a party's signature that a request has passed its gate. A policy change or an `unfreeze` takes effect only with
+ * the records of a majority that includes the initiator. Approvals alone would also fit a request that was then cancelled.
+ */
+import { type ClusterConfig, partiesOf } from '../config/cluster.js';
+import type { PartyName } from '../core/errors.js';
+import { hash } from '../core/transcript.js';
+import type { PartyIdentity, PartySignature } from '../network/party-signature.js';
+
+export { gateRecords as gateRecordsSchema } from '../storage/audit/fields.js';
+
+/** The digest that a gate record signs. */
+export const gateDigest = (id: string): Uint8Array => hash('gate record', [id]);
+
+/**
+ * Whether a majority has committed to the request. A record counts only with a current certificate.
+ *
+ * `senders` are the peers that have told this party directly that the request has taken effect there. Their word replaces their
+ * own records, and the word of a majority replaces all. That covers renewed certificates, and versions without gate records.
+ */
+export function isCommittedByMajority(
+  { cluster, identity }: { readonly cluster: ClusterConfig; readonly identity: PartyIdentity },
+  { id, from }: { readonly id: string; readonly from: PartyName },
+  records: readonly PartySignature[],
+  senders: ReadonlySet<PartyName> = new Set(),
+): boolean {
+  const all = partiesOf(cluster);
+  if (2 * all.filter((party) => senders.has(party)).length > all.length) return true;
+  const committed = all.filter((party) => {
+    if (senders.has(party)) return true;
+    const record = records.find((each) => each.party === party);
+    return record !== undefined && identity.verify(record, gateDigest(id)) === 'current';
+  });
+  return committed.includes(from) && 2 * committed.length > all.length;
+}

@@ -1,0 +1,31 @@
+/** A cheap, deterministic stand-in for signatures with TLS keys. */
+import { gateDigest } from '#src/approvals/gate-records.js';
+import { toHex } from '#src/core/bytes.js';
+import { hash } from '#src/core/transcript.js';
+import type { PartyIdentity, PartySignature } from '#src/network/party-signature.js';
+
+const signatureOf = (party: string, certificate: string, digest: Uint8Array): string =>
+  toHex(hash('test party signature', [party, certificate, digest]));
+
+/** `certificates` names the current certificate of each party that has replaced its first one. */
+export function testIdentity(
+  self: string,
+  certificates: ReadonlyMap<string, string> = new Map(),
+): PartyIdentity {
+  const current = (party: string): string => certificates.get(party) ?? 'first';
+  return {
+    sign: (digest) => ({
+      party: self,
+      certificate: current(self),
+      signature: signatureOf(self, current(self), digest),
+    }),
+    verify({ party, certificate, signature }, digest) {
+      if (signature !== signatureOf(party, certificate, digest)) return 'invalid';
+      return certificate === current(party) ? 'current' : 'replaced';
+    },
+  };
+}
+
+/** The gate records of these parties for the request `id`, with their first certificates. */
+export const gateRecordsOf = (id: string, ...parties: string[]): PartySignature[] =>
+  parties.map((party) => testIdentity(party).sign(gateDigest(id)));
