@@ -6,6 +6,7 @@
 import { toHex } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../core/errors.js';
+import { withHint } from '../core/with-hint.js';
 import type { TransportLogger } from '../network/log.js';
 import { lossesOf } from '../party/backups/losses.js';
 import type { Outcome } from '../party/operations/operation.js';
@@ -377,6 +378,3 @@ const FAILURES: Readonly<Partial<Record<ErrorCode, string>>> = {
   FILE: FAILED_HERE,
   BUG: FAILED_HERE,
 };
-
-const withHint = ({ message, hint }: MpcError): string =>
-  hint === undefined ? message : `${message}: ${hint}`;

@@ -15,7 +15,7 @@ import { asMpcError, MpcError } from '../core/errors.js';
 import { curveByName } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
 import { compressed } from '../crypto/curve/public-key.js';
-import { inForce } from '../party/key-ring.js';
+import { inForce } from '../party/sharings.js';
 import { printId } from '../protocol/key-share.js';
 import { SSH_AGENT } from '../service/clients/clients.js';
 import type { Asker } from '../service/parts.js';

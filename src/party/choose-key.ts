@@ -8,7 +8,7 @@ import { printId, type Sharing } from '../protocol/key-share.js';
 import { displayPath } from '../storage/files/files.js';
 import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
 import { isDue, nameOf } from '../storage/keystore/terms.js';
-import { isPending, newestOf } from './key-ring.js';
+import { isPending, newestOf } from './sharings.js';
 
 /** Fewest digits of a key id that name a key. */
 const MIN_DIGITS = 4;

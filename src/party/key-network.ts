@@ -4,7 +4,7 @@ import { MpcError } from '../core/errors.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import type { Sharing } from '../protocol/key-share.js';
 import type { StoredKey } from '../storage/keystore/keystore.js';
-import { isPending } from './key-ring.js';
+import { isPending } from './sharings.js';
 
 export const networkOfSharing = ({ history }: Sharing): NetworkName => history?.network ?? MAIN_NETWORK;
 

@@ -41,8 +41,6 @@ import { LoadedSetups } from './loaded-setups.js';
 import { openSession, type SessionContext } from './session.js';
 import { isPending, usableOf } from './sharings.js';
 
-export { inForce, isPending, newestOf, usableOf } from './sharings.js';
-
 /** What belongs to one operation. Nothing here outlives it: other operations may use what it has loaded. */
 export interface OperationContext {
   readonly session: SessionContext;

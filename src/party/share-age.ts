@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { writtenAtSync } from '../storage/files/traces.js';
 import type { Keystore, ListedKey } from '../storage/keystore/keystore.js';
 import { shareFile } from '../storage/keystore/manifest.js';
-import { inForce } from './key-ring.js';
+import { inForce } from './sharings.js';
 
 /** When the sharing in force was made. Version 0.2 has stored no time: then that of the share's file counts, or else 1970. */
 export function sharesSince({ folder }: Pick<Keystore, 'folder'>, key: ListedKey): Date {

@@ -1,7 +1,7 @@
 /** Describes the freezes of a key, as far as this party knows them. */
 import { isSatisfied } from '../crypto/access/policy.js';
 import { freezesOf } from '../party/freezes/freezes.js';
-import { inForce } from '../party/key-ring.js';
+import { inForce } from '../party/sharings.js';
 import { printId } from '../protocol/key-share.js';
 import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
 import type { FrozenDescription } from './freeze-schemas.js';

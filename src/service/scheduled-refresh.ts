@@ -4,7 +4,7 @@ import { fromHex, toHex } from '../core/bytes.js';
 import { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
 import { type AnyRequest, entriesOf } from '../daemon/requests/validate-request.js';
 import type { EventSink } from '../party/events.js';
-import { inForce } from '../party/key-ring.js';
+import { inForce } from '../party/sharings.js';
 import { listRequests } from './open-requests.js';
 import type { Service } from './service.js';
 

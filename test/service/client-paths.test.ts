@@ -9,7 +9,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { answerKms } from '#src/doors/http/kms.js';
-import { inForce } from '#src/party/key-ring.js';
+import { inForce } from '#src/party/sharings.js';
 import { readClients } from '#src/service/clients/clients-file.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';

@@ -15,8 +15,8 @@ import {
 } from '#src/crypto/access/policy.js';
 import { publicShares, share } from '#src/crypto/access/sharing.js';
 import { curveByName, type Point } from '#src/crypto/curve/curve.js';
-import { inForce } from '#src/party/key-ring.js';
 import { expectedAs, knownOf, toldOfKey } from '#src/party/operations/reshare.js';
+import { inForce } from '#src/party/sharings.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import { checkSuccession, type KnownSharing } from '#src/protocol/succession.js';
 import { folderInMemory, type SecretFolder } from '#src/storage/files/folder.js';

@@ -4,7 +4,7 @@
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
-import { inForce } from '../../party/key-ring.js';
+import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';

@@ -9,7 +9,7 @@ import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import { checkDue } from '../../party/choose-key.js';
-import { inForce } from '../../party/key-ring.js';
+import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { isDue, nameOf } from '../../storage/keystore/terms.js';

@@ -5,7 +5,7 @@
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied, MAX_PARTIES } from '../../crypto/access/policy.js';
-import { inForce, isPending } from '../../party/key-ring.js';
+import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';

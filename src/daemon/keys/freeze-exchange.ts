@@ -28,7 +28,7 @@ import {
   MOST,
   type ToldFreezes,
 } from '../../party/freezes/freezes.js';
-import { inForce } from '../../party/key-ring.js';
+import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import { madeOf } from '../../storage/audit/request-id.js';
 import type { DaemonContext } from '../context.js';

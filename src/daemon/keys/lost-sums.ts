@@ -7,7 +7,7 @@ import { DIGITS, decimal, unitsOf } from '../../content/amount.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied, type PolicyNode } from '../../crypto/access/policy.js';
 import { lossesOf } from '../../party/backups/losses.js';
-import { inForce } from '../../party/key-ring.js';
+import { inForce } from '../../party/sharings.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 
 /** For so long after a recovery, amounts of the lost machine count: a day, and the ten minutes of an entry. */

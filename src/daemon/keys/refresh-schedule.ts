@@ -8,8 +8,8 @@
 import { asMpcError, type MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { lossesOf } from '../../party/backups/losses.js';
-import { inForce, isPending } from '../../party/key-ring.js';
 import { sharesSince } from '../../party/share-age.js';
+import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';

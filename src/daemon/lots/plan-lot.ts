@@ -2,7 +2,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import { inForce } from '../../party/key-ring.js';
 import { changesHolders, chooseKeys, lostOf, whyUnchanged } from '../../party/lots/choose-keys.js';
 import { entryBytes, type LotEntry, MAX_LOT_BYTES, MAX_LOT_KEYS } from '../../party/lots/entry.js';
 import { type LotKey, lotKeyOf, type Tally } from '../../party/lots/tally.js';
@@ -13,6 +12,7 @@ import type { Requester } from '../../party/operations/operation.js';
 import { refresh } from '../../party/operations/refresh.js';
 import { reshare } from '../../party/operations/reshare.js';
 import type { Request } from '../../party/operations/table.js';
+import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';

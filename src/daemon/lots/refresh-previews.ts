@@ -4,7 +4,7 @@
  */
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
-import { inForce } from '../../party/key-ring.js';
+import { inForce } from '../../party/sharings.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { Survey } from './survey.js';

@@ -2,7 +2,7 @@
 import { type Jwk, jwkOf } from '../../content/jwk.js';
 import { fromHex } from '../../core/bytes.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
-import { inForce, isPending } from '../../party/key-ring.js';
+import { inForce, isPending } from '../../party/sharings.js';
 import { COMMANDS } from '../../service/schemas.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 

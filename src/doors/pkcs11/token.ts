@@ -7,7 +7,7 @@ import type { Pkcs11Place } from '../../config/settings.js';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { asMpcError } from '../../core/errors.js';
 import { publicKeyPem } from '../../crypto/curve/pem.js';
-import { inForce, isPending, newestOf } from '../../party/key-ring.js';
+import { inForce, isPending, newestOf } from '../../party/sharings.js';
 import { signsDigests, signsSha256 } from '../../service/sign-unnamed.js';
 import type { Keystore, ListedKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';

@@ -7,7 +7,7 @@ import { jsonOf } from '../../core/json.js';
 import { printId } from '../../protocol/key-share.js';
 import { folderOnDisk, type SecretFolder } from '../../storage/files/folder.js';
 import type { Keystore, ListedKey } from '../../storage/keystore/keystore.js';
-import { inForce } from '../key-ring.js';
+import { inForce } from '../sharings.js';
 
 const FILE = 'unfinished-lot.json';
 const MAX_BYTES = 16 * 1024 * 1024;

@@ -10,7 +10,7 @@ import { equalBytes } from '../../core/bytes.js';
 import { printId } from '../../protocol/key-share.js';
 import { nameOf, numberOf } from '../../storage/keystore/terms.js';
 import { checkParties, chooseKey } from '../choose-key.js';
-import { inForce, newestOf } from '../key-ring.js';
+import { inForce, newestOf } from '../sharings.js';
 import { askedBy, keyField } from './fields.js';
 import { gated } from './gate.js';
 import type { OrderedOperation } from './operation.js';

@@ -20,9 +20,9 @@ import { printId, type Sharing } from '../../protocol/key-share.js';
 import { policyField } from '../../protocol/stored-sharing.js';
 import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
 import { checkNetwork, networkText } from '../key-network.js';
-import { inForce, isPending } from '../key-ring.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
+import { inForce, isPending } from '../sharings.js';
 import {
   askedBy,
   askedFields,

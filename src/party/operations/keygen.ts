@@ -16,9 +16,9 @@ import { policyField } from '../../protocol/stored-sharing.js';
 import type { ListedKey, ListedSharing, SharingInfo } from '../../storage/keystore/keystore.js';
 import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
 import { checkNetwork, networkText } from '../key-network.js';
-import { isPending, newestOf } from '../key-ring.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
+import { isPending, newestOf } from '../sharings.js';
 import {
   askedBy,
   askedFields,

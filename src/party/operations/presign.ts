@@ -7,9 +7,9 @@ import type { Presignature } from '../../protocol/presign.js';
 import { presign, presignRounds } from '../../protocol/presign.js';
 import type { SharingState } from '../../protocol/refresh.js';
 import { checkEnabled, checkParties } from '../choose-key.js';
-import { isPending, newestOf } from '../key-ring.js';
 import { serves } from '../loaded-setups.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
+import { isPending, newestOf } from '../sharings.js';
 import { NotHolderError, refused } from './fields.js';
 import type { KeyContext, KeyHolder, Participants, PresignatureKind } from './operation.js';
 

@@ -8,9 +8,10 @@ import { refreshRounds, refresh as refreshSession, type SharingState } from '../
 import { backupField } from '../backups/backup-field.js';
 import { type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
 import { checkParties, chooseKey } from '../choose-key.js';
-import { agreedEvent, newestOf, toStore } from '../key-ring.js';
+import { agreedEvent, toStore } from '../key-ring.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
+import { newestOf } from '../sharings.js';
 import { askedBy, askedFields, keyField, keyIdField, NotHolderError, refused } from './fields.js';
 import { gated } from './gate.js';
 import { backUpNewShare } from './new-share.js';

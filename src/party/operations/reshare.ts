@@ -27,9 +27,9 @@ import { checkComplete, chooseKey } from '../choose-key.js';
 import { carryFreezes } from '../freezes/carry.js';
 import { checkResharing } from '../freezes/check.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
-import { inForce } from '../key-ring.js';
 import { listOf, openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
+import { inForce } from '../sharings.js';
 import {
   anyPartiesField,
   askedBy,

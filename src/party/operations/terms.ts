@@ -11,8 +11,8 @@ import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { highestNumber, type KeyTerms, nameOf, numberOf } from '../../storage/keystore/terms.js';
 import { lossesOf } from '../backups/losses.js';
 import { checkParties, chooseKey } from '../choose-key.js';
-import { newestOf } from '../key-ring.js';
 import { openSession } from '../session.js';
+import { newestOf } from '../sharings.js';
 import {
   askedBy,
   askedFields,

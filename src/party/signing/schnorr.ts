@@ -14,9 +14,9 @@ import {
   signSchnorrAgain,
   storedSchnorrDescriptor,
 } from '../../protocol/sign-schnorr.js';
-import { usableOf } from '../key-ring.js';
 import type { KeyContext, ReadMessage } from '../operations/operation.js';
 import { openSession } from '../session.js';
+import { usableOf } from '../sharings.js';
 import { readItems } from './messages.js';
 import { type Asked, keyAt, type Scheme, signingTerms, termsOf } from './scheme.js';
 

@@ -1,9 +1,9 @@
 /** The session that finishes a signing with stored shares (docs/protocol.md §8, Stored shares). */
 import { toHex } from '../../core/bytes.js';
-import { inForce } from '../key-ring.js';
 import { refused } from '../operations/fields.js';
 import type { KeyContext, SignInputs, StoredSigning } from '../operations/operation.js';
 import { listOf, openSession } from '../session.js';
+import { inForce } from '../sharings.js';
 import { type Asked, type Scheme, type SignOutcome, signingTerms } from './scheme.js';
 
 /**

@@ -9,7 +9,7 @@ import { messageDigest } from '#src/crypto/curve/digest.js';
 import type { Signature } from '#src/crypto/curve/ecdsa.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import { targetOf } from '#src/crypto/schnorr/target.js';
-import { inForce } from '#src/party/key-ring.js';
+import { inForce } from '#src/party/sharings.js';
 import { printId } from '#src/protocol/key-share.js';
 import type { KeyTerms } from '#src/storage/keystore/terms.js';
 import type { Machine } from '../machine.js';

@@ -5,7 +5,8 @@ import { lossesOf } from '#src/party/backups/losses.js';
 import { restoreManifest } from '#src/party/backups/restore.js';
 import { storeRecovered } from '#src/party/backups/stored-backup.js';
 import { NO_LOG } from '#src/party/key-log.js';
-import { inForce, KeyRing } from '#src/party/key-ring.js';
+import { KeyRing } from '#src/party/key-ring.js';
+import { inForce } from '#src/party/sharings.js';
 import type { Daemons } from './daemons.js';
 
 export interface Replacement {

@@ -8,7 +8,7 @@ import { policyWords } from '../../../crypto/access/policy-words.js';
 import { chooseKey } from '../../../party/choose-key.js';
 import { freezesOf } from '../../../party/freezes/freezes.js';
 import { networkOfSharing } from '../../../party/key-network.js';
-import { inForce, isPending } from '../../../party/key-ring.js';
+import { inForce, isPending } from '../../../party/sharings.js';
 import { printId } from '../../../protocol/key-share.js';
 import { describePublicKey, describeWithFreezes } from '../../../service/describe.js';
 import { parse } from '../../../service/parse.js';

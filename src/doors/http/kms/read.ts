@@ -1,7 +1,7 @@
 /** The commands that list and describe keys. Every export is a command, and every client may give it. */
 import { z } from 'zod';
 import { publicKeyPem } from '../../../crypto/curve/pem.js';
-import { inForce } from '../../../party/key-ring.js';
+import { inForce } from '../../../party/sharings.js';
 import { kindsOf } from '../../../service/clients/clients.js';
 import type { ClientSession } from '../../../service/clients/session.js';
 import type { StoredKey } from '../../../storage/keystore/keystore.js';
