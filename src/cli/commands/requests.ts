@@ -106,7 +106,7 @@ function cancelCommand(context: CommandContext): Command {
     .summary('withdraw a request of this party')
     .description(
       'Withdraw an open request that this party or one of its clients has made. The request ends at all parties. It is ' +
-        'too late once a share of the signature may have left.',
+        'too late once this party has committed to it.',
     )
     .argument('<id>', 'the id of the request, or its first digits', digitsOption)
     .option('--reason <text>', 'the reason, which the other parties see')

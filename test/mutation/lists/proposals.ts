@@ -16,7 +16,7 @@ const WHO = 'only a person who has signed in';
 const FRESH = 'a suspension needs a fresh signature';
 
 export const mutants: readonly Mutant[] = [
-  proposal('a proposal is taken where no people decide', '|| !policyApprovals.isInForce', '', WHO),
+  proposal('a proposal is taken where no people decide', "|| !policyApprovals.decides('approvals')", '', WHO),
   proposal('a suspended person proposes', '|| policyApprovals.people.suspended.has(person)', '', WHO),
   proposal(
     'an operator approves their own proposal',
