@@ -17,9 +17,14 @@ const AUTOMATIC_BACKUPS: Correction = {
   reason: 'A party with `backup.to` got no backups of its new shares.',
 };
 
+const AUDIT_FORMAT: Correction = {
+  difference: /^audit show: opened\.format was [24], and is \d+$/,
+  reason: 'The number names the format of the audit log, which has further records.',
+};
+
 /** By the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
-  'interface-0.3.0.jsonl': [OLD_BACKUPS, AUTOMATIC_BACKUPS],
+  'interface-0.3.0.jsonl': [OLD_BACKUPS, AUTOMATIC_BACKUPS, AUDIT_FORMAT],
   // Commit 674ad75.
   'interface.jsonl': [
     OLD_BACKUPS,
@@ -28,10 +33,7 @@ export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
       difference: /^https: POST \/v1\/status: \.body\.(keys|backups\.keys|backups\.missing) was /,
       reason: 'A client saw the keys that it was not given.',
     },
-    {
-      difference: /^audit show: opened\.format was 2, and is \d+$/,
-      reason: 'The number names the format of the audit log, which has further records.',
-    },
+    AUDIT_FORMAT,
     {
       difference: /^approvals check messages\.json --self alice: approvals-check\.warnings was /,
       reason: 'A rule that one console can meet gets a warning.',

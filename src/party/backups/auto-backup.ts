@@ -57,13 +57,23 @@ export class AutoBackup {
     checkWritable(this.folder);
   }
 
+  /** Throws `FILE`, and notes that among the {@link failures}, unless the folder can take a backup of the key now. */
+  checkFolder(store: Keystore, keyId: Uint8Array): void {
+    try {
+      if (manifestsOf(store).hanging === this.folder)
+        throw new MpcError('FILE', `${this.folder} does not answer`, { hint: 'check its mount' });
+      this.prepareFolder();
+    } catch (error) {
+      if (isBackupFailure(error)) this.#fail(keyId, error);
+      throw error;
+    }
+  }
+
   /** The backup of `share` in the folder, which is created unless it is there. */
   async backUp(share: KeyShare, context: BackupContext): Promise<MadeBackupFile> {
     using _turn = await this.#turn.enter(context.signal);
+    this.checkFolder(context.store, share.sharing.keyId);
     try {
-      if (manifestsOf(context.store).hanging === this.folder)
-        throw new MpcError('FILE', `${this.folder} does not answer`, { hint: 'check its mount' });
-      this.prepareFolder();
       const file = freeBackupFile(this.folder, backupStem(share.self, share.sharing));
       return (
         this.find(context.store, share.sharing) ??

@@ -162,7 +162,11 @@ async function renewShares(
       .toSorted((a, b) => b.epoch - a.epoch),
     rounds: refreshRounds(sharing, multiplication),
   };
-  using state = await openSession(session, plan, (run) => refreshSession(run, old, multiplication, store));
+  using state = await openSession(session, plan, (run) => {
+    // Before any party passes its gate, so that a missing folder is a definite failure.
+    if (context.backupTarget === undefined) context.autoBackup?.checkFolder(keys.store, keyId);
+    return refreshSession(run, old, multiplication, store);
+  });
   const refreshed = state.share.sharing;
   keys.confirm(refreshed, state.share.confirmation);
   return { refreshed, backup };
