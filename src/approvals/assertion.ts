@@ -6,7 +6,7 @@ import { createPublicKey, verify } from 'node:crypto';
 import { z } from 'zod';
 import { type JsonObject, readObject } from '../content/json.js';
 import { sha256, utf8 } from '../content/kind.js';
-import { concatBytes, equalBytes, fromHex } from '../core/bytes.js';
+import { concatBytes, equalBytes, fromHex, toHex } from '../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import { signedTimeField } from '../core/time-fields.js';
 import { hash } from '../core/transcript.js';
@@ -47,15 +47,29 @@ export const receivedDecisionSchema: z.ZodType<PersonalApproval> = z.strictObjec
   until: signedTimeField,
 });
 
-/** What the passkey signs: 32 bytes. `id` is that of the request, 64 hex digits. */
+/** The bytes of the id of a lifting in a challenge, and the most ids that fit into the client data. */
+export const LIFTING_ID_BYTES = 6;
+export const MAX_LIFTINGS = 64;
+
+/** What the passkey signs: 32 bytes, followed by the ids of the lifted suspensions that it covers. All ids are hex. */
 export function approvalChallenge(
   id: string,
   { decision, until, policy, reason }: Pick<PersonalApproval, 'decision' | 'until' | 'policy' | 'reason'>,
+  liftings: readonly string[] = [],
 ): Uint8Array {
   const [request, file] = [fromHex(id), fromHex(policy)];
   invariant(request?.length === 32 && file?.length === 32, 'an approval names no request or no file');
   const fields = [request, decision, BigInt(until), file];
-  return reason === undefined ? hash('approval', fields) : hash('approval with reason', [...fields, reason]);
+  const digest =
+    reason === undefined ? hash('approval', fields) : hash('approval with reason', [...fields, reason]);
+  return concatBytes(digest, fromHex(liftings.join(''))!);
+}
+
+/** The ids of the liftings in the challenge of an approval. Throws `FORBIDDEN` when its client data cannot be read. */
+export function liftingsIn(approval: PersonalApproval): readonly string[] {
+  const { challenge } = readClientData(approval.person, bytesOf(approval, 'clientData'));
+  const ids = Buffer.from(typeof challenge === 'string' ? challenge : '', 'base64url').subarray(32);
+  return toHex(ids).match(new RegExp(`.{${2 * LIFTING_ID_BYTES}}`, 'g')) ?? [];
 }
 
 /**
@@ -72,11 +86,11 @@ export function checkPersonalApproval(
   if (approval.policy !== policy.hash) throw refused(person, 'has decided under another approval policy');
   if (approval.reason !== undefined && approval.decision !== 'rejected')
     throw refused(person, 'has given a reason, which only a rejection can have');
-  return checkAssertion(policy, approval, approvalChallenge(id, approval));
+  return checkAssertion(policy, approval, approvalChallenge(id, approval, liftingsIn(approval)));
 }
 
 /** What a passkey and a browser have made of a challenge. */
-type Assertion = Pick<PersonalApproval, 'person' | 'credential' | Encoded>;
+export type Assertion = Pick<PersonalApproval, 'person' | 'credential' | Encoded>;
 
 function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion): Passkey {
   const passkey = people.get(person)?.passkeys.find((each) => each.id === credential);

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { fromHex } from '../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
-import { personalAssertion, request, shortId } from '../storage/audit/fields.js';
+import { gateRecords, personalAssertion, request, shortId } from '../storage/audit/fields.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import { hashOfContent, requestId } from '../storage/audit/request-id.js';
 import {
@@ -36,6 +36,8 @@ export const liftingSchema = freezeNameSchema.extend({
   client: request.client.unwrap().nullable(),
   noteHash: assertion.policy.nullable(),
   approvals: z.array(personalApprovalSchema).min(1).max(64),
+  /** Version 0.3 had none. */
+  gateRecords: gateRecords.exactOptional(),
 });
 export type Lifting = z.output<typeof liftingSchema>;
 

@@ -3,31 +3,28 @@
  *
  * New passkeys: the party at whose console one was made offers it to all; the person uses it at the console of a second
  * party, which confirms it to all. So no party alone can pass off a passkey of its own as somebody else's.
- *
- * Suspensions, such as after the loss of a phone: suspensions.ts. Each change of them is in the audit log.
  */
 import { z } from 'zod';
 import { toHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { savedText } from '../core/saved-text.js';
 import { hash } from '../core/transcript.js';
-import type { AuditEvent } from '../storage/audit/record.js';
 import { checkedJson } from '../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
 import { checkPersonalApproval, personalApprovalSchema } from './assertion.js';
 import { keyOf } from './checks.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
-import {
-  type Followed,
-  personField,
-  type Suspension,
-  type SuspensionRecord,
-  Suspensions,
-  suspensionSchema,
-} from './suspensions.js';
 
-export { MAX_SUSPENDED, personField } from './suspensions.js';
+export const personField = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'is not the name of a person');
+
+/** A suspension as versions up to 0.3 have stored it. `times` counts its repetitions; `lifted` and `ignored` are by this party's operator. */
+const suspensionSchema = z.strictObject({
+  person: personField,
+  by: z.string(),
+  times: z.int().min(0),
+  state: z.enum(['stands', 'lifted', 'ignored']),
+});
 
 export const PEOPLE_FILE = 'people.json';
 const MAX_BYTES = 16 * 1024 * 1024;
@@ -93,9 +90,6 @@ const firstVersion = z
 
 interface PeopleContext {
   readonly self: PartyName;
-  /** Writes to the audit log, and `sync` puts the records on the disk. */
-  readonly record: (event: AuditEvent) => void;
-  readonly sync: () => void;
 }
 
 export interface Enrolment {
@@ -110,7 +104,7 @@ export interface Enrolment {
 export class People {
   readonly #context: PeopleContext;
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
-  readonly #suspensions: Suspensions;
+  #suspensions: PeopleFile['suspensions'];
   #uses: Map<PartyName, readonly FirstUse[]>;
 
   /** Throws `FILE` when the file in the state folder cannot be read. */
@@ -120,7 +114,7 @@ export class People {
     const bytes = folder.read(PEOPLE_FILE, MAX_BYTES, HINT);
     const file = bytes && readFile(savedText(bytes), folder.path);
     this.#uses = new Map(Object.entries(file?.uses ?? {}));
-    this.#suspensions = new Suspensions(context.self, file?.suspensions ?? []);
+    this.#suspensions = file?.suspensions ?? [];
   }
 
   /** New passkeys that no approval policy names yet. */
@@ -161,69 +155,37 @@ export class People {
     return fingerprint;
   }
 
-  /** People whose approvals do not count for now. */
-  get suspended(): ReadonlySet<string> {
-    return new Set(this.suspensions.map(({ person }) => person));
+  /** Hands the suspensions of an earlier version to `store`, and then takes them out of the file. */
+  moveSuspensions(store: (suspensions: PeopleFile['suspensions']) => void): void {
+    if (this.#suspensions.length === 0) return;
+    store(this.#suspensions);
+    this.#suspensions = [];
+    this.#write();
   }
 
-  /** The suspensions that stand. */
-  get suspensions(): readonly Suspension[] {
-    return this.#suspensions.standing;
-  }
-
-  /** Which peers the operator has had ignored, and about whom. */
-  get ignored(): readonly Suspension[] {
-    return this.#suspensions.all.filter(({ state }) => state === 'ignored');
-  }
-
-  /** Whom this party has suspended, as its greetings list them. */
-  get suspendedHere(): readonly string[] {
-    return this.#suspensions.list;
-  }
-
-  /** The operator suspends a person, or lifts all suspensions of that person here, and later ones of the peers `ignored`. */
-  suspend(person: string, isOn: boolean, ignored: readonly PartyName[], reason?: string): void {
-    const record = isOn ? this.#suspensions.suspend(person) : this.#suspensions.lift(person, ignored);
-    this.#keep([reason === undefined ? record : { ...record, reason }]);
-  }
-
-  /** Takes the list in a greeting of `peer`; see {@link Suspensions.follow}. */
-  follow({ people }: ApprovalPolicy, peer: PartyName, list: readonly string[], room: number): Followed {
-    const followed = this.#suspensions.follow(peer, list, people.keys(), room);
-    if (followed.records.length > 0) this.#keep(followed.records);
-    return followed;
-  }
-
-  /** This file is in force. The passkeys that it names are not new, and whom it does not name is not suspended. */
+  /** This file is in force. The passkeys that it names are not new. */
   begin({ people }: ApprovalPolicy): void {
-    const count = (): number => [...this.#uses.values()].flat().length + this.#suspensions.all.length;
+    const count = (): number => [...this.#uses.values()].flat().length;
     const before = count();
     const isNew = ({ person, passkey }: FirstUse): boolean =>
       !people.get(person)?.passkeys.some(({ id }) => id === passkey.id);
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.filter(isNew)]));
-    const records = this.#suspensions.keepOnly(people);
-    if (count() < before) this.#keep(records);
-  }
-
-  /** Puts the records on the disk, and then the file. */
-  #keep(records: readonly SuspensionRecord[]): void {
-    for (const record of records) this.#context.record(record);
-    this.#context.sync();
-    this.#write();
+    if (count() < before) this.#write();
   }
 
   #write(all = this.#uses): void {
     const file: PeopleFile = {
       version: 2,
       uses: Object.fromEntries(Array.from(all, ([party, uses]) => [party, [...uses]])),
-      suspensions: [...this.#suspensions.all],
+      suspensions: this.#suspensions,
     };
     this.#folder.replace(PEOPLE_FILE, checkedJson(PEOPLE_FILE, peopleSchema, MAX_BYTES, file));
     this.#uses = all;
   }
 }
 
-const HINT = 'restore the file; without it nobody is suspended, and new passkeys have to be offered again';
+const HINT =
+  'restore the file; without it new passkeys have to be offered again, and suspensions of earlier versions are lost';
 
 function readFile(text: string, folder: string): PeopleFile {
   const path = `${folder}/${PEOPLE_FILE}`;

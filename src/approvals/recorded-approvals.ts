@@ -9,7 +9,7 @@ import { asMpcError, type PartyName } from '../core/errors.js';
 import { isInLot } from '../storage/audit/lot-tree.js';
 import type { AuditEventOf, AuditRecord } from '../storage/audit/record.js';
 import { RecordedIds } from '../storage/audit/recorded-ids.js';
-import { checkPersonalApproval, checkRejection, type PersonalApproval } from './assertion.js';
+import { checkPersonalApproval, checkRejection, liftingsIn, type PersonalApproval } from './assertion.js';
 import { guardedNames } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
@@ -20,6 +20,7 @@ import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 /** One approval that was checked again. */
 interface Given extends Pick<PersonalApproval, 'person' | 'until' | 'policy'> {
   readonly console: PartyName;
+  readonly liftings: readonly string[];
 }
 
 function holds(policy: ApprovalPolicy, id: string, rejection: PersonalApproval): boolean {
@@ -57,6 +58,8 @@ export class RecordedApprovals {
   #settings: Partial<Pick<AuditEventOf<'opened'>, 'approval' | 'facts'>> = {};
   readonly #ids = new RecordedIds();
   readonly #open = new Map<string, Open>();
+  /** By approver and party: the latest lifting of a suspension since the daemon's start. A crash may lose the record of a later one. */
+  readonly #liftings = new Map<string, Map<PartyName, string>>();
   /** The hash of the last record, and whether all records before it were given. */
   #last: string | undefined;
   #isWhole = false;
@@ -76,6 +79,7 @@ export class RecordedApprovals {
   }
 
   #begin({ event, n, previous }: AuditRecord): void {
+    if (event === 'opened' || previous !== this.#last) this.#liftings.clear();
     if (previous === this.#last) return;
     this.#isWhole = event === 'opened' && n === 1;
     this.#open.clear();
@@ -133,6 +137,8 @@ export class RecordedApprovals {
       case 'signing':
       case 'committed':
         return open && hasId(open) ? this.#faultOfGate(record, open) : undefined;
+      case 'suspension':
+        return void this.#noteLifting(record);
       case 'freeze':
       case 'unfreeze':
         return faultOfFreeze(this.#policy, record);
@@ -146,6 +152,12 @@ export class RecordedApprovals {
       default:
         return undefined;
     }
+  }
+
+  #noteLifting({ person, by, lifting, ignored = [] }: AuditEventOf<'suspension'>): void {
+    const liftings = this.#liftings.get(person) ?? new Map<PartyName, string>();
+    if (lifting !== undefined) this.#liftings.set(person, liftings.set(by, lifting));
+    for (const party of ignored) liftings.delete(party);
   }
 
   /** A log that has an approval policy and names no approval mode is judged by that policy. */
@@ -178,7 +190,7 @@ export class RecordedApprovals {
         ? `has a decision of ${person} that no approval policy of the log proves`
         : undefined;
     const console = checkPersonalApproval(policy, id, approval);
-    open?.given.push({ person, until, policy: hash, console });
+    open?.given.push({ person, until, policy: hash, console, liftings: liftingsIn(approval) });
     return undefined;
   }
 
@@ -212,6 +224,11 @@ export class RecordedApprovals {
     const given = this.#open.get(open.request.lot ?? id)?.given ?? [];
     const unproved = approvers.find((name) => !given.some(({ person }) => person === name));
     if (unproved !== undefined) return `names ${unproved} as an approver of ${id}, without an approval`;
+    const covers = ({ person, liftings }: Given): boolean =>
+      [...(this.#liftings.get(person)?.values() ?? [])].every((lifting) => liftings.includes(lifting));
+    const voided = approvers.find((name) => !given.some((each) => each.person === name && covers(each)));
+    if (voided !== undefined)
+      return `counts an approval of ${id} that the lifting of ${voided}'s suspension has voided`;
     return this.#faultOfDecision({ ...record, by: 'policy', approvers }, open);
   }
 

@@ -25,6 +25,8 @@ import type { Recorder } from './recorder.js';
 import { KeyLocks } from './requests/key-lock.js';
 import { RunningOperations } from './requests/running-operations.js';
 import { StoredShares } from './requests/stored-shares.js';
+import { decidedRequests } from './statements/requests.js';
+import { Statements } from './statements/statements.js';
 
 /** The links of a party to its peers, and its sessions with them. */
 export interface Peers
@@ -94,12 +96,12 @@ export function assemble(parts: DaemonParts): Assembled {
       },
       approvalMode: () => (assembled?.context.settings ?? settings).approval?.by,
       isBehind: () => false,
-      review: (id) => assembled?.daemon.reviews.review(id),
+      statements: (): Statements => statements,
     },
     parts.folder,
     parts.waiting,
   );
-  const context: Assembled['context'] = {
+  const base: Omit<Assembled['context'], 'statements'> = {
     ...log,
     ...{ self, store, settings, policyApprovals, signal, clock, random },
     get cluster(): ClusterConfig {
@@ -138,6 +140,12 @@ export function assemble(parts: DaemonParts): Assembled {
       peers.during(kind, ending, (session) => act({ ...session, cluster: context.cluster })),
   };
   const { version, console, logger, fatal, reachFolder } = parts;
+  const statements = new Statements(base, {
+    requests: decidedRequests(base, (): Daemon => daemon),
+    logger,
+    fatal,
+  });
+  const context: Assembled['context'] = Object.assign(base, { statements });
   const byMode = parts.approval(policyApprovals);
   const approval: Approval = (request, ending) =>
     policyApprovals.decides(request.operation)
@@ -145,6 +153,7 @@ export function assemble(parts: DaemonParts): Assembled {
       : byMode(request, ending);
   const daemon = new Daemon({ context, approval, version, console, logger, fatal, reachFolder });
   assembled = { daemon, context };
+  statements.prohibitions.start();
   daemon.backups.start();
   return assembled;
 }

@@ -1,4 +1,5 @@
 /** What a daemon consists of. Each of its classes is given the part of it that it uses. */
+
 import type { ClusterConfig } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import type { Random } from '../core/bytes.js';
@@ -22,6 +23,7 @@ import type { Recording } from './recorder.js';
 import type { KeyLocks } from './requests/key-lock.js';
 import type { RunningOperations } from './requests/running-operations.js';
 import type { StoredShares } from './requests/stored-shares.js';
+import type { Statements } from './statements/statements.js';
 
 export interface DaemonContext extends Recording {
   readonly self: PartyName;
@@ -58,6 +60,7 @@ export interface DaemonContext extends Recording {
   readonly kept: KeptRequests;
   readonly earlierRejections: EarlierRejections;
   readonly policyApprovals: PolicyApprovals;
+  readonly statements: Statements;
   /** What the daemon tells its own user. */
   readonly emit: EventSink;
   /** Aborted when the daemon ends and nothing may go on. */

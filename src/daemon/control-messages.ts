@@ -4,16 +4,14 @@
  */
 
 import { z } from 'zod';
-import { receivedApprovalSchema, receivedDecisionSchema } from '../approvals/assertion.js';
-import { freezeNameSchema, liftingSchema, personalFreezeSchema } from '../approvals/freeze.js';
-import { firstUse, MAX_SUSPENDED, personField } from '../approvals/people.js';
+import { receivedApprovalSchema } from '../approvals/assertion.js';
+import { firstUse } from '../approvals/people.js';
 import { bytesField, compiled, decodeAs, encodeAs, encodePlain, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { timeField } from '../core/time-fields.js';
 import { printable } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
-import { MAX_TOLD } from '../party/freezes/freezes.js';
 import { anyPartiesField, keyIdField, keyNameField, partiesField } from '../party/operations/fields.js';
 import { sign } from '../party/operations/sign.js';
 import { operationOf, type Request, requestSchema } from '../party/operations/table.js';
@@ -23,12 +21,12 @@ import { confirmationSchema } from '../protocol/share-proof.js';
 import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
 import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
-import { request as recorded } from '../storage/audit/fields.js';
 import { refusalSchema } from './approvals/why-not.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
 import { SURVEY_SCHEMAS } from './lots/survey-messages.js';
 import { BusyError } from './requests/key-lock.js';
 import { END_STATES } from './requests/states.js';
+import { STATEMENT_SCHEMAS } from './statements/statement.js';
 
 /** Longest request: a message of 1 MiB, which every approver gets, and the names of all parties. */
 export const MAX_REQUEST_BYTES = 1024 * 1024 + 8 * 1024;
@@ -78,9 +76,6 @@ export const MAX_BACKED_UP = 1_000;
 /** Most keys that one `epochs` names. */
 export const MAX_EPOCHS = 1_000;
 
-/** Most keys that one `frozen` names. */
-export const MAX_FROZEN = 4;
-
 /** Most presignatures that one `discard` names. */
 export const MAX_DISCARDED = 1_024;
 
@@ -96,15 +91,6 @@ const turn = z.int().min(1);
 /** `lasts`: the request outlives the daemons. `toAll`: every holder is asked, since the request waits for people. */
 const requestFlags = { lasts: z.boolean().exactOptional(), toAll: z.boolean().exactOptional() };
 
-/** The fields from which the id of a request is computed, as the audit log has them. */
-const identity = z
-  .strictObject(recorded)
-  .pick({
-    ...{ from: true, operation: true, nonce: true, client: true, key: true, items: true },
-    ...{ receiver: true, quorum: true, receivers: true, noteHash: true, details: true },
-  })
-  .required({ nonce: true });
-
 /** The bodies of all control messages, by subject. */
 export const CONTROL_SCHEMAS = {
   /** First control message on every new link; again when something in it has changed. */
@@ -114,8 +100,6 @@ export const CONTROL_SCHEMAS = {
     policy: bytesField(32).nullable(),
     /** Origin of the sender's console. */
     console: z.string().max(300).nullable(),
-    /** People whose approvals the sender does not count. */
-    suspended: z.array(personField).max(MAX_SUSPENDED),
   }),
   /** Asks the receiver to take part, or proposes another quorum to it. */
   request: z.strictObject({ content: requestSchema, ...requestFlags }),
@@ -143,12 +127,6 @@ export const CONTROL_SCHEMAS = {
   recalled: z.strictObject({ id }),
   /** These lasting requests of the receiver are open at the sender. */
   pending: z.strictObject({ ids: z.array(id).max(MAX_PENDING) }),
-  /** A person has rejected this request at the sender's console. */
-  rejection: z.strictObject({ request: identity, approval: receivedDecisionSchema }),
-  /** The sender has stored the rejection, or does not need it. */
-  'rejection-stored': z.strictObject({ id }),
-  /** Decisions of people on a request: of the receiver, given at the sender's console, or of the sender, given anywhere. */
-  approvals: z.strictObject({ id, approvals: z.array(receivedDecisionSchema).min(1).max(MAX_APPROVALS) }),
   /** The change of the approval policy that follows the one in the receiver's greeting, with what proves it. */
   'policy-change': z.strictObject({
     /** The party that has asked for the change. */
@@ -228,21 +206,7 @@ export const CONTROL_SCHEMAS = {
   deletion: z.strictObject({ id, key: keyIdField, at: timeField }),
   /** The sender agrees. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */
   'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
-  /** The freezes of these keys at the sender: by its operator, and by people. `anew`: no other key is frozen there. */
-  frozen: z.strictObject({
-    anew: z.boolean(),
-    keys: z
-      .array(
-        z.strictObject({
-          key: freezeNameSchema.shape.key,
-          operator: z.boolean(),
-          freezes: z.array(personalFreezeSchema).max(MAX_TOLD),
-        }),
-      )
-      .max(MAX_FROZEN),
-  }),
-  /** The sender has lifted the freeze of a person, by this request and with these approvals. */
-  unfrozen: liftingSchema.extend({ approvals: z.array(receivedApprovalSchema).min(1).max(MAX_APPROVALS) }),
+  ...STATEMENT_SCHEMAS,
   ...RECOVERY_SCHEMAS,
   ...SURVEY_SCHEMAS,
   /** Make presignatures now, for the sender to use. */

@@ -14,13 +14,12 @@ import { operationOf, type Request } from '../party/operations/table.js';
 import type { Approval } from './approvals/approval-request.js';
 import { ApprovalExchange } from './approvals/exchange.js';
 import type { DaemonContext } from './context.js';
-import { type ControlBody, type ControlMessage, decodeControl } from './control-messages.js';
+import { type ControlBody, type ControlMessage, decodeControl, type Subject } from './control-messages.js';
 import { BackupCoverage } from './keys/backup-coverage.js';
 import { BackupKeeper, type KeeperOptions } from './keys/backup-keeper.js';
 import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
 import { Epochs } from './keys/epochs.js';
-import { FreezeExchange } from './keys/freeze-exchange.js';
 import { Recovery } from './keys/recovery.js';
 import { Holdings } from './lots/holdings.js';
 import { RefreshPreviews } from './lots/refresh-previews.js';
@@ -57,7 +56,6 @@ export class Daemon implements Disposable {
   readonly holdings: Holdings;
   readonly refreshPreviews: RefreshPreviews;
   readonly deletions: Deletions;
-  readonly freezes: FreezeExchange;
   readonly recovery: Recovery;
   readonly #options: DaemonOptions;
   readonly #refiller: PoolRefiller;
@@ -79,7 +77,6 @@ export class Daemon implements Disposable {
       stateChanged: (state) => this.coverage.folderChanged(state),
       warn: (reason) => logger.warn({ reason }, 'backups'),
     });
-    this.freezes = new FreezeExchange(context);
     this.recovery = new Recovery(context);
     lossesOf(context.store).lacksShare = (peer, key) => this.epochs.differs(peer, key);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
@@ -91,8 +88,9 @@ export class Daemon implements Disposable {
     });
     const { initiator, participant } = this;
     this.reviews = new Reviews(context, [initiator, participant], options.fatal);
-    context.policyApprovals.watchers.add(() => this.reviews.reviewAll());
-    this.exchange = new ApprovalExchange({ context, initiator, participant, version, console, logger });
+    for (const { watchers } of [context.policyApprovals, context.statements])
+      watchers.add(() => this.reviews.reviewAll());
+    this.exchange = new ApprovalExchange({ context, version, console, logger });
     this.confirmations = new Confirmations(context, logger);
     this.holdings = new Holdings(context, this);
     this.refreshPreviews = new RefreshPreviews(context);
@@ -149,26 +147,24 @@ export class Daemon implements Disposable {
 
   /** Another sharing of the key may be in force, it may have other terms or freezes, or there may be another backup of it. */
   keyChanged(keyId: Uint8Array): void {
-    const { pool, store } = this.#options.context;
+    const { pool, store, statements } = this.#options.context;
     pool.keyChanged(keyId, store.key(keyId));
     this.coverage.changed(keyId);
     this.backups.changed(keyId);
     this.epochs.changed(keyId);
     this.confirmations.changed(keyId);
     this.deletions.changed(keyId);
-    this.freezes.changed(keyId);
+    statements.keyChanged(toHex(keyId));
     this.recovery.changed(keyId);
     this.reviews.keyChanged(toHex(keyId));
   }
 
   /** The link to `peer` is up. */
   linkUp(peer: PartyName): void {
-    this.exchange.holdGreetings(peer);
-    this.recovery.linkUp(peer, () => {
-      // First: the greeting may bring the suspension or the removal of a person who has frozen a key before.
-      this.freezes.linkUp(peer);
-      this.exchange.linkUp(peer);
-    });
+    // First: the greeting may lead to the removal of an approver who has frozen a key before.
+    this.#options.context.statements.linkUp(peer);
+    this.exchange.linkUp(peer);
+    this.recovery.linkUp(peer);
     this.coverage.linkUp(peer);
     this.epochs.linkUp(peer);
     this.confirmations.linkUp(peer);
@@ -204,7 +200,7 @@ export class Daemon implements Disposable {
       this.#options.logger.warn({ peer: from, reason: error.message }, 'dropped a control message');
       return;
     }
-    await this.#guard(() => this.#handle(from, message));
+    await this.#guard(() => this.#handle(from, message.subject, message.body));
   }
 
   /** Accepts no more requests, and ends those that have not begun. */
@@ -245,99 +241,68 @@ export class Daemon implements Disposable {
     this.#refiller.look();
   }
 
-  async #handle(from: PartyName, { subject, body }: ControlMessage): Promise<void> {
-    switch (subject) {
-      case 'greeting':
-        await this.exchange.greeted(from, body);
-        return this.recovery.greeted(from);
-      case 'waits':
-        return this.initiator.answers.waits(from, toHex(body.id));
-      case 'approvals-wanted':
-        return this.participant.approvalsWanted(from, toHex(body.id), body.by);
-      case 'request':
-        this.reviews.opened();
-        return await this.participant.request(from, body);
-      case 'lasting':
-        return this.participant.keep(from, toHex(body.id));
-      case 'recall':
-        return this.participant.recall(from, toHex(body.id));
-      case 'recalled':
-        return this.initiator.answers.recalled(from, toHex(body.id));
-      case 'withdrawn':
-        return this.initiator.answers.withdrawn(from, toHex(body.id), body);
-      case 'given':
-        return this.initiator.given(from, toHex(body.id), body.presignature);
-      case 'pending':
-        return this.initiator.answers.pending(from, body);
-      case 'rejection':
-        return this.exchange.rejected(from, body);
-      case 'rejection-stored':
-        return this.exchange.rejections.acknowledged(from, toHex(body.id));
-      case 'approvals':
-        return this.exchange.decided(from, toHex(body.id), body.approvals);
-      case 'enrolment':
-        return await this.exchange.enrolled(from, body);
-      case 'policy-offer':
-        return this.exchange.offers.received(from, body.text);
-      case 'policy-change':
-        return await this.exchange.missed(from, body);
-      case 'frozen':
-        // A peer's refusal of a frozen key must not answer an order that is repeated after the lifting.
-        this.exchange.rulesNumber += 1;
-        return this.freezes.toldFrozen(from, body);
-      case 'unfrozen':
-        return this.freezes.toldLifted(from, body);
-      case 'backed-up':
-        return this.coverage.told(from, body);
-      case 'epochs':
-        return this.epochs.told(from, body);
-      case 'recovering':
-        return this.recovery.asked(from, body);
-      case 'terms-held':
-        return this.recovery.told(from, body);
-      case 'remembered':
-        return this.recovery.remembered(from, body);
-      case 'begin':
-        // This party may be just about to finish its parts of the presignatures that the message names.
-        if (!this.#options.context.pool.holds(from, body.presignatures))
-          await this.#refiller.made(from, body.presignatures);
-        return await this.#takePart(from, body);
-      case 'end':
-        return this.confirmations.ended(this.participant.end(from, toHex(body.id), body));
-      case 'ended':
-        return this.initiator.answers.ended(from, toHex(body.id));
-      case 'answer':
-        return this.initiator.answers.answer(from, toHex(body.id), body);
-      case 'reserved':
-        return this.initiator.answers.reserved(from, toHex(body.id), body);
-      case 'failed':
-        this.initiator.answers.failed(from, toHex(body.id), body);
-        this.participant.attempts.calledOff(from, toHex(body.id), body);
-        return this.#refiller.failed(from, toHex(body.id), body);
-      case 'reserve':
-        return await this.participant.reserve(from, toHex(body.id), body);
-      case 'unconfirmed':
-        return this.confirmations.asked(from, body);
-      case 'certificate':
-        return await this.confirmations.received(from, body);
-      case 'holdings':
-        return this.holdings.asked(from, body);
-      case 'holdings-answer':
-        return this.holdings.survey.answered(from, body);
-      case 'refresh-preview':
-        return this.refreshPreviews.asked(from, body);
-      case 'refresh-preview-answer':
-        return this.refreshPreviews.survey.answered(from, body);
-      case 'deletion':
-        return this.deletions.asked(from, body);
-      case 'deletion-answer':
-        return this.deletions.answered(from, body);
-      case 'presign':
-        await this.#refiller.help(from, body);
-        return this.#refiller.look();
-      case 'discard':
-        return await this.#refiller.discard(from, body.presignatures);
-    }
+  /** A subject without a handler does not compile. */
+  readonly #handlers: {
+    readonly [S in Subject]: (from: PartyName, body: ControlBody<S>) => void | Promise<void>;
+  } = {
+    statements: (from, body) => {
+      if (this.#options.context.statements.received(from, body)) this.recovery.reconciled(from);
+    },
+    'statements-wanted': (from) => this.#options.context.statements.wanted(from),
+    greeting: (from, body) => this.exchange.greeted(from, body),
+    waits: (from, body) => this.initiator.answers.waits(from, toHex(body.id)),
+    'approvals-wanted': (from, body) => this.participant.approvalsWanted(from, toHex(body.id), body.by),
+    request: async (from, body) => {
+      this.reviews.opened();
+      await this.participant.request(from, body);
+    },
+    lasting: (from, body) => this.participant.keep(from, toHex(body.id)),
+    recall: (from, body) => this.participant.recall(from, toHex(body.id)),
+    recalled: (from, body) => this.initiator.answers.recalled(from, toHex(body.id)),
+    withdrawn: (from, body) => this.initiator.answers.withdrawn(from, toHex(body.id), body),
+    given: (from, body) => this.initiator.given(from, toHex(body.id), body.presignature),
+    pending: (from, body) => this.initiator.answers.pending(from, body),
+    enrolment: (from, body) => this.exchange.enrolled(from, body),
+    'policy-offer': (from, body) => this.exchange.offers.received(from, body.text),
+    'policy-change': (from, body) => this.exchange.missed(from, body),
+    'backed-up': (from, body) => this.coverage.told(from, body),
+    epochs: (from, body) => this.epochs.told(from, body),
+    recovering: (from, body) => this.recovery.asked(from, body),
+    'terms-held': (from, body) => this.recovery.told(from, body),
+    remembered: (from, body) => this.recovery.remembered(from, body),
+    begin: async (from, body) => {
+      // This party may be just about to finish its parts of the presignatures that the message names.
+      if (!this.#options.context.pool.holds(from, body.presignatures))
+        await this.#refiller.made(from, body.presignatures);
+      await this.#takePart(from, body);
+    },
+    end: (from, body) => this.confirmations.ended(this.participant.end(from, toHex(body.id), body)),
+    ended: (from, body) => this.initiator.answers.ended(from, toHex(body.id)),
+    answer: (from, body) => this.initiator.answers.answer(from, toHex(body.id), body),
+    reserved: (from, body) => this.initiator.answers.reserved(from, toHex(body.id), body),
+    failed: (from, body) => {
+      this.initiator.answers.failed(from, toHex(body.id), body);
+      this.participant.attempts.calledOff(from, toHex(body.id), body);
+      this.#refiller.failed(from, toHex(body.id), body);
+    },
+    reserve: (from, body) => this.participant.reserve(from, toHex(body.id), body),
+    unconfirmed: (from, body) => this.confirmations.asked(from, body),
+    certificate: (from, body) => this.confirmations.received(from, body),
+    holdings: (from, body) => this.holdings.asked(from, body),
+    'holdings-answer': (from, body) => this.holdings.survey.answered(from, body),
+    'refresh-preview': (from, body) => this.refreshPreviews.asked(from, body),
+    'refresh-preview-answer': (from, body) => this.refreshPreviews.survey.answered(from, body),
+    deletion: (from, body) => this.deletions.asked(from, body),
+    'deletion-answer': (from, body) => this.deletions.answered(from, body),
+    presign: async (from, body) => {
+      await this.#refiller.help(from, body);
+      this.#refiller.look();
+    },
+    discard: (from, body) => this.#refiller.discard(from, body.presignatures),
+  };
+
+  #handle<S extends Subject>(from: PartyName, subject: S, body: ControlBody<S>): void | Promise<void> {
+    return this.#handlers[subject](from, body);
   }
 
   async #takePart(from: PartyName, begin: ControlBody<'begin'>): Promise<void> {

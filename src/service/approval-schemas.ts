@@ -35,6 +35,8 @@ export const APPROVAL_COMMANDS = {
           suspendedBy: z.array(party).optional(),
           /** The parties whose suspensions of the person do not count here. */
           ignored: z.array(party).optional(),
+          /** The ids of the liftings that the challenge of the person's approvals must cover, hex. */
+          liftings: z.array(z.string()).optional(),
         }),
       ),
       /** The names of the rules. */

@@ -18,12 +18,11 @@ interface Target {
 }
 
 export function describeApprovalPolicy({
-  context: { self, cluster, policyApprovals },
+  context: { self, cluster, policyApprovals, statements },
   daemon,
 }: Target): CommandResult<'approval-policy'> {
   const { file, people } = policyApprovals;
   const { policy } = file;
-  const { suspensions, ignored } = people;
   return {
     event: 'approval-policy',
     party: self,
@@ -35,9 +34,8 @@ export function describeApprovalPolicy({
     people: Array.from(policy?.people ?? [], ([name, { passkeys }]) => ({
       name,
       passkeys: [...passkeys],
-      suspended: suspensions.some(({ person }) => person === name),
-      suspendedBy: suspensions.flatMap(({ person, by }) => (person === name ? [by] : [])),
-      ignored: ignored.flatMap(({ person, by }) => (person === name ? [by] : [])),
+      suspended: statements.suspended.has(name),
+      ...statements.prohibitions.describe(name),
     })),
     warnings: [...file.warnings],
     rules: policy?.rules.map(({ name }) => name) ?? [],
@@ -73,11 +71,11 @@ function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalReque
 }
 
 export function explain(
-  { context: { self, policyApprovals, earlierRejections }, daemon }: Target,
+  { context: { self, policyApprovals, statements, earlierRejections }, daemon }: Target,
   { id }: CommandOrder<'explain'>,
 ): CommandResult<'explain'> {
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
-  const rejection = policyApprovals.rejection(id);
+  const rejection = statements.decisions.rejectionOf(id);
   return {
     event: 'explanation',
     party: self,
@@ -85,26 +83,28 @@ export function explain(
     decision: rejection === undefined ? decision : 'rejected',
     verdicts: verdicts.map(({ reasons, ...verdict }) => ({ ...verdict, reasons: [...reasons] })),
     people: [...people],
-    given: [...policyApprovals.given(id), ...(rejection ? [rejection] : [])].map(({ approval, console }) => ({
-      person: approval.person,
-      console,
-      decision: approval.decision,
-      until: clampedDate(approval.until),
-    })),
+    given: [...statements.decisions.approvalsOf(id), ...(rejection ? [rejection] : [])].map(
+      ({ approval, console }) => ({
+        person: approval.person,
+        console,
+        decision: approval.decision,
+        until: clampedDate(approval.until),
+      }),
+    ),
     otherAt: [...daemon.exchange.otherAt()],
     earlierRejections: earlierRejections.of(id, findRequest(daemon, self, id)!.request.facts),
   };
 }
 
 export function giveApproval(
-  { context: { self, policyApprovals }, daemon }: Target,
+  { context: { self, policyApprovals, statements }, daemon }: Target,
   { id, approval }: CommandOrder<'give-approval'>,
 ): CommandResult<'give-approval'> {
   // A person can also reject what this party has not read yet, or has replaced by a request to another quorum.
   const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, self, id);
-  daemon.exchange.decide(id, approval);
+  statements.decide(id, approval);
   const decision =
-    request === undefined || policyApprovals.rejection(id)
+    request === undefined || statements.decisions.rejectionOf(id)
       ? 'rejected'
       : policyApprovals.judge(request).decision;
   return { event: 'approval-given', party: self, id, decision };
@@ -128,7 +128,7 @@ export function installApprovals(
 }
 
 export function suspend(
-  { context: { self, cluster, policyApprovals } }: Target,
+  { context: { self, cluster, statements } }: Target,
   { person, on, ignore = [] }: CommandOrder<'suspend'>,
 ): CommandResult<'suspend'> {
   if (on && ignore.length > 0)
@@ -140,6 +140,6 @@ export function suspend(
     throw new MpcError('USAGE', `${quoted(stranger, 40)} is no peer of ${self}`, {
       hint: `${didYouMean(stranger, partiesOf(cluster))}see who has suspended the person: ecdsa-mpc approvals show --json`,
     });
-  policyApprovals.suspend(person, on, [...new Set(ignore)]);
+  statements.prohibitions.suspend(person, on, [...new Set(ignore)]);
   return { event: 'suspended', party: self, person, suspended: on };
 }

@@ -17,7 +17,7 @@ export function describeFrozen(store: Keystore, stored: StoredKey): FrozenDescri
   const others = parties.filter((name) => !at.includes(name));
   return {
     operators: at.filter((name) =>
-      isSelf(name) ? freezes.byOperator(key) !== undefined : freezes.told.get(name)?.get(key)?.operator,
+      isSelf(name) ? freezes.byOperator(key) !== undefined : freezes.isByPeer(name, key),
     ),
     people: freezes.byPeople(key).map(({ freeze: { person, id }, since }) => ({ person, id, since })),
     at,

@@ -29,7 +29,7 @@ export function freezeByOperator(
 }
 
 export function giveFreeze(
-  { context: { self, store }, daemon }: Pick<ServiceParts, 'context' | 'daemon'>,
+  { context: { self, store, statements } }: Pick<ServiceParts, 'context'>,
   { freeze }: CommandOrder<'give-freeze'>,
 ): CommandResult<'give-freeze'> {
   const stored = store.key(fromHex(freeze.key)!);
@@ -37,6 +37,6 @@ export function giveFreeze(
     throw new MpcError('USAGE', `${self} has no key ${freeze.key}`, {
       hint: 'freeze the key at the console of one of its holders',
     });
-  daemon.freezes.give(freeze);
+  statements.add({ type: 'freeze', freeze });
   return { event: 'freeze-given', ...describe(store, stored) };
 }

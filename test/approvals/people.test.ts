@@ -1,16 +1,15 @@
-// What a daemon keeps of the first uses of new passkeys, and what it tells of suspensions.
+// What a daemon keeps of the first uses of new passkeys.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { enrolmentId, type FirstUse, PEOPLE_FILE, People } from '#src/approvals/people.js';
-import { MAX_SUSPENDED, Suspensions } from '#src/approvals/suspensions.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { Authenticator, CONSOLES, policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
 
 const newPeople = (): People =>
-  new People({ self: 'bob', record() {}, sync() {} }, { path: '', read: () => undefined, replace() {} });
+  new People({ self: 'bob' }, { path: '', read: () => undefined, replace() {} });
 
 function useAtAlice(person: string, phone = new Authenticator()): FirstUse {
   const { passkey } = phone;
@@ -39,12 +38,6 @@ test('of the first uses that one party tells, the oldest make room', () => {
   assert.deepEqual([people.enrolments().length, people.enrolments()[0]?.person], [100, 'p1']);
 });
 
-test('a greeting has room for all who are suspended, however often that was repeated', () => {
-  const suspensions = new Suspensions('alice', []);
-  for (let n = 0; n < 2_100; n += 1) suspensions.suspend(`p${n % 700}`);
-  assert.deepEqual([suspensions.list.length, new Set(suspensions.list).size], [MAX_SUSPENDED, 700]);
-});
-
 test('a first use with an invalid public key is refused, which does not end the daemon', () => {
   const phone = new Authenticator();
   const passkey = { ...phone.passkey, key: 'AQID' };
@@ -57,7 +50,7 @@ test('a first use with an invalid public key is refused, which does not end the 
 
 test('the first uses of one party take at most 128 KiB of the file', () => {
   const folder = folderInMemory();
-  const people = new People({ self: 'bob', record() {}, sync() {} }, folder);
+  const people = new People({ self: 'bob' }, folder);
   const phone = new Authenticator();
   const passkey = { ...phone.passkey, id: 'A'.repeat(1364) };
   for (let n = 0; n < 50; n += 1) {

@@ -29,7 +29,7 @@ const READERS: Readonly<Record<string, readonly [code: string, read: (path: stri
   'alice.bundle': ['CONFIG', (path) => installBundle(join(folder, 'cluster.json'), path)],
   'trustees.json': ['FILE', readRecipientText],
   'wallet.json': ['FILE', (path) => readPrivateKey(path, undefined)],
-  'people.json': ['FILE', () => new People({ self: 'alice', record() {}, sync() {} }, folderOnDisk(folder))],
+  'people.json': ['FILE', () => new People({ self: 'alice' }, folderOnDisk(folder))],
   'spending.json': ['FILE', () => new Spending(folderOnDisk(folder))],
   'keystore.json': ['FILE', (path) => parseHeader(Buffer.from(TEXT), path)],
 };

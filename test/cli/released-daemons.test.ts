@@ -100,12 +100,20 @@ for (const release of releases)
       assert.match(errorIn(await pay('0.11')).message, /24 hours|per day/);
     });
 
-    test('freezes stand, and the logs verify', async () => {
+    test('freezes stand, a rejection reaches the party that had missed it, and the logs verify', async () => {
       const { keys } = await daemons.status('alice');
       const { operators, people } = keys.find(({ name }) => name === 'frozen')!.frozen!;
       assert.deepEqual([operators, people.map(({ person }) => person)], [['alice'], ['cleo']]);
+      const atBob = (await daemons.status('bob')).keys.find(({ name }) => name === 'frozen')!.frozen!;
+      assert.deepEqual([atBob.operators, atBob.people.length], [['alice'], 1]);
       await daemons.atRest();
       await daemons.stopAll();
+      const hasRejection = (state: string): boolean =>
+        readFileSync(join(state, 'audit.log'), 'utf8').includes('paid already');
+      assert.deepEqual([join(folder, 'charlie'), daemons.stateOf('charlie')].map(hasRejection), [
+        false,
+        true,
+      ]);
       const { faults, missing } = await daemons.verifyLogs();
       assert.deepEqual([faults, missing], [[], []]);
     });

@@ -27,7 +27,7 @@ test('the message with the most values can be decoded', () => {
 });
 
 /** These messages are told apart by their subjects alone. */
-const ID_ONLY: readonly string[] = ['ended', 'lasting', 'recall', 'recalled', 'rejection-stored'];
+const ID_ONLY: readonly string[] = ['ended', 'lasting', 'recall', 'recalled', 'waits'];
 
 test('every message decodes to what was encoded, under its own subject only', () => {
   for (const [subject, bytes] of MESSAGES) {

@@ -10,14 +10,14 @@ import { dateField, MAX_TIME, timeField } from '#src/core/time-fields.js';
 import { isPartyName } from '#src/crypto/access/policy.js';
 import { MAX_PATH_LENGTH } from '#src/crypto/curve/derivation.js';
 import { storedChange } from '#src/daemon/approvals/policy-file.js';
-import { unacknowledged } from '#src/daemon/approvals/rejections.js';
 import { CONTROL_SCHEMAS, decodeControl, encodeControl } from '#src/daemon/control-messages.js';
+import { relayedRejection } from '#src/daemon/statements/decisions.js';
 import { helloSchema } from '#src/network/hello.js';
 import { header } from '#src/protocol/session/frames.js';
 import { MAX_ITEMS } from '#src/protocol/sign.js';
 import { clampedDate } from '#src/storage/audit/fields.js';
 import { isKeyName } from '#src/storage/keystore/terms.js';
-import { BODIES } from '../support/daemons/control-messages.js';
+import { BODIES, STATEMENTS } from '../support/daemons/control-messages.js';
 import { rounds } from '../support/protocol/all-rounds.js';
 
 type Schema = z.core.$ZodType;
@@ -149,14 +149,17 @@ test('the latest time is the last one with a four-digit year', () => {
   assert.ok(!accepts(dateField, new Date(MAX_TIME + 1).toISOString()));
 });
 
-test('a signed time after the year 9999 is refused from a peer, while a stored one is still read and relayed', () => {
+test('a signed time after the year 9999 is refused from a peer, while a stored one is still read', () => {
   const approval = { ...BODIES.enrolment.proof, until: Number.MAX_SAFE_INTEGER };
-  const message = { ...BODIES.rejection, approval };
-  const relayed = encodeControl('rejection', message);
-  assert.throws(() => decodeControl('rejection', relayed), UndecodableError);
-  unacknowledged.parse({ message, peers: ['bob'] });
+  const message = { request: STATEMENTS.rejection.request, approval };
+  const relayed = encodeControl('statements', {
+    ...BODIES.statements,
+    statements: [{ ...STATEMENTS.rejection, approval }],
+  });
+  assert.throws(() => decodeControl('statements', relayed), UndecodableError);
+  relayedRejection.parse({ message, peers: ['bob'] });
   storedChange.parse({ ...BODIES['policy-change'], approvals: [approval], version: 1 });
-  liftingSchema.parse({ ...BODIES.unfrozen, approvals: [approval] });
+  liftingSchema.parse({ ...STATEMENTS.unfreeze.lifting, approvals: [approval] });
   firstUse.parse({ ...BODIES.enrolment, proof: approval });
 });
 

@@ -102,7 +102,7 @@ export class Approvers {
 
   #atConsole(machine: Machine, id: string, decision: Decision['decision']): void {
     if (machine.life === undefined) return;
-    const { daemon, context, clock } = machine.life;
+    const { context, clock } = machine.life;
     const { person, origin, authenticator } = PEOPLE.get(machine.self)!;
     const policy = context.policyApprovals.file.policy!.hash;
     const until = clock.now().getTime() + APPROVAL_MILLIS;
@@ -110,7 +110,7 @@ export class Approvers {
     if (decision === 'rejected') this.#witness.rejections.set(approval.signature, id);
     this.#world.tell(machine.self, `has ${id} ${decision} at its console`);
     this.#tries(machine, () => {
-      daemon.exchange.decide(id, approval);
+      context.statements.decide(id, approval);
       if (decision === 'rejected') this.#witness.stopped(machine, id, 'rejection');
     });
   }

@@ -60,7 +60,7 @@ export class Liar implements Distortion {
     const dice = this.#dice;
     const id = dice.pick(this.#ids);
     return dice.pick<ControlMessage>([
-      { subject: dice.pick(['lasting', 'recall', 'recalled', 'rejection-stored'] as const), body: { id } },
+      { subject: dice.pick(['lasting', 'recall', 'recalled'] as const), body: { id } },
       { subject: 'pending', body: { ids: [id] } },
       { subject: 'given', body: { id, presignature: dice.bytes(32) } },
       { subject: 'withdrawn', body: { id, end: dice.pick(FINAL_ENDS), reason: '' } },
@@ -80,6 +80,7 @@ export class Liar implements Distortion {
     if (!(bytes instanceof Uint8Array)) return { ...bytes, isChanged: true };
     const message = controlIn(bytes);
     if (message === undefined) return this.#changedInSession(bytes);
+    if (message.subject === 'statements-wanted') return bytes;
     const [name, value] = this.#dice.pick(Object.entries({ ...OPTIONAL[message.subject], ...message.body }));
     const body = { ...message.body, [name]: this.#other(name, value) };
     try {

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import type { Secret } from '#src/core/bytes.js';
-import { ApprovalExchange } from '#src/daemon/approvals/exchange.js';
 import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { DormantRequests } from '#src/daemon/requests/dormant-requests.js';
@@ -12,6 +11,7 @@ import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.j
 import { PeerAnswers } from '#src/daemon/requests/peer-answers.js';
 import { StoredShares } from '#src/daemon/requests/stored-shares.js';
 import { MAX_CANCELLATIONS, UnloggedCancellations } from '#src/daemon/requests/unlogged-cancellations.js';
+import { Statements } from '#src/daemon/statements/statements.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { BegunRequests } from '#src/storage/audit/begun-requests.js';
 import { either } from '../support/torture.js';
@@ -132,15 +132,15 @@ describe('a story finds', () => {
     'a share after a rejection',
     /signs \w+ after its rejection/,
     unresumed,
-    ApprovalExchange.prototype,
-    'rejected',
+    Statements.prototype,
+    'received',
   );
   finds(
     'a stored share that leaves again after a rejection',
     /sends a share/,
     given,
-    ApprovalExchange.prototype,
-    'rejected',
+    Statements.prototype,
+    'received',
   );
   finds(
     'a share after a cancellation',

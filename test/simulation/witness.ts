@@ -36,7 +36,7 @@ export interface Share {
   signatures?: string | undefined;
 }
 
-const SUBJECTS: ReadonlySet<string> = new Set(['rejection', 'approvals', 'end', 'recalled', 'withdrawn']);
+const SUBJECTS: ReadonlySet<string> = new Set(['statements', 'end', 'recalled', 'withdrawn']);
 
 const SIGNED: ReadonlySet<string> = new Set(['done', 'signing']);
 
@@ -96,17 +96,19 @@ export class Witness {
 
   heard(machine: Machine, from: PartyName, subject: string, bytes: Uint8Array): void {
     // A liar's word is no cancellation. Only its `rejection` proves itself wherever it goes.
-    if (!SUBJECTS.has(subject) || (from === this.#plan.liar && subject !== 'rejection')) return;
+    if (!SUBJECTS.has(subject) || (from === this.#plan.liar && subject !== 'statements')) return;
     const message = decodeControl(subject, bytes);
     if (message.subject === 'recalled' || (message.subject === 'withdrawn' && SIGNED.has(message.body.end)))
       this.#at(machine).recalled.add(`${from} ${toHex(message.body.id)}`);
     if (message.subject === 'end' && message.body.state === 'cancelled')
       this.stopped(machine, toHex(message.body.id), 'cancellation');
-    if (message.subject === 'rejection')
-      this.#heardOf(machine, requestId(message.body.request), message.body.approval.signature);
-    if (message.subject === 'approvals')
-      for (const { signature } of message.body.approvals)
-        this.#heardOf(machine, toHex(message.body.id), signature);
+    if (message.subject === 'statements')
+      for (const each of message.body.statements)
+        if (
+          each.type === 'rejection' &&
+          (each.request ? requestId(each.request) === each.id : from !== this.#plan.liar)
+        )
+          this.#heardOf(machine, each.id, each.approval.signature);
   }
 
   recorded(machine: Machine, event: AuditEvent): void {

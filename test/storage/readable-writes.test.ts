@@ -23,7 +23,7 @@ import { folderInMemory } from '#src/storage/files/folder.js';
 import { SEALED_MAX_BYTES } from '#src/storage/keystore/sealed.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
 import { policyFile } from '../support/approvals/approvals.js';
-import { BODIES, REQUESTS } from '../support/daemons/control-messages.js';
+import { REQUESTS, STATEMENTS } from '../support/daemons/control-messages.js';
 import { KEY, opened, writeLog } from '../support/storage/audit-logs.js';
 import {
   asksToPay,
@@ -103,7 +103,7 @@ test('the lifted freezes that resharings bring leave room for all other freezes'
   assert.throws(() => freezer.inherit(KEY, [], [name()], new Date()), { code: 'DISAGREEMENT' });
   assert.equal(freezes.liftedCount, MAX_INHERITED_LIFTED);
   for (let n = 0; n < MAX_KEPT_APPROVALS; n += 1)
-    freezes.lift(name(), { ...BODIES.unfrozen, approvals: [approval] });
+    freezes.lift(name(), { ...STATEMENTS.unfreeze.lifting, approvals: [approval] });
   for (let n = 0; n < MOST.inAll; n += 1) freezes.add({ freeze: { ...name(), ...assertion }, since: NOW });
   freezes.write();
   assert.equal(new Freezes(store).size, MOST.inAll);

@@ -1,39 +1,25 @@
 /**
  * What the daemons tell each other about the approval policy and about people: which file is in force, changes that a peer has
- * missed, new passkeys, suspensions, and what people have decided. Decisions on a request go through its initiator to all who
- * know of it. A rejection also goes to every holder directly: rejections.ts.
+ * missed, and new passkeys.
  */
 
-import type { PersonalApproval } from '../../approvals/assertion.js';
 import type { FirstUse } from '../../approvals/people.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
 import { Semaphore } from '../../core/condition.js';
-import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
+import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import type { TransportLogger } from '../../network/log.js';
-import { requestId } from '../../storage/audit/request-id.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
-import type { Initiator } from '../requests/initiator.js';
-import type { Participant } from '../requests/participant.js';
-import { holdersOf } from '../requests/validate-request.js';
 import { PolicyOffers } from './offers.js';
 import type { PolicyChange } from './policy-file.js';
-import { Rejections } from './rejections.js';
 
 /** A change reaches all parties within such a time. Only then a difference is worth telling. */
 const DIFFERENCE_MILLIS = 10_000;
 
 /** Pause after each message of a peer that may be written to the disk. */
 const PAUSE_MILLIS = 50;
-
-/**
- * A peer could fill the log by suspending and lifting in turn. So many of its changes are taken at once, and then one in each
- * such time. A suspension never waits; a lifting does.
- */
-const SUSPENSION_BURST = 32;
-const SUSPENSION_MILLIS = 60_000;
 
 /** What a peer has told of itself. */
 export interface Greeting {
@@ -42,28 +28,13 @@ export interface Greeting {
   readonly policy?: string | undefined;
   /** Origin of its console. */
   readonly console?: string | undefined;
-  /** People whom the peer suspends. */
-  readonly suspended: readonly string[];
 }
 
 export interface ExchangeOptions {
   readonly context: Pick<
     DaemonContext,
-    | 'self'
-    | 'cluster'
-    | 'policyApprovals'
-    | 'isUp'
-    | 'post'
-    | 'emit'
-    | 'clock'
-    | 'signal'
-    | 'audit'
-    | 'record'
-    | 'journal'
-    | 'store'
+    'self' | 'cluster' | 'policyApprovals' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal'
   >;
-  readonly initiator: Initiator;
-  readonly participant: Participant;
   /** What this daemon tells of itself. */
   readonly version: string;
   readonly console?: string | undefined;
@@ -73,28 +44,20 @@ export interface ExchangeOptions {
 export class ApprovalExchange {
   /** Grows whenever the rules or settings of this party or a peer may have changed. */
   rulesNumber = 0;
-  readonly rejections: Rejections;
   readonly offers: PolicyOffers;
   readonly #options: ExchangeOptions;
   readonly #greetings = new Map<PartyName, Greeting>();
-  readonly #ungreeted = new Set<PartyName>();
   /** One message of each peer at a time. */
   readonly #turns = new Map<PartyName, Semaphore>();
   /** Peers with another file, of which the user is to be told. */
   readonly #differing = new Set<PartyName>();
-  /** When each peer has its whole burst of changes of suspensions again, in milliseconds of the clock. */
-  readonly #restedAt = new Map<PartyName, number>();
-  /** Peers whose changes wait for that. */
-  readonly #behind = new Set<PartyName>();
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
-    this.rejections = new Rejections(options.context, options.participant.dormant);
     this.offers = new PolicyOffers(options.context, this.#greetings);
     options.context.policyApprovals.changed = () => {
       this.rulesNumber += 1;
       for (const peer of this.#peersUp()) this.#greet(peer);
-      for (const peer of this.#greetings.keys()) this.#follow(peer);
     };
   }
 
@@ -126,38 +89,13 @@ export class ApprovalExchange {
   }
 
   linkUp(peer: PartyName): void {
-    this.#ungreeted.delete(peer);
     this.#greet(peer);
-    this.rejections.sendAgain(peer);
     this.#tellEnrolments(peer);
   }
 
   lost(peer: PartyName): void {
     this.#greetings.delete(peer);
     this.offers.lost(peer);
-  }
-
-  /**
-   * Takes what a person has decided on the request `id` at this party's console, and tells all who take part in it. Throws
-   * `FORBIDDEN` when it does not count, `USAGE` when there is no such request, or when it is too late to reject it.
-   */
-  decide(id: string, approval: PersonalApproval): void {
-    this.#take(id, approval, this.#options.context.self);
-  }
-
-  /** A person has rejected a request at the console of `peer`. This party may not know the request. */
-  rejected(peer: PartyName, message: ControlBody<'rejection'>): void {
-    const { initiator, participant } = this.#options;
-    const id = requestId(message.request);
-    const open = initiator.find(id) ?? participant.find(id);
-    if (message.approval.decision !== 'rejected') return;
-    this.#takeIf(peer, () => {
-      if (open === undefined) return this.rejections.store(peer, message);
-      // Once this party's share has left, the rejection changes nothing, and need not come again.
-      if (open.isReleased) this.rejections.acknowledge(peer, id);
-      this.#take(id, message.approval, peer);
-      this.rejections.acknowledge(peer, id);
-    });
   }
 
   /** A person has used a new passkey at this party's console: tells all peers. Returns its fingerprint. */
@@ -173,34 +111,14 @@ export class ApprovalExchange {
     const policy = told.policy === null ? undefined : toHex(told.policy);
     const before = this.#greetings.get(peer);
     const isNews = before?.policy !== policy;
-    const { version, suspended } = told;
+    const { version } = told;
     this.rulesNumber += 1;
-    this.#greetings.set(peer, { version, policy, console: told.console ?? undefined, suspended });
-    this.#follow(peer);
+    this.#greetings.set(peer, { version, policy, console: told.console ?? undefined });
     await this.#inTurn(peer, () => {
-      // The peer may not have been able to check a rejection by the file that it had.
-      if (isNews) this.rejections.sendAgain(peer);
       // Without a file the peer could not check enrolments.
       if (isNews && before !== undefined && before.policy === undefined) this.#tellEnrolments(peer);
       this.offers.send(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#bringTogether(peer, policy, isNews);
-    });
-  }
-
-  /** `peer` tells what people have decided. Those after the first that does not count are not looked at. */
-  decided(peer: PartyName, id: string, approvals: readonly PersonalApproval[]): void {
-    const { initiator, participant } = this.#options;
-    const own = initiator.find(id);
-    const isKnown =
-      own === undefined
-        ? participant.find(id)?.request.from === peer
-        : own.canvass.asked.has(peer) || own.caller.isResumed;
-    const rejection = approvals.find(({ decision }) => decision === 'rejected');
-    if (rejection !== undefined && (own ?? participant.find(id)) === undefined)
-      this.#takeIf(peer, () => this.rejections.storeLogged(id, rejection));
-    if (!isKnown) return;
-    this.#takeIf(peer, () => {
-      for (const approval of approvals) this.#take(id, approval, peer);
     });
   }
 
@@ -215,54 +133,19 @@ export class ApprovalExchange {
   }
 
   /** Tells `peer` of this daemon. */
-  /** `peer` gets no greeting until {@link linkUp}: a recovered party would lift the suspensions that it has forgotten. */
-  holdGreetings(peer: PartyName): void {
-    this.#ungreeted.add(peer);
-  }
-
   #greet(peer: PartyName): void {
-    if (this.#ungreeted.has(peer)) return;
     const { context, version, console: origin } = this.#options;
-    const { file, people } = context.policyApprovals;
+    const { file } = context.policyApprovals;
     context.post(peer, 'greeting', {
       version,
       policy: file.policy === undefined ? null : fromHex(file.policy.hash)!,
       console: origin ?? null,
-      suspended: [...people.suspendedHere],
     });
   }
 
   #tellEnrolments(peer: PartyName): void {
     const { post, policyApprovals } = this.#options.context;
     for (const use of policyApprovals.people.usesHere) post(peer, 'enrolment', use);
-  }
-
-  /** Puts in force whom `peer` suspends. */
-  #follow(peer: PartyName): void {
-    const { policyApprovals, clock } = this.#options.context;
-    const { policy } = policyApprovals.file;
-    const told = this.#greetings.get(peer);
-    if (policy === undefined || told === undefined) return;
-    // Under another file the peer leaves out whom that file does not name. This lifts nothing here.
-    const isSame = told.policy === policy.hash;
-    const now = clock.millis();
-    const restedAt = Math.max(this.#restedAt.get(peer) ?? now, now);
-    const room = isSame ? SUSPENSION_BURST - Math.ceil((restedAt - now) / SUSPENSION_MILLIS) : 0;
-    const { records, isBehind } = policyApprovals.follow(peer, told.suspended, room);
-    this.#restedAt.set(peer, restedAt + records.length * SUSPENSION_MILLIS);
-    if (!isSame || !isBehind || this.#behind.has(peer)) return;
-    this.#behind.add(peer);
-    clock.after(SUSPENSION_MILLIS, () => this.#catchUp(peer));
-  }
-
-  #catchUp(peer: PartyName): void {
-    const { context, logger } = this.#options;
-    this.#behind.delete(peer);
-    try {
-      if (!context.signal.aborted) this.#follow(peer);
-    } catch (error) {
-      logger.warn({ peer, reason: asMpcError(error).message }, 'a lifted suspension is not stored');
-    }
   }
 
   #peersUp(): readonly PartyName[] {
@@ -328,41 +211,6 @@ export class ApprovalExchange {
         "ignored a peer's message about approvals or people",
       );
     }
-  }
-
-  /** Checks a decision that `sender` has brought, and passes it on. Ends the request if it is a rejection. */
-  #take(id: string, approval: PersonalApproval, sender: PartyName): void {
-    const { context, initiator, participant } = this.#options;
-    const { self, policyApprovals, post } = context;
-    const [own, other] = [initiator.find(id), participant.find(id)];
-    const from = other?.request.from;
-    const isRejection = approval.decision === 'rejected';
-    const isNew = policyApprovals.add(id, approval);
-    // The log keeps a rejection only of a request that it has.
-    if (isNew && isRejection && other?.step === 'received') {
-      const isLogged = context.audit.unfinished().has(id);
-      participant.record(id);
-      if (!isLogged) context.record({ event: 'approval', id, ...approval });
-    }
-    if (isNew) {
-      initiator.passOn(id, [approval], sender);
-      // Before the answer: by that alone the initiator would ask another quorum.
-      if (from !== undefined && from !== sender)
-        post(from, 'approvals', { id: fromHex(id)!, approvals: [approval] });
-    }
-    if (!isRejection) return;
-    const valid = own?.request ?? other?.valid;
-    const request = valid ?? other?.request;
-    if (sender === self && request !== undefined)
-      this.rejections.spread(
-        request,
-        valid ? holdersOf(valid, context) : partiesOf(context.cluster),
-        approval,
-      );
-    if (own !== undefined) initiator.refuse(id, approval);
-    // The initiator of a change ends it, unless it knows of a suspension that is still on its way here. Meanwhile the
-    // rejection keeps this party from taking part.
-    else if (sender === from || !policyApprovals.isChange(id)) participant.refuse(id, approval);
   }
 }
 

@@ -3,22 +3,18 @@
  * must have approved it with their passkeys. Every daemon judges by itself, also requests of its own users.
  */
 
-import type { PersonalApproval } from '../../approvals/assertion.js';
 import { changesOf, newWarnings, readingOfChange } from '../../approvals/changes.js';
 import type { SumName } from '../../approvals/condition.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
-import { type FirstUse, MAX_SUSPENDED, People } from '../../approvals/people.js';
+import { type FirstUse, People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { Judgement } from '../../approvals/rules.js';
 import { type Counted, Spending } from '../../approvals/spending.js';
-import type { Followed } from '../../approvals/suspensions.js';
-import { partiesOf } from '../../config/cluster.js';
 import { isForPeopleOnly } from '../../config/operations.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
-import { quoted } from '../../core/untrusted.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { encodeRequest } from '../control-messages.js';
@@ -26,7 +22,6 @@ import { BusyError } from '../requests/key-lock.js';
 import type { ValidRequest } from '../requests/validate-request.js';
 import { type ApprovalRequest, type Decision, rejecting } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
-import { type CheckedApproval, isGivenUnder, OpenDecisions } from './open-decisions.js';
 import { PolicyChanges } from './policy-changes.js';
 import { INSTALL, type PolicyChange, PolicyFile } from './policy-file.js';
 import type { PolicyContext, PolicyState } from './policy-state.js';
@@ -46,17 +41,14 @@ export class PolicyApprovals {
   isInForce = false;
   readonly file: PolicyFile;
   readonly people: People;
-  /** Called when there is news for peers: another file, or other people who are suspended. */
+  /** Called when there is news for peers: another file. */
   changed: () => void = () => {};
-  /** Called next, for what peers have told and did not count until now. */
-  review: () => void = () => {};
-  /** Each is called at once when another file is in force, or other people are suspended. */
+  /** Each is called at once when another file is in force. */
   readonly watchers = new Set<() => void>();
   readonly #context: PolicyContext;
   readonly #spending: Spending;
   /** Where requests wait for people. */
   readonly #waiting: ManualApprovals;
-  readonly #decisions: OpenDecisions;
   readonly #changes: PolicyChanges;
 
   /** `folder` is the state folder. Throws `CONFIG` or `FILE` when a file in it cannot be used. */
@@ -69,7 +61,6 @@ export class PolicyApprovals {
     this.#spending = new Spending(folder, (id) => context.audit.unfinished().get(id)?.hasBegun === false);
     this.#waiting = waiting;
     const state: PolicyState = { file: this.file, people: this.people, policy: () => this.#policy() };
-    this.#decisions = new OpenDecisions(context, state);
     this.#changes = new PolicyChanges(context, state);
   }
 
@@ -118,54 +109,6 @@ export class PolicyApprovals {
     return policy;
   }
 
-  /**
-   * Suspends a person here and at all peers. Or lets the approvals count again here, also after later suspensions by the peers
-   * `ignored`. Throws `USAGE` for a stranger.
-   */
-  suspend(person: string, isOn: boolean, ignored: readonly PartyName[] = [], reason?: string): void {
-    if (!this.#policy().people.has(person))
-      throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
-        hint: 'list its people: ecdsa-mpc approvals show',
-      });
-    try {
-      this.people.suspend(person, isOn, ignored, reason);
-    } finally {
-      // The suspension, or its end, holds until this daemon ends, also if the disk has failed.
-      this.#peopleChanged();
-      this.changed();
-      this.review();
-    }
-  }
-
-  /**
-   * Suspends the people whom this party had suspended before it lost its state folder, as one peer tells. Names that the peer has made
-   * up must not push true ones out of the greetings. The approval policy may come later: until then each peer has its part of the room.
-   */
-  suspendAgain(people: readonly string[]): void {
-    const { policy } = this.file;
-    const room = Math.floor(MAX_SUSPENDED / partiesOf(this.#context.cluster).length);
-    const named =
-      policy === undefined ? people.slice(0, room) : people.filter((person) => policy.people.has(person));
-    const here = new Set(this.people.suspendedHere);
-    const lacking = new Set(named.filter((person) => !here.has(person)));
-    for (const person of lacking) this.people.suspend(person, true, []);
-    if (lacking.size === 0) return;
-    this.#peopleChanged();
-    this.changed();
-  }
-
-  /** Takes the list of whom `peer` suspends; see {@link People.follow}. */
-  follow(peer: PartyName, list: readonly string[], room: number): Followed {
-    const followed = this.people.follow(this.#policy(), peer, list, room);
-    if (followed.records.length > 0) this.#peopleChanged();
-    return followed;
-  }
-
-  /** From now on decisions of people on this request are taken, until the result is disposed. */
-  open(id: string, operation?: string): Disposable {
-    return this.#decisions.open(id, operation);
-  }
-
   /** Ids of the requests that wait for people. */
   get waiting(): readonly string[] {
     return this.#waiting.waiting;
@@ -186,25 +129,10 @@ export class PolicyApprovals {
     return this.decides(operation.name) && this.isWaiting(id);
   }
 
-  /** The approvals of a request that were checked here. */
-  given(id: string): readonly CheckedApproval[] {
-    return this.#decisions.given(id);
-  }
-
-  /** A rejection of a request that was checked here, and counts. */
-  rejection(id: string): CheckedApproval | undefined {
-    return this.#decisions.rejection(id);
-  }
-
-  /** Whether the open request `id` changes the approval policy. */
-  isChange(id: string): boolean {
-    return this.#decisions.of(id).isChange;
-  }
-
   /** Decides on an open request; see `Approval`. */
   async wait(request: ApprovalRequest, signal: AbortSignal): Promise<Decision> {
     throwIfAborted(signal);
-    this.#decisions.read(request);
+    this.#context.statements().decisions.logged(request.id);
     return this.decisionOn(request) ?? this.#waiting.wait(request, signal, 'policy');
   }
 
@@ -212,16 +140,6 @@ export class PolicyApprovals {
   settle(request: ApprovalRequest): void {
     const decision = this.#waiting.waitsForPolicy(request.id) ? this.decisionOn(request) : undefined;
     if (decision !== undefined) this.#waiting.decide(request.id, decision);
-  }
-
-  /**
-   * Takes a person's decision on an open request, and judges that request again. Returns whether it is new. Throws
-   * `FORBIDDEN` for one that does not count.
-   */
-  add(id: string, approval: PersonalApproval): boolean {
-    const isNew = this.#decisions.add(id, approval);
-    if (isNew && approval.decision === 'approved') this.#context.review(id);
-    return isNew;
   }
 
   /**
@@ -253,7 +171,7 @@ export class PolicyApprovals {
     invariant(content.operation === 'approvals', 'another operation changes the approval policy');
     const policy = this.file.next(content.text);
     if (policy === this.file.policy) return;
-    const approvals = this.given(id).map(({ approval }) => approval);
+    const approvals = this.#context.statements().decisions.proofOf(id);
     this.file.change(policy, id, { from, request: encodeRequest(content), approvals });
     this.#begin();
   }
@@ -268,16 +186,17 @@ export class PolicyApprovals {
     const policy = this.#policy();
     const spending = this.#spending;
     const now = this.#context.clock.now();
+    const { decisions, suspended } = this.#context.statements();
     return verdictOf({
       request,
       policy,
       isBehind: this.isBehind(request.from),
       key: this.#namesOf(request),
-      approvals: this.given(request.lot ?? request.id)
-        .filter(({ approval }) => isGivenUnder(policy, approval, now))
+      approvals: decisions
+        .approvalsOf(request.lot ?? request.id)
         .map(({ approval: { person }, console }) => ({ person, console })),
-      rejection: this.rejection(request.id)?.approval,
-      suspended: this.people.suspended,
+      rejection: decisions.rejectionOf(request.id)?.approval,
+      suspended,
       spent: (rule, sum) => spending.spent(policy, rule, now, sum),
       spentOrReserved: spending.hasReservations
         ? (rule, sum) => spending.spentOrReserved(policy, rule, now, sum)
@@ -335,13 +254,9 @@ export class PolicyApprovals {
   #begin(): void {
     this.people.begin(this.#policy());
     this.#changes.forget();
-    this.#peopleChanged();
-    this.changed();
-    this.review();
-  }
-
-  #peopleChanged(): void {
+    this.#context.statements().policyChanged();
     for (const watcher of this.watchers) watcher();
+    this.changed();
   }
 
   #namesOf({ key, operation, name }: ApprovalRequest): KeyNames {

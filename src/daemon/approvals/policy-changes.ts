@@ -77,7 +77,7 @@ export class PolicyChanges {
       !this.#context.audit.begun(change.from).has(id) &&
       this.#unknownPasskeys(policy).length === 0 &&
       [request, asSent].every(
-        (asked) => judgeAt(now, this.#state.people.suspended, asked).decision === 'approved',
+        (asked) => judgeAt(now, this.#context.statements().suspended, asked).decision === 'approved',
       );
     if (!isAsGood && !this.#isHeldByMost(id, sender)) return false;
     this.#state.file.change(policy, id, change);

@@ -1,4 +1,5 @@
 /** What the parts of `PolicyApprovals` share. */
+
 import type { People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { ClusterConfig } from '../../config/cluster.js';
@@ -6,6 +7,7 @@ import type { Settings } from '../../config/settings.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { Statements } from '../statements/statements.js';
 import type { PolicyFile, PolicyFileContext } from './policy-file.js';
 
 export interface PolicyContext extends PolicyFileContext {
@@ -15,8 +17,7 @@ export interface PolicyContext extends PolicyFileContext {
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
   /** Whether this party may still get a policy change from `peer` that it has missed. */
   readonly isBehind: (peer: PartyName) => boolean;
-  /** Has the verdict on an open request computed again. */
-  readonly review: (id: string) => void;
+  readonly statements: () => Statements;
 }
 
 export interface PolicyState {

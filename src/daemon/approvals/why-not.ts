@@ -1,5 +1,7 @@
 /** Why a party refuses a request. A refusal travels as bounded data, and becomes a message and a hint only here. */
+
 import { z } from 'zod';
+import type { PersonalApproval } from '../../approvals/assertion.js';
 import { personName, title } from '../../approvals/fields.js';
 import type { Failure } from '../../approvals/refusals.js';
 import type { Judgement } from '../../approvals/rules.js';
@@ -154,3 +156,6 @@ function hintOf(party: PartyName, refusal: Refusal, { from, facts: { key }, mess
     : PROPOSE;
   return [...new Set(failures.map(({ field }) => REMEDIES[field])), change].join('; ');
 }
+
+/** The words for a person's rejection. */
+export const rejectionReason = (rejection: PersonalApproval): string => reasonOf(personRefusal(rejection));

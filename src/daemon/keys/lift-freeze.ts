@@ -8,7 +8,7 @@ import type { ValidRequest } from '../requests/validate-request.js';
 
 /** Lifts the freeze, and keeps the approvals as its proof.  */
 export function liftFreeze(
-  { keys, policyApprovals }: Pick<DaemonContext, 'keys' | 'policyApprovals'>,
+  { keys, statements }: Pick<DaemonContext, 'keys' | 'statements'>,
   request: ValidRequest,
 ): void {
   const { id, from, content } = request;
@@ -20,6 +20,6 @@ export function liftFreeze(
     nonce: toHex(content.nonce),
     client: content.client,
     noteHash: content.note === undefined ? null : hashOfContent(content.note),
-    approvals: policyApprovals.given(id).map(({ approval }) => approval),
+    approvals: statements.decisions.proofOf(id),
   });
 }

@@ -1,6 +1,5 @@
 /** The control messages by which a party with recovered shares asks for what it has lost (docs/protocol.md §12). */
 import { z } from 'zod';
-import { MAX_SUSPENDED, personField } from '../../approvals/people.js';
 import { entrySchema } from '../../approvals/spending.js';
 import { bytesField } from '../../core/codec.js';
 import { dateField, timeField } from '../../core/time-fields.js';
@@ -14,9 +13,8 @@ export const MAX_ASKED = 200;
 /** Most sharings of a key in a report. */
 export const MAX_REPORTED = 512;
 
-/** Most entries of sums, and most frozen keys, in an answer. */
+/** Most entries of sums in an answer. */
 export const MAX_SUMS = 1_000;
-export const MAX_FROZEN_KEYS = 10_000;
 
 const toldEntry = entrySchema.extend({
   rule: z.string().max(200),
@@ -51,10 +49,6 @@ export const RECOVERY_SCHEMAS = {
       )
       .max(MAX_ASKED),
   }),
-  /** Whom the receiver had suspended and what its operator had frozen, as the sender remembers; and the sender's sums. */
-  remembered: z.strictObject({
-    suspended: z.array(personField).max(MAX_SUSPENDED),
-    frozen: z.array(keyIdField).max(MAX_FROZEN_KEYS),
-    sums: z.array(toldEntry).max(MAX_SUMS),
-  }),
+  /** The sender's spend totals, for a receiver with a new state folder. */
+  remembered: z.strictObject({ sums: z.array(toldEntry).max(MAX_SUMS) }),
 } as const;

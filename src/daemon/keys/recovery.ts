@@ -1,22 +1,20 @@
 /**
  * Completes a recovery with the help of the peers, and helps them with theirs (docs/protocol.md §12).
  *
- * - A recovered key is held until recovery-step.ts releases it. A peer's report counts only after its greeting, which follows its freezes.
- * - Every new state folder asks for the spend totals, suspensions and freezes of an earlier one. These only forbid, so one peer's word
- *   counts.
+ * - A recovered key is held until recovery-step.ts releases it. A peer's report counts only once it has sent all its statements.
+ * - Every new state folder asks for the spend totals of an earlier one. These only forbid, so one peer's word counts.
  */
 import { equalBytes, fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { type Losses, lossesOf } from '../../party/backups/losses.js';
-import { freezesOf } from '../../party/freezes/freezes.js';
-import { inForce, isPending } from '../../party/sharings.js';
+import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { lostSumsOf, SUMS_MILLIS } from './lost-sums.js';
-import { MAX_ASKED, MAX_FROZEN_KEYS, MAX_SUMS } from './recovery-messages.js';
+import { MAX_ASKED, MAX_SUMS } from './recovery-messages.js';
 import { reportFor } from './recovery-report.js';
 import { type Evidence, isAbandoned, nextStep, type Report, type Step } from './recovery-step.js';
 
@@ -34,8 +32,8 @@ export class Recovery {
   /** By key id in hex: the peers that have asked about it, and the last report to each. They are told of each change. */
   readonly #askers = new Map<string, Map<PartyName, string>>();
   /** The peers that have not answered yet what they remember. */
-  readonly #asked = new Map<PartyName, () => void>();
-  readonly #greeted = new Set<PartyName>();
+  readonly #asked = new Set<PartyName>();
+  readonly #reconciled = new Set<PartyName>();
   /** By key id in hex: the recovered key that waits for its name. */
   readonly #awaitingName = new Map<string, Uint8Array>();
   /** The signing policies for which the spend totals were computed. */
@@ -50,17 +48,12 @@ export class Recovery {
     this.#useSums();
   }
 
-  /**
-   * Asks `peer`, and calls `greet`. A greeting without this party's former suspensions and freezes would lift them at the peer. So
-   * `greet` waits until the peer has told them.
-   */
-  linkUp(peer: PartyName, greet: () => void): void {
+  linkUp(peer: PartyName): void {
     const { post } = this.#context;
-    for (const key of Object.values(this.#losses.folder?.frozen ?? {}).flat()) this.#restoreFreeze(key);
     if (this.#losses.isUnheard(peer)) {
-      this.#asked.set(peer, greet);
+      this.#asked.add(peer);
       post(peer, 'recovering', { keys: [], folder: true });
-    } else greet();
+    }
     const keys = this.#recovering()
       .filter((key) => isSharedWith(key, peer))
       .map(({ keyId }) => keyId);
@@ -72,13 +65,8 @@ export class Recovery {
   asked(peer: PartyName, { keys, folder }: ControlBody<'recovering'>): void {
     const { store, policyApprovals, post, clock } = this.#context;
     if (folder) {
-      const frozen = [...(freezesOf(store).told.get(peer) ?? [])].filter(([, { operator }]) => operator);
       const isKnown = store.list().some((key) => isSharedWith(key, peer));
       post(peer, 'remembered', {
-        suspended: policyApprovals.people.suspensions
-          .filter(({ by }) => by === peer)
-          .map((each) => each.person),
-        frozen: frozen.slice(0, MAX_FROZEN_KEYS).map(([key]) => fromHex(key)!),
         sums: isKnown ? [...policyApprovals.spending.recent(clock.now(), MAX_SUMS)] : [],
       });
     }
@@ -91,7 +79,6 @@ export class Recovery {
   changed(keyId: Uint8Array): void {
     const { self, isUp, post } = this.#context;
     const key = printId(keyId);
-    this.#restoreFreeze(key);
     this.#advance(keyId);
     const waiting = this.#awaitingName.get(key);
     if (this.#awaitingName.delete(key)) this.#advance(waiting!);
@@ -106,10 +93,10 @@ export class Recovery {
       if (peer !== self && isUp(peer)) post(peer, 'recovering', { keys: [keyId], folder: false });
   }
 
-  /** `peer` has sent its freezes and suspensions. */
-  greeted(peer: PartyName): void {
-    if (this.#greeted.has(peer)) return;
-    this.#greeted.add(peer);
+  /** `peer` has sent all its statements. */
+  reconciled(peer: PartyName): void {
+    if (this.#reconciled.has(peer)) return;
+    this.#reconciled.add(peer);
     for (const { keyId } of this.#recovering()) this.#advance(keyId);
   }
 
@@ -124,20 +111,15 @@ export class Recovery {
   }
 
   /** `peer` tells what it remembers of this party. Its word is taken once. */
-  remembered(peer: PartyName, { suspended, frozen, sums }: ControlBody<'remembered'>): void {
-    const { policyApprovals, clock } = this.#context;
-    const greet = this.#asked.get(peer);
-    if (greet === undefined) return;
-    this.#asked.delete(peer);
-    policyApprovals.suspendAgain(suspended);
+  remembered(peer: PartyName, { sums }: ControlBody<'remembered'>): void {
+    const { clock } = this.#context;
+    if (!this.#asked.delete(peer)) return;
     // No peer can make an amount count for more than a day.
     const latest = this.#losses.folder!.at + SUMS_MILLIS - 86_400_000;
     const earlier = sums.filter(({ until }) => until <= clock.now().getTime() + SUMS_MILLIS);
     const entries = earlier.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
-    this.#losses.heard(peer, entries, frozen.map(printId));
-    for (const keyId of frozen) this.#restoreFreeze(printId(keyId));
+    this.#losses.heard(peer, entries);
     this.#useSums();
-    greet();
   }
 
   /** Whether the key was recovered, and all of its other holders deny that they share it with this party. */
@@ -186,7 +168,9 @@ export class Recovery {
     const id = printId(keyId);
     const key = this.#losses.isRecovering(id) ? this.#stored(keyId) : undefined;
     if (key === undefined) return undefined;
-    const reports = new Map([...(this.#reports.get(id) ?? [])].filter(([peer]) => this.#greeted.has(peer)));
+    const reports = new Map(
+      [...(this.#reports.get(id) ?? [])].filter(([peer]) => this.#reconciled.has(peer)),
+    );
     return { self, key, stage: this.#losses.stageOf(id)!, reports, trusted: this.#losses.trusted, clock };
   }
 
@@ -237,16 +221,6 @@ export class Recovery {
     const deleted = key.terms.deletedAt === null ? undefined : 'deleted';
     this.#losses.setStage(printId(keyId), stage === 'single' ? 'usable' : deleted);
     this.changed(keyId);
-  }
-
-  /** Freezes the key again if this party has a share by now, and another holder remembers the operator's freeze. */
-  #restoreFreeze(key: string): void {
-    const { store, keys, clock } = this.#context;
-    const [listed] = store.list([fromHex(key)!]);
-    if (listed === undefined || isPending(inForce(listed))) return;
-    if (!this.#losses.freezeWitnesses(key).some((peer) => isSharedWith(listed, peer))) return;
-    if (freezesOf(store).byOperator(key) === undefined) keys.freezer.freeze(key, clock.now());
-    else this.#losses.freezeRestored(key);
   }
 
   #tell(peer: PartyName, keyIds: readonly Uint8Array[]): void {

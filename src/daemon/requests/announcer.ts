@@ -4,7 +4,6 @@
  */
 import type { PartyName } from '../../core/errors.js';
 import { hasRoom, type Load, leavesRoom } from '../control-messages.js';
-import { countingApprovals } from './logged-decisions.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 
 /** A peer that comes back gets so many kept requests at a time, so that new requests need not wait behind thousands. */
@@ -162,7 +161,6 @@ export class Announcer {
     post(peer, 'request', { content, lasts: own.lasts, toAll: own.canvass.isToAll });
     if (own.approvalsWantedBy.length > 0)
       post(peer, 'approvals-wanted', { id: own.id, by: [...own.approvalsWantedBy] });
-    const approvals = countingApprovals(this.#context, id);
-    if (approvals.length > 0) post(peer, 'approvals', { id: own.id, approvals });
+    this.#context.statements.share(peer, id);
   }
 }

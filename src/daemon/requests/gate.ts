@@ -20,7 +20,16 @@ import { approvalRequest, isOutdated, partsOf, type ValidRequest } from './valid
 
 type Context = Pick<
   DaemonContext,
-  'self' | 'cluster' | 'store' | 'clock' | 'policyApprovals' | 'shares' | 'record' | 'sync' | 'synced'
+  | 'self'
+  | 'cluster'
+  | 'store'
+  | 'clock'
+  | 'policyApprovals'
+  | 'shares'
+  | 'statements'
+  | 'record'
+  | 'sync'
+  | 'synced'
 >;
 
 interface GateOptions {
@@ -106,8 +115,9 @@ export class AttemptGate implements Disposable {
   /** Computes the verdicts, and reserves the amounts. A verdict ignores the session's own reservation. */
   #admit(): void {
     const { policyApprovals } = this.#context;
+    const { decisions } = this.#context.statements;
     for (const { id, facts } of this.#requests) {
-      const rejection = policyApprovals.rejection(id) ?? (facts.lot && policyApprovals.rejection(facts.lot));
+      const rejection = decisions.rejectionOf(id) ?? (facts.lot && decisions.rejectionOf(facts.lot));
       if (rejection) throw refused(`${rejection.approval.person} has rejected the request`);
     }
     this[Symbol.dispose]();

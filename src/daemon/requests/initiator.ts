@@ -19,7 +19,6 @@ import { MAX_REASON, MAX_REQUEST_BYTES } from '../control-messages.js';
 import { Announcer } from './announcer.js';
 import { Chooser } from './chooser.js';
 import { CutOffAttempts } from './cut-off-attempts.js';
-import { restoreDecisions } from './logged-decisions.js';
 import { at, expiryOf, tooLateTo } from './open-request.js';
 import { type Caller, type InitiatorContext, OwnRequest, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
@@ -115,7 +114,7 @@ export class Initiator {
 
   /** Records the request, and asks the participants for approval. The caller must pass the result to {@link run}. */
   open(request: ValidRequest, caller: Caller): OwnRequest {
-    const { self, audit, settings, pool, clock, policyApprovals } = this.#context;
+    const { self, audit, settings, pool, clock, statements } = this.#context;
     if (this.#stopping) throw this.#stopping;
     caller.signal.throwIfAborted();
     const { id, operation, content } = request;
@@ -123,7 +122,7 @@ export class Initiator {
     if (kind !== undefined && settings.presignatures !== 0) pool.want(kind);
     if (!caller.isResumed || !audit.unfinished().has(id)) recordRequested(this.#context, request);
     recordFacts(this.#context, request);
-    const decisions = policyApprovals.open(id, operation.name);
+    const decisions = statements.decisions.open(id, operation.name);
     const own = new OwnRequest(this.#chooser.canvass(request), caller, clock.millis(), decisions, self);
     this.#own.set(id, own);
     this.#scheduler.add(own);
@@ -211,13 +210,6 @@ export class Initiator {
     if (own.notified.has(from) || own.unrecalled?.has(from)) this.#cutOffs.given(own, from, name);
   }
 
-  /** Passes approvals of people on to all who know of the request `id`, but the one that has sent them. */
-  passOn(id: string, approvals: readonly PersonalApproval[], sender?: PartyName): void {
-    const own = this.#own.get(id);
-    for (const peer of own?.notified ?? [])
-      if (peer !== sender) this.#context.post(peer, 'approvals', { id: own!.id, approvals: [...approvals] });
-  }
-
   /** Ends the request `id`, which a person has rejected. Throws `USAGE` when it is too late. */
   refuse(id: string, rejection: PersonalApproval): void {
     const own = this.#own.get(id);
@@ -274,7 +266,7 @@ export class Initiator {
     if (logged.hasBegun && !own.isReleased) throw cutOffAfterShare();
     if (logged.isApproved && !logged.hasBegun)
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
-    const rejection = restoreDecisions(this.#context, logged);
+    const rejection = this.#context.statements.restore(logged);
     if (rejection === undefined) this.answers.recall(own);
     else this.#decide(own, rejecting('policy', personRefusal(rejection)));
   }
@@ -375,7 +367,7 @@ export class Initiator {
       : own.partialSignature === 'given'
         ? unfinished(thrown)
         : thrown;
-    const isByPerson = this.#context.policyApprovals.rejection(own.request.id) !== undefined;
+    const isByPerson = this.#context.statements.decisions.rejectionOf(own.request.id) !== undefined;
     const state = isUnknown ? 'undecided' : stateAfter(failure, ending);
     const cause = state !== 'undecided' && isByPerson ? (ending?.error ?? failure) : failure;
     const error = isByPerson ? cause : this.#chooser.withHints(own, cause);

@@ -62,7 +62,7 @@ export type InitiatorContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'random')
   | ('record' | 'synced' | 'isUp' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
-  | ('audit' | 'fingerprintOf' | 'shares' | 'sync' | 'flights')
+  | ('audit' | 'fingerprintOf' | 'shares' | 'statements' | 'sync' | 'flights')
 >;
 
 /** Requests that one session can serve. */

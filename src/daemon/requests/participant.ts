@@ -14,7 +14,7 @@ import {
   refusalOf,
   rejecting,
 } from '../approvals/approval-request.js';
-import { personRefusal, type Refusal } from '../approvals/why-not.js';
+import { personRefusal, type Refusal, rejectionReason } from '../approvals/why-not.js';
 import {
   type ControlBody,
   failureToTell,
@@ -23,7 +23,6 @@ import {
   MAX_REASON,
 } from '../control-messages.js';
 import { DormantRequests } from './dormant-requests.js';
-import { countingApprovals, rejectionReason, restoreDecisions } from './logged-decisions.js';
 import { expiryOf, tooLateTo } from './open-request.js';
 import { PeerAttempts } from './peer-attempts.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
@@ -103,6 +102,7 @@ export class Participant implements Disposable {
     if (lasts) this.#requests.keep(open);
     if (known === undefined) this.#consider(open);
     else this.#askedAgain(known, asked);
+    this.#context.statements.retry(asked.id);
   }
 
   /** The request `id` of `from` has become a lasting one. */
@@ -282,8 +282,8 @@ export class Participant implements Disposable {
     open.makeDurable();
     open.restoreCommitment(logged);
     if (logged.hasBegun) open.storePartialSignature('given');
-    const rejection = restoreDecisions(this.#context, logged);
-    this.#tellApprovals(open);
+    const rejection = this.#context.statements.restore(logged);
+    this.#context.statements.share(from, id);
     if (rejection === undefined) return open;
     this.#requests.end(open, {
       error: new MpcError('REJECTED', rejectionReason(rejection)),
@@ -300,8 +300,9 @@ export class Participant implements Disposable {
     const end = begun.endOf(id) ?? (this.#cancellations.has(from, id) ? 'cancelled' : undefined);
     if (end === undefined) return false;
     const rejection = begun.rejections.get(id);
-    if (rejection !== undefined) post(from, 'approvals', { id: fromHex(id)!, approvals: [rejection] });
-    // The rejection of a change of the policy does not count once its person is suspended.
+    if (rejection !== undefined)
+      this.#context.statements.send(from, [{ type: 'rejection', id, approval: rejection }]);
+    // The rejection came after the gate, or before a restart that kept the request from ending.
     if (end === 'rejected' && audit.unfinished().has(id)) return false;
     if (end === 'signing' && this.attempts.tellGiven(from, id)) return false;
     post(from, 'withdrawn', {
@@ -314,18 +315,13 @@ export class Participant implements Disposable {
 
   #askedAgain(open: PeerRequest, asked: AnyRequest): void {
     if (this.#tellEnded(asked.from, asked.id)) return;
-    this.#tellApprovals(open);
+    // People may have approved here while the initiator was away.
+    this.#context.statements.share(asked.from, asked.id);
     // The initiator tells again which parties lack approvals.
     open.wantApprovals([]);
     if (open.propose(asked)) this.#takeNext(open);
     else if (open.isApproved) this.#answer(open);
     this.#tellIfWaiting(open);
-  }
-
-  /** People may have approved here while the initiator was away. */
-  #tellApprovals({ id, request }: PeerRequest): void {
-    const approvals = countingApprovals(this.#context, request.id);
-    if (approvals.length > 0) this.#context.post(request.from, 'approvals', { id, approvals });
   }
 
   #tellIfWaiting({ id, request }: PeerRequest): void {

@@ -11,7 +11,7 @@ export type ParticipantContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'audit')
   | ('record' | 'synced' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
-  | ('shares' | 'sync' | 'journal')
+  | ('shares' | 'statements' | 'sync' | 'journal')
 >;
 
 export class PeerRequest extends OpenRequest implements Disposable {

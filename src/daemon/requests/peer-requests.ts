@@ -52,7 +52,7 @@ export class PeerRequests {
 
   /** Opens a request. Undefined when its initiator has too many open. */
   add(request: AnyRequest, isToAll: boolean): PeerRequest | undefined {
-    const { clock, policyApprovals } = this.#context;
+    const { clock, statements } = this.#context;
     const { id, from, bytes, operation } = request;
     const load = this.#loads.get(from) ?? { count: 0, bytes: 0 };
     if (!hasRoom(load, bytes)) return undefined;
@@ -62,7 +62,7 @@ export class PeerRequests {
       isToAll,
       clock.now(),
       new Date(until),
-      policyApprovals.open(id, operation.name),
+      statements.decisions.open(id, operation.name),
       at(clock, until, () => this.#expire(open)),
     );
     this.#open.set(id, open);

@@ -52,7 +52,7 @@ export async function runOperation(
   context: Pick<
     DaemonContext,
     | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
-    | ('cluster' | 'store' | 'clock' | 'emit' | 'shares' | 'sync')
+    | ('cluster' | 'store' | 'clock' | 'emit' | 'shares' | 'statements' | 'sync')
   >,
   requests: readonly ValidRequest[],
   {

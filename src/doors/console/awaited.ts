@@ -4,7 +4,6 @@ import { approversOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { Judgement } from '../../approvals/rules.js';
 import { asMpcError } from '../../core/errors.js';
-import { isGivenUnder } from '../../daemon/approvals/open-decisions.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { approvalRequest, type ValidRequest } from '../../daemon/requests/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
@@ -31,8 +30,8 @@ export class Awaited {
 
   /** The people whose approval at this console would bring a request further, by the id of the request. */
   async of(requests: readonly ListedRequest[]): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
-    const { clock, policyApprovals } = this.#context;
-    const common = [policyApprovals.file.policy?.hash, ...policyApprovals.people.suspended].join();
+    const { clock, policyApprovals, statements } = this.#context;
+    const common = [policyApprovals.file.policy?.hash, statements.changes].join();
     const all = new Map<string, ReadonlySet<string>>();
     let turn = clock.millis();
     for (const listed of requests) {
@@ -42,7 +41,7 @@ export class Awaited {
         turn = clock.millis();
       }
       if (valid === undefined || !awaitsApprovers(this.#context, listed)) continue;
-      const grounds = `${common} ${policyApprovals.given(valid.id).length}`;
+      const grounds = `${common} ${statements.decisions.approvalsOf(valid.id).length}`;
       let answer = this.#answers.get(valid);
       if (answer?.grounds !== grounds || answer.until <= turn) {
         answer = { grounds, until: turn + KEEP_MILLIS, people: this.#judge(valid) };
@@ -54,7 +53,7 @@ export class Awaited {
   }
 
   #judge(valid: ValidRequest): ReadonlySet<string> {
-    const { self, clock, policyApprovals } = this.#context;
+    const { self, policyApprovals, statements } = this.#context;
     const { policy } = policyApprovals.file;
     if (policy === undefined) return new Set();
     const people = new Set<string>();
@@ -63,13 +62,13 @@ export class Awaited {
       for (const person of judgement.decision === 'approved'
         ? furtherApprovers(policy, judgement)
         : judgement.people)
-        if (!policyApprovals.people.suspended.has(person)) people.add(person);
+        if (!statements.suspended.has(person)) people.add(person);
     } catch (error) {
       // One damaged key must not hide the requests for other keys.
       if (asMpcError(error).code === 'BUG') throw error;
     }
-    for (const { approval, console } of policyApprovals.given(valid.id))
-      if (console === self && isGivenUnder(policy, approval, clock.now())) people.delete(approval.person);
+    for (const { approval, console } of statements.decisions.approvalsOf(valid.id))
+      if (console === self) people.delete(approval.person);
     return people;
   }
 }

@@ -10,6 +10,7 @@ import { MpcError } from '../../core/errors.js';
 import { visible } from '../../core/untrusted.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { parse } from '../../service/parse.js';
+import { nameOf } from '../../storage/keystore/terms.js';
 
 /** The most characters of the reason of a rejection. */
 const MAX_REASON = 200;
@@ -31,7 +32,10 @@ export interface Challenge extends Pick<PersonalApproval, 'decision' | 'until' |
 }
 
 /** A decision counts as long as a request waits. Throws `USAGE` for a faulty order, and when there is no approval policy. */
-export function challengeFor({ policyApprovals, settings, clock }: DaemonContext, asked: unknown): Challenge {
+export function challengeFor(
+  { policyApprovals, statements, settings, clock }: DaemonContext,
+  asked: unknown,
+): Challenge {
   const order = parse(schema, asked);
   const policy = policyOf(policyApprovals);
   const signed = {
@@ -41,7 +45,8 @@ export function challengeFor({ policyApprovals, settings, clock }: DaemonContext
     reason: 'id' in order && order.decision === 'rejected' ? reasonOf(order.reason) : undefined,
   } as const;
   const id = 'id' in order ? order.id : enrolmentId(order.person, order.passkey);
-  const challenge = Buffer.from(approvalChallenge(id, signed)).toString('base64url');
+  const liftings = 'id' in order && order.decision === 'approved' ? statements.prohibitions.liftings() : [];
+  const challenge = Buffer.from(approvalChallenge(id, signed, liftings)).toString('base64url');
   return { ...signed, challenge, rpId: policy.rpId };
 }
 
@@ -58,6 +63,13 @@ export function freezeChallengeFor(
   const signed = { key, policy: hash, id: toHex(random(16)) };
   return { ...signed, challenge: Buffer.from(freezeChallenge(signed)).toString('base64url'), rpId };
 }
+
+/** The name of each key, with the challenge that freezes it. */
+export const freezableKeys = (context: DaemonContext): { keys: (FreezeChallenge & { name: string })[] } => ({
+  keys: context.store
+    .list()
+    .map((key) => ({ name: nameOf(key), ...freezeChallengeFor(context, { key: toHex(key.keyId) }) })),
+});
 
 function policyOf({ file: { policy } }: DaemonContext['policyApprovals']): ApprovalPolicy {
   if (policy !== undefined) return policy;

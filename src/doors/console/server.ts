@@ -23,7 +23,7 @@ import type { User } from '../../service/parts.js';
 import type { Service } from '../../service/service.js';
 import { listFolder, readText } from '../../storage/files/files.js';
 import { HttpServer, type TlsIdentity } from '../http/http-server.js';
-import { challengeFor, freezeChallengeFor } from './challenge.js';
+import { challengeFor, freezableKeys, freezeChallengeFor } from './challenge.js';
 import { DOCUMENT, ICON } from './document.js';
 import { News } from './news.js';
 import { SECTIONS } from './sections/all.js';
@@ -67,16 +67,17 @@ type Call = Context<{ Bindings: HttpBindings }>;
 /** The sign-in, if the settings allow it. Its sessions end as soon as their people are suspended or removed. */
 function signInOf({ address, sessions, service }: ConsoleOptions): SignIn | undefined {
   if (!address.signIn) return undefined;
-  const { self, clock, random, policyApprovals } = service.context;
+  const { self, clock, random, policyApprovals, statements } = service.context;
   const signIn = new SignIn({
     self,
     origin: address.origin,
     clock,
     random,
     policy: () => policyApprovals.file.policy,
-    isSuspended: (person) => policyApprovals.people.suspended.has(person),
+    isSuspended: (person) => statements.suspended.has(person),
   });
-  policyApprovals.watchers.add(() => sessions.keepOnly((holder) => signIn.mayStay(holder)));
+  for (const { watchers } of [policyApprovals, statements])
+    watchers.add(() => sessions.keepOnly((holder) => signIn.mayStay(holder)));
   return signIn;
 }
 
@@ -141,6 +142,17 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
   app.post('/sign-in', limit(MAX_BODY_BYTES), async (call) =>
     answer(call, { session: sessions.openFor(signingIn().check(await orderIn(call))) }),
   );
+  // A suspended person gets no session, and must still be able to freeze.
+  app.post('/sign-in/keys', limit(MAX_BODY_BYTES), async (call) => {
+    signingIn().identify(await orderIn(call));
+    return answer(call, freezableKeys(service.context));
+  });
+  app.post('/sign-in/freeze', limit(MAX_BODY_BYTES), async (call) => {
+    const order = await orderIn(call);
+    signingIn().checkFreeze(order);
+    await service.run('give-freeze', order, userOf(call));
+    return answer(call, {});
+  });
   /** Returns who has signed in, if a person has. */
   const checkSession = (call: Call): string | undefined => {
     const session = sessions.find(secretOf(call));

@@ -4,9 +4,11 @@
  * Anybody can ask for challenges, so the daemon stores none: a ticket carries its time and proves its origin by a MAC. Only a
  * right signature leaves a trace, which is one number for each person. Strangers get the same answers for every name.
  */
+
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
-import { checkAssertion } from '../../approvals/assertion.js';
+import { type Assertion, checkAssertion } from '../../approvals/assertion.js';
+import { freezeChallenge, personalFreezeSchema } from '../../approvals/freeze.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { Random } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -83,32 +85,47 @@ export class SignIn {
     };
   }
 
-  /** Checks a signed challenge, and uses it up. Throws `FORBIDDEN`, or `USAGE` for a faulty order. */
+  /** As {@link identify}, and refuses a suspended person. */
   check(order: unknown): Holder {
+    const holder = this.identify(order);
+    if (this.mayStay(holder)) return holder;
+    throw new MpcError('FORBIDDEN', `${holder.person} is suspended`, {
+      hint: 'ask an operator why; you can still freeze a key',
+    });
+  }
+
+  /** Checks a freeze that comes without a session. Like a sign-in, its refusal does not tell which names exist. */
+  checkFreeze(order: unknown): void {
+    const { freeze } = parse(z.strictObject({ freeze: personalFreezeSchema }), order);
+    this.#verify(freeze, freezeChallenge(freeze));
+  }
+
+  /** Checks a signed challenge, and uses it up. Throws `FORBIDDEN`, or `USAGE` for a faulty order. */
+  identify(order: unknown): Holder {
     const { ticket, ...assertion } = parse(proofSchema, order);
     const { person, credential } = assertion;
-    const { self, origin } = this.#context;
     const issued = Number.parseInt(ticket, 10);
     const [given, right] = [Buffer.from(ticket), Buffer.from(this.#ticket(person, issued))];
     const isOurs = given.length === right.length && timingSafeEqual(given, right);
     if (!isOurs || this.#micros() >= issued + TICKET_MICROS) throw tooOld();
+    const policy = this.#verify(assertion, this.#challengeOf(person, ticket));
+    if (issued <= (this.#used.get(person) ?? 0)) throw tooOld();
+    this.#used.set(person, issued);
+    return { person, passkey: policy.people.get(person)!.passkeys.find(({ id }) => id === credential)! };
+  }
+
+  #verify(assertion: Assertion, challenge: Uint8Array): ApprovalPolicy {
+    const { self, origin } = this.#context;
     const policy = this.#context.policy();
     if (policy === undefined) throw noSuchPasskey();
     try {
       // Another party's console could pass on a challenge of this one. So only this origin counts.
       const consoles = new Map([[self, origin]]);
-      checkAssertion({ ...policy, consoles }, assertion, this.#challengeOf(person, ticket));
+      checkAssertion({ ...policy, consoles }, assertion, challenge);
     } catch (error) {
       throw asMpcError(error).code === 'FORBIDDEN' ? noSuchPasskey() : error;
     }
-    if (issued <= (this.#used.get(person) ?? 0)) throw tooOld();
-    this.#used.set(person, issued);
-    const holder = {
-      person,
-      passkey: policy.people.get(person)!.passkeys.find(({ id }) => id === credential)!,
-    };
-    if (this.mayStay(holder)) return holder;
-    throw new MpcError('FORBIDDEN', `${person} is suspended`, { hint: 'ask an operator why' });
+    return policy;
   }
 
   /** Whether the approval policy has that person with that passkey, and the person is not suspended. */

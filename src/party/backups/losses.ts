@@ -47,13 +47,7 @@ export const lossesSchema = z.strictObject({
   /** The peers whose common word is enough, as the operator has said for the last recovery. */
   trusted: z.array(z.string()),
   /** Set for a new state folder, which may replace a lost one. */
-  folder: z
-    .strictObject({
-      ...folderFields,
-      /** By peer: keys that the operator had frozen, as the peer says, and of which this party has no share yet. */
-      frozen: z.record(z.string(), z.array(z.string())),
-    })
-    .nullable(),
+  folder: z.strictObject(folderFields).nullable(),
 });
 type LossesFile = Readonly<z.output<typeof lossesSchema>>;
 
@@ -71,7 +65,7 @@ const version1 = z
         Object.entries(terms).map(([key, state]) => [key, state === 'usable' ? state : 'unknown']),
       ),
       trusted,
-      folder: folder && { ...folder, frozen: {} },
+      folder,
     }),
   );
 
@@ -150,7 +144,7 @@ export class Losses {
   /** A state folder without keys may be that of a known party on a new machine. */
   noteIfEmpty(now: Date): void {
     if (this.#file.folder === null && this.#store.list().length + this.#store.faults.length === 0)
-      this.#change({ folder: { at: now.getTime(), isHeld: true, sums: {}, frozen: {} } });
+      this.#change({ folder: { at: now.getTime(), isHeld: true, sums: {} } });
   }
 
   trust(peers: readonly PartyName[]): void {
@@ -158,32 +152,12 @@ export class Losses {
   }
 
   /** `peer` has told what it knows of the earlier state folder. */
-  heard(
-    peer: PartyName,
-    entries: readonly z.output<typeof entrySchema>[],
-    keys: readonly string[] = [],
-  ): void {
+  heard(peer: PartyName, entries: readonly z.output<typeof entrySchema>[]): void {
     const { folder } = this.#file;
     if (folder === null) return;
-    if (Buffer.byteLength(JSON.stringify([folder, entries, keys])) > MAX_FOLDER_BYTES) return;
+    if (Buffer.byteLength(JSON.stringify([folder, entries])) > MAX_FOLDER_BYTES) return;
     const sums = { ...folder.sums, [peer]: [...entries] };
-    this.#change({ folder: { ...folder, sums, frozen: { ...folder.frozen, [peer]: [...keys] } } });
-  }
-
-  /** The peers that remember a freeze of the key which is not restored yet. */
-  freezeWitnesses(key: string): PartyName[] {
-    return Object.entries(this.#file.folder?.frozen ?? {}).flatMap(([peer, keys]) =>
-      keys.includes(key) ? [peer] : [],
-    );
-  }
-
-  freezeRestored(key: string): void {
-    const folder = this.#file.folder!;
-    const rest = Object.entries(folder.frozen).map(([peer, keys]) => [
-      peer,
-      keys.filter((each) => each !== key),
-    ]);
-    this.#change({ folder: { ...folder, frozen: Object.fromEntries(rest) } });
+    this.#change({ folder: { ...folder, sums } });
   }
 
   #change(fields: Partial<LossesFile>): void {

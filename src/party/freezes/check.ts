@@ -58,9 +58,7 @@ export function checkResharing(store: Keystore, { sharing, policy, holders }: Re
   const isSame = formatPolicy(policy) === formatPolicy(sharing.policy);
   if (isSame && others.every((name) => holders.includes(name))) return;
   // A peer that has told nothing yet may have frozen the key, too.
-  const free = holders.filter(
-    (name) => freezes.told.has(name) && !freezes.told.get(name)?.get(key)?.operator,
-  );
+  const free = holders.filter((name) => freezes.reconciled.has(name) && !freezes.isByPeer(name, key));
   if (isSatisfied(sharing.policy, new Set(free))) return;
   throw new MpcError(
     'DISAGREEMENT',

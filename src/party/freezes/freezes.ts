@@ -8,7 +8,6 @@ import {
   freezeNameSchema,
   type Lifting,
   liftingSchema,
-  type PersonalFreeze,
   personalFreezeSchema,
   textOfName,
 } from '../../approvals/freeze.js';
@@ -35,7 +34,8 @@ export const MAX_TOLD = 32;
 const since = z.iso.datetime();
 
 export const freezesSchema = z.strictObject({
-  version: z.literal(1),
+  /** Version 2 added gate records to the proofs. */
+  version: z.literal(2),
   /** The freezes of this party's operator. */
   operator: z.array(z.strictObject({ key: freezeNameSchema.shape.key, since })),
   /** The freezes of people that stand. `since`: when this party has heard of one. */
@@ -48,20 +48,18 @@ export const freezesSchema = z.strictObject({
 type FreezesFile = z.output<typeof freezesSchema>;
 export type StandingFreeze = FreezesFile['standing'][number];
 
-/** The freezes of one key at a peer, as the peer tells. */
-export interface ToldFreezes {
-  readonly operator: boolean;
-  readonly freezes: readonly PersonalFreeze[];
-}
-
-const NOTHING: FreezesFile = { version: 1, operator: [], standing: [], lifted: [], proofs: [] };
+const NOTHING: FreezesFile = { version: 2, operator: [], standing: [], lifted: [], proofs: [] };
 
 type Store = Pick<Keystore, 'folder' | 'readOwn' | 'writeOwn'>;
 
 /** Keys are named by their ids in hex. A change holds in this process even if {@link write} fails. */
 export class Freezes {
-  /** By peer and key. A peer that is missing has told nothing yet. Only daemons hear of their peers. */
-  readonly told = new Map<PartyName, Map<string, ToldFreezes>>();
+  /** The peers that have sent all their statements. Only daemons hear of their peers. */
+  readonly reconciled = new Set<PartyName>();
+  /** Peer and key of each freeze by the operator of a peer. */
+  readonly #byPeers = new Set<string>();
+  /** By peer and key: the names of the approvers' freezes that the peer has sent, and not lifted. */
+  readonly #heldBy = new Map<PartyName, Map<string, Set<string>>>();
   readonly #store: Store;
   /** Since when, by key. */
   readonly #operator: Map<string, string>;
@@ -103,7 +101,31 @@ export class Freezes {
 
   /** Whether `peer` has told that the key is frozen there. */
   isFrozenAt(peer: PartyName, key: string): boolean {
-    return this.told.get(peer)?.has(key) === true;
+    return this.isByPeer(peer, key) || Boolean(this.#heldBy.get(peer)?.get(key)?.size);
+  }
+
+  /** Whether the operator of `peer` has frozen the key. */
+  isByPeer(peer: PartyName, key: string): boolean {
+    return this.#byPeers.has(`${peer} ${key}`);
+  }
+
+  setByPeer(peer: PartyName, key: string, isFrozen: boolean): void {
+    this.#byPeers[isFrozen ? 'add' : 'delete'](`${peer} ${key}`);
+  }
+
+  isHeldBy(peer: PartyName, name: FreezeName): boolean {
+    return this.#heldBy.get(peer)?.get(name.key)?.has(textOfName(name)) ?? false;
+  }
+
+  setHeldBy(peer: PartyName, name: FreezeName, isHeld: boolean): void {
+    const keys = this.#heldBy.get(peer) ?? new Map<string, Set<string>>();
+    const names = keys.get(name.key) ?? new Set();
+    if (!isHeld) names.delete(textOfName(name));
+    else if (names.size < MAX_TOLD) this.#heldBy.set(peer, keys.set(name.key, names.add(textOfName(name))));
+  }
+
+  forgetHeldBy(peer: PartyName): void {
+    this.#heldBy.delete(peer);
   }
 
   stands({ key, person, id }: FreezeName): boolean {
@@ -167,7 +189,7 @@ export class Freezes {
   /** Puts all changes on the disk. Throws `FILE` when it cannot. */
   write(): void {
     const file: FreezesFile = {
-      version: 1,
+      version: 2,
       operator: Array.from(this.#operator, ([key, since]) => ({ key, since })),
       standing: this.#all,
       lifted: [...this.#lifted.values()],
@@ -185,21 +207,26 @@ export class Freezes {
 /** The freezes of an open store, which are read at their first use. Throws `FILE` when the file cannot be read. */
 export const freezesOf = memoized((store: Store) => new Freezes(store));
 
-/** The last of `liftings` that have at most {@link MAX_KEPT_APPROVALS} approvals together. */
+/** The last of `liftings` that have at most {@link MAX_KEPT_APPROVALS} approvals, and as many gate records, together. */
 export function latestOf(liftings: readonly Lifting[]): readonly Lifting[] {
   let approvals = 0;
   const tooOld = liftings.findLastIndex((each) => {
-    approvals += each.approvals.length;
+    approvals += Math.max(each.approvals.length, each.gateRecords?.length ?? 0);
     return approvals > MAX_KEPT_APPROVALS;
   });
   return liftings.slice(tooOld + 1);
 }
 
-function readFile(store: Store): FreezesFile {
+function readFile(store: Store): Omit<FreezesFile, 'version'> {
   using content = store.readOwn('freezes');
   if (content === undefined) return NOTHING;
   try {
-    return decodeAs(freezesSchema, content.bytes, CONTENT_MAX_BYTES, Infinity);
+    return decodeAs(
+      freezesSchema.extend({ version: z.literal([1, 2]) }),
+      content.bytes,
+      CONTENT_MAX_BYTES,
+      Infinity,
+    );
   } catch (cause) {
     if (!(cause instanceof UndecodableError)) throw cause;
     const what = `the file freezes in ${displayPath(store.folder)} was written by a newer version of ecdsa-mpc`;

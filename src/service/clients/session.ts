@@ -244,7 +244,10 @@ export class ClientSession {
     const order = authorise(asked);
     const { asking, fields } = splitOrder(order);
     const content = sorted({ ...fields, note: asking.note || undefined }, 0);
-    const same = repeatable({ operation, order: content, label }, service.daemon.exchange.rulesNumber);
+    const same = repeatable(
+      { operation, order: content, label },
+      service.daemon.exchange.rulesNumber + service.context.statements.changes,
+    );
     const asker = { authorise, repetition: { order: same.hash } };
     // Version 0.3.0 has stored its requests by the order as it was sent.
     const asSent = { order: repeatable({ operation, order: { ...order, detach: undefined }, label }).hash };

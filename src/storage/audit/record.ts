@@ -24,6 +24,7 @@ import {
   epoch,
   erasure,
   FAILED_STATES,
+  gateRecords,
   id,
   key,
   keyName,
@@ -163,6 +164,11 @@ export const recordSchema = z.discriminatedUnion('event', [
     person: personalApproval.person,
     by: party,
     suspended: z.boolean(),
+    /** The id of the latest lifting by that party. From now on only approvals count that cover it. */
+    lifting: z
+      .string()
+      .regex(/^[0-9a-f]{12}$/)
+      .optional(),
     ignored: parties.optional(),
     reason: reason.optional(),
   }),
@@ -286,6 +292,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     client: client.optional(),
     noteHash: digest.optional(),
     approvals: z.array(z.strictObject(personalApproval)).max(MAX_ITEMS).optional(),
+    gateRecords: gateRecords.optional(),
     parties: parties.optional(),
   }),
   /** The pool has got presignatures. `by` had asked for them. */

@@ -34,9 +34,9 @@ const requestFor = (...kinds: string[]) => ({
 
 test('without a file the approval policy approves nothing', async () => {
   const { daemons } = await shared.make();
-  const { policyApprovals } = (await daemons.start('bob')).context;
+  const { policyApprovals, statements } = (await daemons.start('bob')).context;
   const request = requestFor('bytes');
-  using _open = policyApprovals.open(request.id);
+  using _open = statements.decisions.open(request.id, 'sign');
   const { decision, reason } = await policyApprovals.wait(request, nobody().signal);
   assert.deepEqual([decision, reason], ['rejected', 'bob has no approval policy']);
 });
@@ -55,15 +55,15 @@ test('an approval ends with its time, its file and the suspension of its person'
   const { policyApprovals } = bob.context;
   const request = requestFor('bytes');
   const { id } = request;
-  using _open = policyApprovals.open(id);
+  using _open = bob.context.statements.decisions.open(id, 'sign');
   const approve = (): void => {
-    policyApprovals.add(id, decisionAt(bob, 'ann', id, { until: clock.now().getTime() + 1_000 }));
-    policyApprovals.add(id, decisionAt({ ...bob, self: 'alice' }, 'bea', id));
+    bob.context.statements.decide(id, decisionAt(bob, 'ann', id, { until: clock.now().getTime() + 1_000 }));
+    bob.context.statements.decide(id, decisionAt({ ...bob, self: 'alice' }, 'bea', id));
   };
   const ends = [
     () => clock.pass(1_000),
     () => policyApprovals.install(policyWith(TWO_PEOPLE)),
-    () => policyApprovals.suspend('ann', true),
+    () => bob.context.statements.prohibitions.suspend('ann', true),
   ];
   for (const end of ends) {
     approve();
@@ -97,7 +97,7 @@ test('a request is judged again before it begins', async (context) => {
   await approveAt(bob, { ...bob, self: 'alice' });
   await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
   context.mock.method(bob.daemon.reviews, 'review', () => 1);
-  bob.context.policyApprovals.suspend('ann', true);
+  bob.context.statements.prohibitions.suspend('ann', true);
   const { mock } = context.mock.method(bob.context, 'during', async () => assert.fail('it has begun'));
   const begin = { requests: [{ id, attempt: 1 }], exclusive: false, presignatures: [] };
   await bob.daemon.receive('alice', 'begin', encodeControl('begin', begin));

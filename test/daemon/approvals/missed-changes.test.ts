@@ -80,7 +80,7 @@ test('a passkey is unknown until it was used at two consoles', async () => {
 
 test('most parties must hold a change that a suspended person has approved', async () => {
   const { bob, bring } = await missed();
-  bob.context.policyApprovals.suspend('ann', true);
+  bob.context.statements.prohibitions.suspend('ann', true);
   assert.deepEqual(['alice', 'alice', 'charlie'].map(bring), [false, false, true]);
 });
 
@@ -88,7 +88,7 @@ test('most parties must hold a change that a person has rejected', async () => {
   const { bob, content, bring } = await missed();
   void bob.daemon.receive('alice', 'request', encodeControl('request', { content }));
   const id = await waitingAt(bob);
-  bob.daemon.exchange.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
+  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
   assert.deepEqual(['alice', 'charlie'].map(bring), [false, true]);
 });
 

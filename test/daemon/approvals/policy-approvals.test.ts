@@ -8,6 +8,7 @@ import { encodeControl } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { relayDecisions } from '../../support/approvals/statements.js';
 import {
   assertAgreement,
   assertSigned,
@@ -69,7 +70,7 @@ test('a person who rejects a request ends it everywhere, also after others have 
   const { signed } = askFor(daemons, sharing);
   await approveAt(daemons.at('alice'), bob);
   const id = await waitingAt(bob);
-  bob.daemon.exchange.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
+  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
   const { code, message } = await failure(signed);
   assert.deepEqual([code, message], ['REJECTED', 'cleo has rejected the request']);
   for (const self of ['alice', 'bob']) assert.equal(reasonAt(daemons, self), 'cleo has rejected the request');
@@ -84,19 +85,20 @@ test('what a person has rejected cannot be asked for again with the approvals of
   const content = signContent(sharing);
   const id = describeRequest('alice', content).id;
   const given = [decisionAt(alice, 'ann', id), decisionAt(charlie, 'bea', id)];
-  const approvals = encodeControl('approvals', { id: fromHex(id)!, approvals: given });
   const askBob = async () => {
     const { daemon } = daemons.at('bob');
     void daemon.receive('alice', 'request', encodeControl('request', { content }));
     await settled();
-    return daemon;
   };
-  const { exchange } = await askBob();
-  exchange.decide(id, decisionAt(daemons.at('bob'), 'cleo', id, { decision: 'rejected' }));
+  await askBob();
+  daemons
+    .at('bob')
+    .context.statements.decide(id, decisionAt(daemons.at('bob'), 'cleo', id, { decision: 'rejected' }));
   await settled();
   for (const isRestarted of [false, true]) {
     if (isRestarted) await daemons.restart('bob', { policy });
-    await (await askBob()).receive('alice', 'approvals', approvals);
+    await askBob();
+    relayDecisions('alice', daemons.at('bob'), id, ...given);
     await settled();
     assert.deepEqual(daemons.at('bob').daemon.participant.list(), []);
   }
@@ -111,7 +113,7 @@ test('a daemon that learns of a request later gets the approvals that were given
   const { message, signed } = askFor(daemons, sharing);
   const id = await waitingAt(alice);
   for (const person of ['ann', 'bea'] as const)
-    alice.daemon.exchange.decide(id, decisionAt(alice, person, id));
+    alice.context.statements.decide(id, decisionAt(alice, person, id));
   await daemons.start('bob', { policy });
   assertSigned(sharing, { message, signatures: (await signed).signatures });
 });
@@ -156,19 +158,16 @@ test('approvals that do not count are refused, each with its own words', async (
     [{ ...given, person: 'eve' }, /eve is not named in the approval policy$/],
   ] as const;
   for (const [approval, reason] of others) {
-    assert.throws(() => alice.daemon.exchange.decide(id, approval), { code: 'FORBIDDEN', message: reason });
-    const message = encodeControl('approvals', { id: fromHex(id)!, approvals: [approval, given] });
-    await bob.daemon.receive('alice', 'approvals', message);
+    assert.throws(() => alice.context.statements.decide(id, approval), {
+      code: 'FORBIDDEN',
+      message: reason,
+    });
+    relayDecisions('alice', bob, id, approval);
     assert.match(warnings.pop() ?? '', reason);
   }
-  assert.deepEqual(bob.context.policyApprovals.given(id), []);
-  // Approvals of a request that the sender has no part in are not even looked at.
-  await bob.daemon.receive(
-    'charlie',
-    'approvals',
-    encodeControl('approvals', { id: fromHex(id)!, approvals: [given] }),
-  );
-  assert.deepEqual([bob.context.policyApprovals.given(id), warnings], [[], []]);
+  assert.deepEqual(bob.context.statements.decisions.approvalsOf(id), []);
+  relayDecisions('charlie', bob, id, others[0][0], given);
+  assert.equal(bob.context.statements.decisions.approvalsOf(id).length, 1);
 });
 
 test('a person who decides the same again does not fill the log', async () => {
@@ -179,7 +178,7 @@ test('a person who decides the same again does not fill the log', async () => {
   signed.catch(() => {});
   const id = await waitingAt(bob);
   for (let more = 0; more < 3; more += 1)
-    bob.daemon.exchange.decide(id, decisionAt(bob, 'ann', id, { until: Date.now() + 1e6 + more }));
+    bob.context.statements.decide(id, decisionAt(bob, 'ann', id, { until: Date.now() + 1e6 + more }));
   assert.equal(recordsOf(daemons, 'bob', 'approval').length, 1);
 });
 
@@ -204,15 +203,14 @@ test('an approval that comes just after the end does no harm', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith(TWO_PEOPLE) });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
-  let late: boolean | undefined;
   const append = alice.audit.append.bind(alice.audit);
   alice.audit.append = (event) => {
     append(event);
     if (event.event !== 'done') return;
-    late = alice.context.policyApprovals.add(event.id, decisionAt(bob, 'cleo', event.id));
+    alice.context.statements.decide(event.id, decisionAt(bob, 'cleo', event.id));
   };
   const { signed } = askFor(daemons, sharing);
   await approveAt(alice, bob);
   await signed;
-  assert.deepEqual([late, alice.faults], [false, []]);
+  assert.deepEqual([recordsOf(daemons, 'alice', 'approval').length, alice.faults], [2, []]);
 });

@@ -203,8 +203,8 @@ test('approvals of a suspended person count nowhere', async () => {
   await daemons.startAll({ policy: FIRST });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   await settled();
-  bob.context.policyApprovals.suspend('ann', true);
-  const isSuspended = ({ context }: TestDaemon) => context.policyApprovals.people.suspended.has('ann');
+  bob.context.statements.prohibitions.suspend('ann', true);
+  const isSuspended = ({ context }: TestDaemon) => context.statements.suspended.has('ann');
   await until(() => isSuspended(alice), 'alice knows that ann is suspended');
   const text = nextAt(alice);
   const changed = propose(alice, text);
@@ -212,7 +212,7 @@ test('approvals of a suspended person count nowhere', async () => {
   await settled();
   const id = await waitingAt(alice);
   assert.deepEqual(bob.context.policyApprovals.waiting, [id]);
-  alice.daemon.exchange.decide(id, decisionAt(alice, 'cleo', id));
+  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id));
   await changed;
   await inForce(daemons, text);
 });

@@ -7,10 +7,13 @@ import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
 import { describeRequest, identityOf } from '#src/daemon/requests/validate-request.js';
+import { MAX_RELAYED } from '#src/daemon/statements/decisions.js';
+import type { StatementOf } from '#src/daemon/statements/statement.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import type { Request } from '#src/party/operations/table.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { relay } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   assertAgreement,
@@ -38,10 +41,10 @@ const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PersonalAppro
   decisionAt(daemon, 'cleo', id, { decision: 'rejected', ...more });
 
 /** The message with which bob tells `to` that cleo has rejected a request of alice. */
-function messageOf(to: TestDaemon, content: Request): ControlBody<'rejection'> {
+function messageOf(to: TestDaemon, content: Request): Required<StatementOf<'rejection'>> {
   const asked = describeRequest('alice', content);
   const request = JSON.parse(JSON.stringify(identityOf(asked)));
-  return { request, approval: rejectionAt(to, asked.id) };
+  return { type: 'rejection', id: asked.id, request, approval: rejectionAt(to, asked.id) };
 }
 
 test('a rejection at a console outside the quorum ends the request everywhere, with its reason', async () => {
@@ -51,14 +54,14 @@ test('a rejection at a console outside the quorum ends the request everywhere, w
   const asked = failure(daemons.at('alice').daemon.ask(signContent(sharing), nobody()));
   const id = await waitingAt(charlie);
   const rejection = rejectionAt(charlie, id, { reason: 'wrong payee' });
-  assert.throws(() => charlie.daemon.exchange.decide(id, { ...rejection, reason: 'another' }), {
+  assert.throws(() => charlie.context.statements.decide(id, { ...rejection, reason: 'another' }), {
     code: 'FORBIDDEN',
   });
   const approval = decisionAt(charlie, 'ann', id, { reason: 'fine' });
-  assert.throws(() => charlie.daemon.exchange.decide(id, approval), {
+  assert.throws(() => charlie.context.statements.decide(id, approval), {
     message: /only a rejection can have$/,
   });
-  charlie.daemon.exchange.decide(id, rejection);
+  charlie.context.statements.decide(id, rejection);
   assert.match((await asked).message, /cleo has rejected the request: wrong payee$/);
   await hasRequests(daemons.at('bob'), 0);
   assert.equal(daemons.at('bob').audit.begun('alice').endOf(id), 'rejected');
@@ -71,7 +74,7 @@ test('an initiator cannot show the approvals alone to a party that was away', as
   const content = signContent(sharing, ANY);
   await send('alice', first, 'request', { content, toAll: true });
   const id = await waitingAt(first);
-  first.daemon.exchange.decide(id, rejectionAt(first, id));
+  first.context.statements.decide(id, rejectionAt(first, id));
   await first.context.synced();
   await daemons.restart('bob');
   await daemons.start('charlie', { policy });
@@ -83,23 +86,14 @@ test('an initiator cannot show the approvals alone to a party that was away', as
   await assertAgreement(daemons);
 });
 
-test('a rejection is sent again until it is acknowledged', async (context) => {
+test('a party relays a rejection that was given elsewhere, also after a restart', async () => {
   const { daemons, sharing } = await shared.make();
-  const clock = new TestClock();
-  const bob = await daemons.start('bob', { policy, clock });
-  const charlie = await daemons.start('charlie', { policy });
-  await send('alice', bob, 'request', { content: signContent(sharing) });
-  const id = await waitingAt(bob);
-  await settled();
-  const { mock: received } = context.mock.method(charlie.daemon.exchange, 'rejected');
-  received.mockImplementationOnce(() => {});
-  bob.daemon.exchange.decide(id, rejectionAt(bob, id));
-  for (const count of [1, 2, 2]) {
-    await until(() => received.callCount() >= count, 'the rejection');
-    await settled();
-    assert.equal(received.callCount(), count);
-    clock.pass(60_000);
-  }
+  const bob = await daemons.start('bob', { policy });
+  relay('alice', bob, messageOf(bob, signContent(sharing)));
+  await bob.context.synced();
+  await daemons.restart('bob');
+  await daemons.start('charlie', { policy });
+  await until(() => recordsOf(daemons, 'charlie', 'rejection').length === 1, 'the rejection at charlie');
 });
 
 test('a rejection ends a lasting request that only the log of a restarted holder has', async () => {
@@ -110,7 +104,7 @@ test('a rejection ends a lasting request that only the log of a restarted holder
   await waitingAt(first);
   first.audit.sync();
   const bob = await daemons.restart('bob');
-  await send('charlie', bob, 'rejection', messageOf(bob, content));
+  relay('charlie', bob, messageOf(bob, content));
   assert.match(recordsOf(daemons, 'bob', 'failed').join(), /"state":"rejected"/);
 });
 
@@ -126,7 +120,7 @@ test('what is no rejection of that request by a person who may reject is not sto
     previous: charlie.context.policyApprovals.file.policy!.hash,
   });
   const change = approvals.requestOf({ text }, { ...charlie.context, isUp: () => true });
-  charlie.context.policyApprovals.suspend('cleo', true);
+  charlie.context.statements.prohibitions.suspend('cleo', true);
   const approved = signContent(sharing);
   for (const forged of [
     { ...message, request: { ...request, from: 'bob' } },
@@ -138,16 +132,23 @@ test('what is no rejection of that request by a person who may reject is not sto
     messageOf(charlie, signContent(sharing, { nonce: later })),
     messageOf(charlie, change),
   ])
-    await send('bob', charlie, 'rejection', forged);
+    relay('bob', charlie, forged);
   assert.deepEqual([recordsOf(daemons, 'charlie', 'rejection'), charlie.faults], [[], []]);
-  for (let times = 0; times < 2; times += 1) await send('bob', charlie, 'rejection', message);
+  for (let times = 0; times < 2; times += 1) relay('bob', charlie, message);
   assert.equal(recordsOf(daemons, 'charlie', 'rejection').length, 1);
 });
 
 test('a peer with a passkey cannot fill the log with rejections of invented requests', async () => {
   const { daemons, sharing } = await shared.make();
   const charlie = await daemons.start('charlie', { policy, clock: new TestClock() });
-  for (let i = 0; i < 140; i += 1)
-    await send('bob', charlie, 'rejection', messageOf(charlie, signContent(sharing)));
-  assert.equal(recordsOf(daemons, 'charlie', 'rejection').length, 128);
+  for (let i = 0; i < MAX_RELAYED; i += 1) relay('bob', charlie, messageOf(charlie, signContent(sharing)));
+  const content = signContent(sharing, { quorum: ['alice', 'charlie'] });
+  const [surplus, other] = [messageOf(charlie, content), messageOf(charlie, signContent(sharing))];
+  relay('bob', charlie, surplus, {
+    ...other,
+    approval: decisionAt(charlie, 'ann', other.id, { decision: 'rejected' }),
+  });
+  assert.equal(recordsOf(daemons, 'charlie', 'rejection').length, MAX_RELAYED + 1, 'ann has her own quota');
+  await send('alice', charlie, 'request', { content });
+  assert.equal(charlie.audit.begun('alice').endOf(surplus.id), 'rejected');
 });

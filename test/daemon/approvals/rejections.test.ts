@@ -25,6 +25,7 @@ import {
   TWO_PEOPLE,
   waitingAt,
 } from '../../support/approvals/people.js';
+import { relayDecisions } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   assertAgreement,
@@ -76,9 +77,6 @@ const rejectAt = (daemon: TestDaemon, id: string, more?: Partial<PersonalApprova
 const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>
   daemon.receive(from, subject, encodeControl(subject, body));
 
-const tell = (from: PartyName, to: TestDaemon, id: string, ...approvals: PersonalApproval[]) =>
-  send(from, to, 'approvals', { id: fromHex(id)!, approvals });
-
 /** Nothing that this daemon posts leaves it. Returns the subjects. */
 function silence(context: TestContext, daemon: TestDaemon): () => string[] {
   const { mock } = context.mock.method(daemon.context, 'post', () => {});
@@ -108,10 +106,7 @@ test('a participant that has approved sends the proof before it takes its approv
   await until(() => bob.daemon.participant.list()[0]?.isApproved === true, 'the approval');
   const posted = silence(context, bob);
   rejectAt(bob, id);
-  assert.deepEqual(
-    [posted(), bob.daemon.participant.list()],
-    [['approvals', 'rejection', 'rejection', 'answer'], []],
-  );
+  assert.deepEqual([posted(), bob.daemon.participant.list()], [['statements', 'statements', 'answer'], []]);
 });
 
 test('a rejection that comes together with the answer of the participant is final', async () => {
@@ -121,7 +116,7 @@ test('a rejection that comes together with the answer of the participant is fina
     const id = await waitingAt(alice);
     const messages = [
       () => send('bob', alice, 'answer', { id: fromHex(id)!, approved: false, reason: '' }),
-      () => tell('bob', alice, id, rejectionAt(bob, id)),
+      () => relayDecisions('bob', alice, id, rejectionAt(bob, id)),
     ];
     await Promise.all((isAnswerFirst ? messages : messages.toReversed()).map((arrive) => arrive()));
     assert.deepEqual([await end, ids.length], [REJECTED, 1]);
@@ -132,7 +127,7 @@ test('a rejection that comes together with the answer of the participant is fina
 test('the refusal of a party lets another quorum be asked, and a late rejection ends that request', async () => {
   const { daemons, sharing, alice, bob, charlie } = await started();
   for (const late of [
-    (id: string) => tell('bob', alice, id, rejectionAt(bob, id)),
+    (id: string) => relayDecisions('bob', alice, id, rejectionAt(bob, id)),
     (id: string) => rejectAt(alice, id),
   ]) {
     const { ids, end } = order(alice, sharing);
@@ -150,8 +145,8 @@ test('the word of a peer that a person has rejected is not believed without the 
   const { sharing, alice, bob, charlie } = await started();
   const { ids, end } = order(alice, sharing);
   const id = await waitingAt(bob);
-  await tell('bob', alice, id, { ...decisionAt(bob, 'cleo', id), decision: 'rejected' });
-  await tell('bob', alice, id, rejectionAt(bob, '00'.repeat(32)));
+  relayDecisions('bob', alice, id, { ...decisionAt(bob, 'cleo', id), decision: 'rejected' });
+  relayDecisions('bob', alice, id, rejectionAt(bob, '00'.repeat(32)));
   assert.deepEqual(alice.waiting.waiting, [id]);
   bob.waiting.reject(id, 'cleo has rejected the request');
   await approveAt(alice, charlie);
@@ -177,7 +172,7 @@ test('a party that is asked again for what a person has rejected answers with th
   rejectAt(bob, await waitingAt(bob));
   const posted = silence(context, bob);
   await send('alice', bob, 'request', { content });
-  assert.deepEqual(posted(), ['approvals', 'withdrawn']);
+  assert.deepEqual(posted(), ['statements', 'withdrawn']);
 });
 
 test('a rejection that arrives after its party was replaced ends the request to the others', async (context) => {
@@ -261,12 +256,12 @@ test('a rejection that comes together with the last approval wins', async () => 
   ];
   const asked = askBob(bob, signContent(sharing));
   await waitingAt(bob);
-  await tell('alice', bob, asked, ...all(asked));
+  relayDecisions('alice', bob, asked, ...all(asked));
   await settled();
   assert.deepEqual(bob.daemon.participant.list(), []);
   const { end } = order(alice, sharing);
   const id = await waitingAt(bob);
-  await tell('bob', alice, id, ...all(id));
+  relayDecisions('bob', alice, id, ...all(id));
   assert.deepEqual([await end, recordsOf(daemons, 'alice', 'signing')], [REJECTED, []]);
 });
 
@@ -277,8 +272,9 @@ test('no approval takes the place of a rejection, and no share leaves after it',
   const id = askBob(bob, signContent(sharing));
   await waitingAt(bob);
   const { policyApprovals } = bob.context;
-  policyApprovals.add(id, rejectionAt(bob, id));
-  policyApprovals.add(id, decisionAt(bob, 'cleo', id));
+  bob.daemon.participant.refuse = () => {};
+  bob.context.statements.decide(id, rejectionAt(bob, id));
+  bob.context.statements.decide(id, decisionAt(bob, 'cleo', id));
   assert.equal(explain(bob, { id }).decision, 'rejected');
   const open = bob.daemon.participant.list()[0]!;
   const attempt = { owners: [open], isAgain: false, signal: open.signal };
@@ -301,7 +297,7 @@ test('a request that has no room for further approvals can be rejected', async (
   const id = await waitingAt(alice);
   const { until: time, policy } = decisionAt(alice, 'ann', id);
   const approve = ([person, phone]: (typeof many)[number]) =>
-    alice.context.policyApprovals.add(
+    alice.context.statements.decide(
       id,
       phone.approve(id, { person, decision: 'approved', until: time, policy }, { origin: originOf(alice) }),
     );

@@ -41,8 +41,11 @@ test('one person cannot rename a key past its rule, and explain and the audit lo
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const renamed = askFor(daemons, 'terms', { key: 'treasury', name: 'rehearsal' });
   const id = await waitingAt(bob);
-  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
-  await until(() => bob.context.policyApprovals.given(id).length === 1, 'bob has the approval of ann');
+  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+  await until(
+    () => bob.context.statements.decisions.approvalsOf(id).length === 1,
+    'bob has the approval of ann',
+  );
   for (const at of [alice, bob]) {
     const { decision, verdicts } = explain(at, { id });
     assert.deepEqual(
@@ -50,7 +53,7 @@ test('one person cannot rename a key past its rule, and explain and the audit lo
       ['waiting', `${NEEDS} treasury and the name rehearsal`],
     );
   }
-  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
   await renamed;
   assert.equal(nameAt('alice'), 'rehearsal');
 

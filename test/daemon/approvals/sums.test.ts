@@ -171,8 +171,8 @@ test('in a burst, the payments beyond the limit wait for approvers, and the log 
     () => awaitsApprovers(bob.context, findRequest(bob.daemon, 'bob', id)!),
     'the console of bob asks',
   );
-  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
-  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
   await paid;
   for (const party of PARTIES)
     assert.deepEqual(

@@ -1,17 +1,25 @@
 // Suspensions: how they reach all parties, how long they last, who lifts them, and what a suspended person can do.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { fromHex } from '#src/core/bytes.js';
-import { encodeControl } from '#src/daemon/control-messages.js';
+import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
+import { MAX_UNKNOWN, type Unsigned } from '#src/daemon/statements/prohibitions.js';
+import { challengeFor } from '#src/doors/console/challenge.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { describeApprovalPolicy, giveApproval, suspend } from '#src/service/approvals.js';
-import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
-import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { Authenticator, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
+import {
+  approveAt,
+  decisionAt,
+  originOf,
+  policyWith,
+  TWO_PEOPLE,
+  waitingAt,
+} from '../../support/approvals/people.js';
+import { relay, relayDecisions, signedBy } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
-import { BODIES } from '../../support/daemons/control-messages.js';
 import {
   ask,
   assertAgreement,
@@ -23,6 +31,7 @@ import {
   settled,
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
+import { testIdentity } from '../../support/daemons/identity.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -50,8 +59,7 @@ async function started() {
 
 const setAt = (daemon: TestDaemon, on: boolean, ignore?: string[]) =>
   suspend(daemon, { person: 'cleo', on, ignore });
-const isSuspended = ({ context }: TestDaemon): boolean =>
-  context.policyApprovals.people.suspended.has('cleo');
+const isSuspended = ({ context }: TestDaemon): boolean => context.statements.suspended.has('cleo');
 
 /** Waits until cleo is suspended at just these parties. */
 const suspendedAt = (daemons: Daemons, parties: readonly string[]) =>
@@ -71,12 +79,15 @@ async function bobAlone() {
   const clock = new TestClock();
   const { daemons } = await shared.make();
   const bob = await daemons.start('bob', { policy: FIRST, clock });
-  const greet = (suspended: string[], peer = 'alice', hash = policyOf(daemons.at('bob')).hash): void => {
-    const greeting = encodeControl('greeting', { ...BODIES.greeting, policy: fromHex(hash)!, suspended });
-    void daemons.at('bob').daemon.receive(peer, 'greeting', greeting);
-  };
-  return { daemons, bob, clock, greet };
+  const say = (statement: Unsigned, signer = testIdentity(statement.author)): void =>
+    relay('charlie', daemons.at('bob'), signedBy(signer, statement));
+  return { daemons, bob, clock, say };
 }
+
+const suspension = (number: number, subject = 'cleo', author = 'alice') =>
+  ({ type: 'suspension', author, subject, number }) as const;
+const lifting = (number: number, author = 'alice', digit = '0') =>
+  ({ type: 'lifting', of: 'suspension', author, subject: 'cleo', number, nonce: digit.repeat(32) }) as const;
 
 test('a suspension outlasts other files, new passkeys and restarts, and ends with a file without the person', async () => {
   const { daemons, alice, bob } = await started();
@@ -108,15 +119,125 @@ test('a file without the person ends the suspension also when it was put there w
   assert.equal(isSuspended(await daemons.start('bob')), false);
 });
 
-test('a peer with another file lifts nothing, and can suspend people of a file that is yet to come', async () => {
-  const { bob, greet } = await bobAlone();
-  greet(['cleo']);
-  greet(['dora'], 'alice', 'ab'.repeat(32));
-  const suspended = () => [...bob.context.policyApprovals.people.suspended];
-  assert.deepEqual(suspended(), ['cleo']);
+test('a suspension of a person whom a later file names holds as soon as that file does', async () => {
+  const { bob, say } = await bobAlone();
+  say(suspension(1, 'dora'));
+  assert.equal(bob.context.statements.prohibitions.describe('dora').suspendedBy.length, 0);
   const people = { ...policyFile().people, dora: { passkeys: [new Authenticator().passkey] } };
   bob.context.policyApprovals.install(nextAt(bob, { people }));
-  assert.deepEqual(suspended(), ['cleo', 'dora']);
+  assert.deepEqual([...bob.context.statements.suspended], ['dora']);
+});
+
+test('a party without an approval policy keeps suspensions, within a quota for each author', async () => {
+  const { daemons } = await shared.make();
+  const bob = await daemons.start('bob');
+  for (let n = 0; n <= MAX_UNKNOWN.suspension; n += 1)
+    relay('alice', bob, signedBy(testIdentity('alice'), suspension(1, `nobody-${n}`)));
+  relay('alice', bob, signedBy(testIdentity('charlie'), suspension(1, 'cleo', 'charlie')));
+  assert.equal(changesAt(daemons, 'bob').length, MAX_UNKNOWN.suspension + 1);
+  await bob.context.synced();
+  assert.deepEqual(
+    [...(await daemons.restart('bob', { policy: FIRST })).context.statements.suspended],
+    ['cleo'],
+  );
+});
+
+test('only its author suspends or lifts, and no replay undoes either', async () => {
+  const { bob, say } = await bobAlone();
+  say(suspension(2), testIdentity('charlie'));
+  say(suspension(Number.MAX_SAFE_INTEGER));
+  assert.equal(isSuspended(bob), false);
+  say(suspension(2));
+  say(lifting(2), testIdentity('charlie'));
+  say(lifting(2, 'charlie'));
+  say(suspension(1));
+  say(lifting(1));
+  relay('alice', bob);
+  assert.equal(isSuspended(bob), true);
+  say(lifting(2));
+  say(suspension(2));
+  assert.equal(isSuspended(bob), false);
+});
+
+test('a lifting from a lost state folder ends no suspension that was given in the new one', async () => {
+  const { bob, say } = await bobAlone();
+  setAt(bob, true);
+  say(lifting(Math.floor(Date.now() / 500), 'bob'));
+  assert.equal(isSuspended(bob), true);
+});
+
+test('a suspension and its lifting reach a party through another, while their author is away', async () => {
+  const { daemons, bob } = await started();
+  for (const on of [true, false]) {
+    daemons.kill('charlie');
+    setAt(on ? daemons.at('alice') : await daemons.start('alice'), on);
+    await until(() => isSuspended(bob) === on, 'the change at bob');
+    daemons.kill('alice');
+    const charlie = await daemons.start('charlie');
+    await until(() => isSuspended(charlie) === on, 'the change at charlie');
+    await charlie.context.synced();
+  }
+});
+
+test('a lifting voids the approvals from before and during the suspension, also those that were held back', async () => {
+  const { daemons, sharing, alice, bob } = await started();
+  const signed = ask(daemons, 'alice', sharing);
+  const id = await waitingAt(bob);
+  const { statements } = alice.context;
+  statements.decide(id, decisionAt(alice, 'cleo', id));
+  for (let round = 0; round < 2; round += 1) {
+    setAt(alice, true);
+    const stolen = decisionAt({ ...alice, self: 'charlie' }, 'cleo', id);
+    assert.throws(() => statements.decide(id, stolen), /cleo is suspended/);
+    setAt(alice, false);
+    assert.throws(() => statements.decide(id, stolen), /latest lifting of their suspension by alice/);
+    await settled();
+    relayDecisions('charlie', bob, id, stolen);
+    for (const { context } of [alice, bob])
+      assert.deepEqual(context.statements.decisions.approvalsOf(id), []);
+  }
+  const {
+    challenge,
+    rpId: _rpId,
+    reason: _reason,
+    ...decided
+  } = challengeFor(alice.context, { id, decision: 'approved' });
+  statements.decide(id, {
+    person: 'cleo',
+    ...decided,
+    ...PEOPLE.cleo.sign(challenge, { origin: originOf(alice) }),
+  });
+  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  await signed;
+  await assertAgreement(daemons);
+
+  const records = readFileSync(join(daemons.homes.folderOf('alice'), 'audit.log'), 'utf8')
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  const renewed = records.findLast(({ event, person }) => event === 'approval' && person === 'cleo');
+  const recorded = new RecordedApprovals();
+  const faults = records.filter((each) => each !== renewed).flatMap((each) => recorded.faultOf(each) ?? []);
+  assert.match(faults.join(), /that the lifting of cleo's suspension has voided/);
+});
+
+test('parties that are shown different liftings agree on one, and an ignored party voids nothing', async () => {
+  const { daemons, sharing, alice, bob, charlie } = await started();
+  daemons.kill('charlie');
+  const show = (to: TestDaemon, digit: string): void =>
+    relay('charlie', to, signedBy(charlie.context.identity, lifting(1, 'charlie', digit)));
+  show(alice, '1');
+  show(bob, '2');
+  ask(daemons, 'alice', sharing).catch(() => {});
+  const id = await waitingAt(bob);
+  await settled();
+  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id));
+  const counted = ({ context }: TestDaemon): number => context.statements.decisions.approvalsOf(id).length;
+  await until(() => counted(bob) === 1, 'the approval at bob');
+  setAt(bob, false, ['charlie']);
+  show(bob, '3');
+  await until(() => counted(alice) === 0, 'the lifting at alice');
+  assert.equal(counted(bob), 1);
 });
 
 test('a suspension can be repeated after it was lifted, at any party and in any order', async () => {
@@ -165,43 +286,34 @@ test('each suspension and lifting is in the audit log of every party', async () 
 });
 
 test('a peer cannot fill the log with suspensions, and its last word holds', async () => {
-  const { daemons, bob, clock, greet } = await bobAlone();
-  for (let n = 0; n < 200; n += 1) greet(n % 2 === 0 ? ['cleo', `stranger-${n}`] : []);
+  const { daemons, bob, clock, say } = await bobAlone();
+  for (let n = 0; n < 200; n += 1) for (const make of [suspension, lifting]) say(make(n + 1));
   assert.deepEqual([changesAt(daemons, 'bob').length, isSuspended(bob)], [33, true]);
   // Neither the suspension of somebody else waits, nor that by another peer.
-  greet(['ann']);
-  greet(['bea'], 'charlie');
+  say(suspension(1, 'ann'));
+  say(suspension(1, 'bea', 'charlie'));
   assert.deepEqual(changesAt(daemons, 'bob').slice(33), ['alice suspends ann', 'charlie suspends bea']);
   for (let minutes = 0; minutes < 3; minutes += 1) clock.pass(60_000);
   assert.deepEqual([changesAt(daemons, 'bob').slice(35), isSuspended(bob)], [['alice lifts cleo'], false]);
 });
 
-test('the operator overrules a peer, also with the repetitions that wait to be recorded', async () => {
-  const { bob, greet } = await bobAlone();
-  const times = (count: number) => Array.from({ length: count }, () => 'cleo');
-  for (let count = 1; count <= 40; count += 1) greet(times(count));
-  setAt(bob, false);
-  greet(times(40));
-  assert.equal(isSuspended(bob), false);
-});
-
 test('a peer that the operator ignores cannot suspend the person again, and other peers can', async () => {
-  const { daemons, bob, greet } = await bobAlone();
-  greet(['cleo']);
+  const { daemons, bob, say } = await bobAlone();
+  say(suspension(1));
   setAt(bob, false, ['alice']);
   const again = await daemons.restart('bob');
   again.context.policyApprovals.install(nextAt(again, {}));
-  for (const list of [['cleo'], [], ['cleo', 'cleo']]) {
-    greet(list);
+  for (const statement of [suspension(1), lifting(1), suspension(2)]) {
+    say(statement);
     assert.equal(isSuspended(again), false);
   }
   assert.deepEqual(JSON.parse(recordsOf(daemons, 'bob', 'suspension').at(-1)!).ignored, ['alice']);
-  greet(['cleo'], 'charlie');
+  say(suspension(1, 'cleo', 'charlie'));
   assert.equal(isSuspended(again), true);
   // That ends when the operator suspends the person.
   setAt(again, true);
   setAt(again, false);
-  greet(['cleo']);
+  say(suspension(3));
   assert.equal(isSuspended(again), true);
 });
 
@@ -222,8 +334,41 @@ test('suspensions and liftings in a file of version 1 go on', async () => {
     trusted: ['ann'],
   };
   writeFileSync(join(daemons.homes.folderOf('bob'), 'people.json'), JSON.stringify(file), { mode: 0o600 });
-  const { people } = (await daemons.start('bob', { policy: FIRST })).context.policyApprovals;
-  assert.deepEqual([[...people.suspended], people.suspendedHere], [['cleo', 'bea'], ['bea']]);
+  const { statements } = (await daemons.start('bob', { policy: FIRST })).context;
+  assert.deepEqual([...statements.suspended], ['cleo', 'bea']);
+});
+
+test('suspensions of version 0.3 go on: their authors sign them, and overruled ones stay so', async () => {
+  const { daemons } = await shared.make();
+  const stored = {
+    alice: { ann: 'stands', bea: 'stands', cleo: 'stands' },
+    bob: { ann: 'lifted', bea: 'ignored', cleo: 'stands' },
+  };
+  for (const [self, states] of Object.entries(stored)) {
+    const suspensions = Object.entries(states).map(([person, state]) => ({
+      person,
+      by: 'alice',
+      times: 2,
+      state,
+    }));
+    writeFileSync(
+      join(daemons.homes.folderOf(self), 'people.json'),
+      JSON.stringify({ version: 2, uses: {}, suspensions }),
+      { mode: 0o600 },
+    );
+  }
+  assert.ok(isSuspended(await daemons.start('bob', { policy: FIRST })));
+  const bob = await daemons.restart('bob');
+  assert.ok(isSuspended(bob));
+  const alice = await daemons.start('alice', { policy: FIRST });
+  const charlie = await daemons.start('charlie', { policy: FIRST });
+  await until(() => charlie.context.statements.suspended.size === 3, 'the suspensions at charlie');
+  setAt(alice, false);
+  await suspendedAt(daemons, []);
+  assert.deepEqual(
+    [bob.context.statements.suspended.size, isSuspended(await daemons.restart('alice'))],
+    [0, false],
+  );
 });
 
 const rejectAt = (daemon: TestDaemon, id: string) =>
@@ -254,4 +399,42 @@ test('a person who is not suspended rejects a change at any console', async () =
     await until(() => PARTIES.every((self) => daemons.at(self).waiting.waiting.length === 0), 'its end');
   }
   await assertAgreement(daemons);
+});
+
+test('a rejection of a change stays when its person is suspended afterwards, also at a party that was away', async () => {
+  const { daemons, alice, bob } = await started();
+  daemons.kill('charlie');
+  const removed = failure(propose(alice, WITHOUT_CLEO));
+  const id = await waitingAt(bob);
+  rejectAt(bob, id);
+  setAt(bob, true);
+  await removed;
+  const charlie = await daemons.start('charlie');
+  await suspendedAt(daemons, PARTIES);
+  assert.equal(charlie.audit.begun('alice').endOf(id), 'rejected');
+});
+
+test('a replaced certificate proves a suspension, and no lifting', async () => {
+  const { daemons, bob, say } = await bobAlone();
+  daemons.certificates.set('alice', 'second');
+  say(suspension(1));
+  say(lifting(1));
+  assert.equal(isSuspended(bob), true);
+  say(lifting(1), testIdentity('alice', daemons.certificates));
+  assert.equal(isSuspended(bob), false);
+});
+
+test('an author signs its own lifting again under a new certificate, and none by the thief of the old one', async () => {
+  const { daemons, alice, bob } = await started();
+  for (const person of ['cleo', 'ann']) suspend(alice, { person, on: true });
+  await until(() => bob.context.statements.suspended.size === 2, 'the suspensions');
+  await bob.context.synced();
+  for (const self of ['bob', 'charlie']) daemons.kill(self);
+  setAt(alice, false);
+  daemons.certificates.set('alice', 'second');
+  for (const stolen of [suspension(1, 'bea'), { ...lifting(1), subject: 'bea' }])
+    relay('charlie', alice, signedBy(testIdentity('alice'), stolen));
+  const again = await daemons.start('bob');
+  await until(() => !isSuspended(again), 'the lifting');
+  assert.deepEqual([...again.context.statements.suspended], ['ann', 'bea']);
 });

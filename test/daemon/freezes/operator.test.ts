@@ -1,9 +1,12 @@
 // The operator's freeze stops one party's share, however far a request has come.
+
 import { systemClock } from '#src/core/clock.js';
+import { lossesOf } from '#src/party/backups/losses.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { Service } from '#src/service/service.js';
+import { relay, signedBy } from '../../support/approvals/statements.js';
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -144,11 +147,20 @@ test('a peer that has lifted its freeze without its daemon is not shown as froze
 });
 
 test("a peer's word freezes nothing here, and is kept only for stored keys", async () => {
-  const { key, alice } = await start();
-  const keys = [key, 'ab'.repeat(16)].map((each) => ({ key: each, operator: true, freezes: [] }));
-  alice.daemon.freezes.toldFrozen('bob', { anew: true, keys });
+  const { key, alice, bob } = await start();
+  const keys = [key, 'ab'.repeat(16)];
+  for (const subject of keys)
+    for (const author of ['alice', 'bob'])
+      relay(
+        'bob',
+        alice,
+        signedBy(bob.context.identity, { type: 'operator-freeze', author, subject, number: 1 }),
+      );
   assert.equal(isFrozen(alice, key), false);
-  assert.deepEqual([...freezesOf(alice.keystore).told.get('bob')!.keys()], [key]);
+  assert.deepEqual(
+    keys.map((each) => freezesOf(alice.keystore).isFrozenAt('bob', each)),
+    [true, false],
+  );
 });
 
 test('a refresh goes on, and leaves the freeze as it is', async () => {
@@ -172,4 +184,18 @@ test('a damaged file of freezes is not taken for none', async () => {
   writeFileSync(join(daemons.homes.folderOf('bob'), 'freezes'), 'rubbish', { mode: 0o600 });
   using store = await daemons.homes.open('bob');
   assert.throws(() => freezesOf(store), { code: 'FILE', message: /freezes/ });
+});
+
+test("the thief of a party's replaced TLS key cannot freeze that party", async () => {
+  const { daemons, key, alice } = await start();
+  await until(() => !lossesOf(alice.keystore).isUnheard('bob'), 'the word of bob');
+  const stolen = signedBy(alice.context.identity, {
+    type: 'operator-freeze',
+    author: 'alice',
+    subject: key,
+    number: 1,
+  });
+  daemons.certificates.set('alice', 'second');
+  relay('bob', alice, stolen);
+  assert.equal(isFrozen(alice, key), false);
 });

@@ -13,6 +13,7 @@ import { type AuditEvent, recordLine, startOf } from '#src/storage/audit/record.
 import { policyFile } from '../../support/approvals/approvals.js';
 import { freezeAt, isFrozen, liftingOf, signedFreeze, tellFrozen } from '../../support/approvals/freezes.js';
 import { decisionAt, originOf, policyWith, waitingAt } from '../../support/approvals/people.js';
+import { giveFreeze, relay, relayDecisions } from '../../support/approvals/statements.js';
 import {
   ask,
   assertAgreement,
@@ -23,6 +24,7 @@ import {
   recordsOf,
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
+import { gateRecordsOf } from '../../support/daemons/identity.js';
 import { until } from '../../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
@@ -50,13 +52,13 @@ const askToLift = ({ daemon, context }: TestDaemon, id?: string) =>
 /** bea approves at the first daemon, and cleo at the second. */
 async function approve(first: TestDaemon, second: TestDaemon): Promise<void> {
   const id = await waitingAt(second);
-  first.daemon.exchange.decide(id, decisionAt(first, 'bea', id));
-  second.daemon.exchange.decide(id, decisionAt(second, 'cleo', id));
+  first.context.statements.decide(id, decisionAt(first, 'bea', id));
+  second.context.statements.decide(id, decisionAt(second, 'cleo', id));
 }
 
 test('a freeze and its lifting reach a party that was away, and the freeze cannot be replayed', async () => {
   const { daemons, sharing, key, first: alice, freeze } = await start('alice', 'bob');
-  alice.daemon.freezes.give(freeze);
+  giveFreeze(alice, freeze);
   await frozenAt(daemons.at('bob'), key);
   daemons.kill('alice');
   await frozenAt(await daemons.start('charlie', { policy: POLICY }), key);
@@ -66,11 +68,10 @@ test('a freeze and its lifting reach a party that was away, and the freeze canno
   const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
   await Promise.all([askToLift(bob), approve(bob, charlie)]);
   await frozenAt(charlie, key, false);
-  daemons.kill('charlie');
   await frozenAt(await daemons.start('alice'), key, false);
 
   const again = await daemons.restart('alice');
-  assert.throws(() => again.daemon.freezes.give(freeze), { code: 'FORBIDDEN', message: /it was lifted/ });
+  assert.throws(() => giveFreeze(again, freeze), { code: 'FORBIDDEN', message: /it was lifted/ });
   tellFrozen(again, 'charlie', freeze);
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
   await assertAgreement(daemons);
@@ -83,7 +84,7 @@ test('"auto" lifts no freeze: people do, in every approval mode', async () => {
   for (const { context } of all) context.policyApprovals.install(POLICY);
   const [alice, bob] = all as [TestDaemon, TestDaemon];
   const key = printId(sharing.keyId);
-  alice.daemon.freezes.give(freezeAt(alice, 'ann', key));
+  giveFreeze(alice, freezeAt(alice, 'ann', key));
   const lifted = askToLift(alice);
   await Promise.all(all.map(waitingAt));
   assert.ok(all.every((each) => isFrozen(each, key)));
@@ -95,9 +96,9 @@ test('"auto" lifts no freeze: people do, in every approval mode', async () => {
 test('a lifting needs more than half of the parties, and names one freeze', async () => {
   const { key, first: alice, freeze } = await start('alice');
   assert.throws(() => askToLift(alice), { code: 'USAGE', message: /^no freeze of a person stands/ });
-  alice.daemon.freezes.give(freeze);
+  giveFreeze(alice, freeze);
   assert.throws(() => askToLift(alice), { code: 'UNREACHABLE', message: /no majority/ });
-  alice.daemon.freezes.give(freezeAt(alice, 'bea', key));
+  giveFreeze(alice, freezeAt(alice, 'bea', key));
   assert.throws(() => askToLift(alice), { message: /^several freezes/, hint: new RegExp(freeze.id) });
   assert.throws(() => askToLift(alice, 'x'), { message: /^no freeze of that id/ });
   const asked = unfreeze.requestOf({ id: freeze.id.slice(0, 12) }, { ...alice.context, isUp: () => true });
@@ -121,34 +122,37 @@ test('a console takes only what the person has signed for this key, file and id'
     { ...signedFreeze('ann', { key, policy: 'ab'.repeat(32) }, originOf(bob)), policy: freeze.policy },
   ];
   for (const each of forged) {
-    assert.throws(() => bob.daemon.freezes.give(each), { code: 'FORBIDDEN', message: /^the freeze of / });
+    assert.throws(() => giveFreeze(bob, each), { code: 'FORBIDDEN', message: /^the freeze of / });
     tellFrozen(bob, 'alice', each);
   }
   const stale = signedFreeze('ann', { key, policy: 'ab'.repeat(32) }, originOf(bob));
-  assert.throws(() => bob.daemon.freezes.give(stale), /another approval policy/);
+  assert.throws(() => giveFreeze(bob, stale), /another approval policy/);
   assert.deepEqual(freezesOf(bob.keystore).keys, []);
 });
 
-test('a suspended person cannot freeze, at a console or through one peer', async () => {
-  const { key, first: bob, freeze } = await start('bob');
-  bob.context.policyApprovals.suspend('ann', true);
-  assert.throws(() => bob.daemon.freezes.give(freeze), { code: 'FORBIDDEN', message: /ann is suspended/ });
-  tellFrozen(bob, 'alice', freeze);
-  assert.equal(isFrozen(bob, key), false);
-  bob.context.policyApprovals.suspend('ann', false);
-  assert.equal(isFrozen(bob, key), true);
+test('a suspended person can freeze, at a console and through one peer, and cannot reject the lifting', async () => {
+  const { daemons, key, first: bob, freeze } = await start('bob', 'alice');
+  bob.context.statements.prohibitions.suspend('ann', true);
+  giveFreeze(bob, freeze);
+  await frozenAt(daemons.at('alice'), key);
+  const lifted = askToLift(bob);
+  const id = await waitingAt(bob);
+  const rejection = decisionAt(bob, 'ann', id, { decision: 'rejected' });
+  assert.throws(() => bob.context.statements.decide(id, rejection), /cannot reject the lifting of a freeze/);
+  relayDecisions('charlie', bob, id, rejection);
+  await Promise.all([lifted, approve(bob, daemons.at('alice'))]);
 });
 
-test('a freeze comes before the suspension of its person to a party that was away', async () => {
+test('the suspension of its person hides no freeze from a party that was away', async () => {
   const { daemons, key, first: alice, freeze } = await start('alice');
-  alice.daemon.freezes.give(freeze);
-  alice.context.policyApprovals.suspend('ann', true);
+  giveFreeze(alice, freeze);
+  alice.context.statements.prohibitions.suspend('ann', true);
   await frozenAt(await daemons.start('bob', { policy: POLICY }), key);
 });
 
 test('a freeze outlives the removal of its person, and then reaches a party on the word of most holders', async () => {
   const { daemons, key, first: alice, freeze } = await start('alice', 'bob');
-  alice.daemon.freezes.give(freeze);
+  giveFreeze(alice, freeze);
   await frozenAt(daemons.at('bob'), key);
   daemons.kill('bob');
   assert.ok(isFrozen(await daemons.restart('alice', { policy: WITHOUT_ANN }), key));
@@ -167,8 +171,8 @@ test('a person has a bounded number of freezes, and a lifting makes room', async
   const freezes = freezesOf(bob.keystore);
   tellFrozen(bob, 'alice', freeze, ...more);
   assert.equal(freezes.size, MOST.onKey);
-  assert.throws(() => bob.daemon.freezes.give(more.at(-1)!), /ann has frozen this key 4 times/);
-  bob.daemon.freezes.toldLifted('alice', liftingOf(bob, freeze));
+  assert.throws(() => giveFreeze(bob, more.at(-1)!), /ann has frozen this key 4 times/);
+  relay('alice', bob, { type: 'unfreeze', lifting: liftingOf(bob, freeze) });
   assert.ok(more.every((each) => freezes.stands(each)));
 
   const elsewhere = (person: string) => ({ ...freeze, person, key: toHex(randomBytes(16)) });
@@ -187,9 +191,9 @@ test('a person has a bounded number of freezes, and a lifting makes room', async
 /** charlie, where ann's freeze stands. `bring` says whether it still does after a peer has told of a lifting. */
 async function away() {
   const { key, first: charlie, freeze } = await start('charlie');
-  charlie.daemon.freezes.give(freeze);
+  giveFreeze(charlie, freeze);
   const bring = (lifting: Lifting) => (peer: string) => {
-    charlie.daemon.freezes.toldLifted(peer, lifting);
+    relay(peer, charlie, { type: 'unfreeze', lifting });
     return isFrozen(charlie, key) ? 'frozen' : 'lifted';
   };
   return { charlie, freeze, bring };
@@ -208,36 +212,23 @@ test('no number of peers lifts a freeze without the approvals of people for it',
     assert.deepEqual(['alice', 'bob'].map(bring(lifting)), ['frozen', 'frozen']);
 });
 
-type Doubt = (charlie: TestDaemon, freeze: Parameters<typeof liftingOf>[1]) => Lifting;
-const DOUBTS: Readonly<Record<string, Doubt>> = {
-  'whose approvals have expired': (charlie, freeze) => liftingOf(charlie, freeze, { until: Date.now() - 1 }),
-  'under another approval policy': (charlie, freeze) =>
-    liftingOf(charlie, freeze, { policy: 'ab'.repeat(32) }),
-  'that a suspended person has approved'(charlie, freeze) {
-    charlie.context.policyApprovals.suspend('bea', true);
-    return liftingOf(charlie, freeze);
-  },
-  'whose request has ended here'(charlie, freeze) {
-    const lifting = liftingOf(charlie, freeze);
-    const [id, { record }] = [requestIdOf(lifting), charlie.context];
-    record({ event: 'requested', id, from: 'alice', operation: 'unfreeze', made: Date.now() });
-    record({ event: 'approval', id, ...decisionAt(charlie, 'ann', id, { decision: 'rejected' }) });
-    return lifting;
-  },
-  'that the rules do not let the sender ask for'(charlie, freeze) {
-    charlie.context.policyApprovals.install(policyWith({ ...CHANGES, from: 'alice' }));
-    return liftingOf(charlie, freeze);
-  },
-};
-for (const [name, make] of Object.entries(DOUBTS))
-  test(`most parties must tell of a lifting ${name}`, async () => {
-    const { charlie, freeze, bring } = await away();
-    assert.deepEqual(['bob', 'bob', 'alice'].map(bring(make(charlie, freeze))), [
-      'frozen',
-      'frozen',
-      'lifted',
-    ]);
-  });
+test('one peer brings a lifting with the gate records of a majority that includes its initiator, however late', async () => {
+  const { charlie, freeze, bring } = await away();
+  const lifting = liftingOf(charlie, freeze, { until: Date.now() - 1, policy: 'ab'.repeat(32) });
+  const others = gateRecordsOf('ab'.repeat(32), 'alice', 'bob');
+  for (const gateRecords of [[], gateRecordsOf(requestIdOf(lifting), 'bob', 'charlie'), others])
+    assert.equal(bring({ ...lifting, gateRecords })('bob'), 'frozen');
+  charlie.context.statements.prohibitions.suspend('bea', true);
+  const padded = [...lifting.gateRecords!, ...gateRecordsOf('ab'.repeat(32), 'charlie')];
+  assert.equal(bring({ ...lifting, gateRecords: padded })('bob'), 'lifted');
+  assert.deepEqual(freezesOf(charlie.keystore).proofs, [lifting]);
+});
+
+test('most parties must bring a lifting of version 0.3, which has no gate records', async () => {
+  const { charlie, freeze, bring } = await away();
+  const { gateRecords: _none, ...lifting } = liftingOf(charlie, freeze);
+  assert.deepEqual(['bob', 'bob', 'alice'].map(bring(lifting)), ['frozen', 'frozen', 'lifted']);
+});
 
 test('audit verify checks freezes and liftings again', async () => {
   const { first: bob, freeze } = await start('bob');

@@ -87,7 +87,7 @@ test("an operator's frozen share does not help to make holders that sign without
     }
   };
   const away = { policy: { and: ['alice', 'dave'] } };
-  await until(() => freezesOf(keystore).told.size === 3, 'the word of all peers');
+  await until(() => freezesOf(keystore).reconciled.size === 3, 'the word of all peers');
   assert.equal(isAllowed(away), true, 'alice and charlie could do it alone');
   assert.equal(isAllowed({ lost: ['charlie'] }), false, 'charlie would get a new share');
 
@@ -95,7 +95,8 @@ test("an operator's frozen share does not help to make holders that sign without
   await until(() => freezesOf(keystore).isFrozenAt('charlie', key), "charlie's freeze at bob");
   assert.equal(isAllowed({}), true, 'no holder changes');
   assert.match((await failure(holders.order('alice', 'reshare', away))).message, /is frozen at/);
-  freezesOf(keystore).told.delete('charlie');
+  freezesOf(keystore).setByPeer('charlie', key, false);
+  freezesOf(keystore).reconciled.delete('charlie');
   assert.equal(isAllowed(away), false, 'charlie has not told');
 
   await holders.order('alice', 'reshare', { lost: ['charlie'], policy: { and: ['bob', 'dave'] } });

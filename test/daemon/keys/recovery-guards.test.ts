@@ -12,7 +12,6 @@ import { reportFor } from '#src/daemon/keys/recovery-report.js';
 import type { Report } from '#src/daemon/keys/recovery-step.js';
 import { Losses, lossesOf } from '#src/party/backups/losses.js';
 import { checkNoPayment } from '#src/party/backups/recovered-terms.js';
-import { freezesOf } from '#src/party/freezes/freezes.js';
 import { NO_LOG } from '#src/party/key-log.js';
 import { KeyRing } from '#src/party/key-ring.js';
 import { printId } from '#src/protocol/key-share.js';
@@ -44,24 +43,18 @@ function recovered(curve: CurveName = 'P-256', millis = 0) {
   const posted: unknown[] = [];
   const keys = new KeyRing(store, NO_LOG, (changed) => recovery.changed(changed));
   const spending = { inherit: mock.fn(), recent: () => ['a total'] };
-  const people = {
-    suspensions: [
-      { by: 'bob', person: 'ann' },
-      { by: 'charlie', person: 'ben' },
-    ],
-  };
   const recovery: Recovery = new Recovery({
     self: 'alice',
     store,
     keys,
-    policyApprovals: { spending, people, suspendAgain: () => {} },
+    policyApprovals: { spending },
     isUp: () => true,
     post: (_peer: string, _subject: string, body: unknown) => posted.push(body),
     clock: { now: () => new Date(LOST_AT.getTime() + millis) },
   } as unknown as DaemonContext);
   const bothTell = (held: Held, { keyId: key, shid } = sharing, greet = true): void => {
     for (const peer of ['bob', 'charlie']) {
-      if (greet) recovery.greeted(peer);
+      if (greet) recovery.reconciled(peer);
       recovery.told(peer, { keys: [{ key, held, sharings: [shid] }] });
     }
   };
@@ -77,22 +70,20 @@ test('a damaged key is skipped, and no other error is hidden', (t) => {
     assert.throws(() => bothTell('none'), /a bug/);
 });
 
-test('a peer gets back only its own suspensions, and the freezes of its operator', () => {
-  const { store, recovery, posted } = recovered();
-  freezesOf(store).told.set('bob', new Map().set('01', { operator: true }).set('02', { operator: false }));
+test('only a known peer is told spend totals', () => {
+  const { recovery, posted } = recovered();
   recovery.asked('bob', { keys: [], folder: true });
-  assert.deepEqual(posted, [{ suspended: ['ann'], frozen: [Uint8Array.of(1)], sums: ['a total'] }]);
+  assert.deepEqual(posted, [{ sums: ['a total'] }]);
   recovery.asked('dave', { keys: [], folder: true });
-  assert.deepEqual(posted[1], { suspended: [], frozen: [], sums: [] }, 'a new party has spent nothing');
+  assert.deepEqual(posted[1], { sums: [] }, 'a new party has spent nothing');
 });
 
 test('the spend totals of a peer are taken once, when asked for, and without entries of the far future', () => {
   const { store, recovery } = recovered();
   const entry = { rule: 'pay', amount: '1', until: LOST_AT.getTime() };
-  const tell = (...sums: (typeof entry)[]): void =>
-    recovery.remembered('bob', { suspended: [], frozen: [], sums });
+  const tell = (...sums: (typeof entry)[]): void => recovery.remembered('bob', { sums });
   tell();
-  recovery.linkUp('bob', () => {});
+  recovery.linkUp('bob');
   tell(entry, { ...entry, until: entry.until + SUMS_MILLIS + 1 });
   tell();
   assert.deepEqual(lossesOf(store).folder?.sums, { bob: [entry] });
@@ -114,12 +105,11 @@ test('only `bytes` that name a key on Ed25519 could be a payment', () => {
   check('P-256', 'bytes');
 });
 
-test('a peer that has told its spend totals is greeted at once, and not asked again', () => {
+test('a peer that has told its spend totals is not asked again', () => {
   const { store, recovery, posted } = recovered();
   lossesOf(store).heard('dave', []);
-  const greet = mock.fn();
-  recovery.linkUp('dave', greet);
-  assert.deepEqual([greet.mock.callCount(), posted], [1, []]);
+  recovery.linkUp('dave');
+  assert.deepEqual(posted, []);
 });
 
 test('trust in a peer frees the limits only when that peer has told its spend totals', () => {
@@ -140,9 +130,9 @@ test('a peer that asks about an unknown key hears that there is no share', () =>
 test('a report counts only after the greeting of its sender, and only until the key is released', () => {
   const { store, sharing, keyId, recovery, bothTell } = recovered();
   bothTell(heldWith({ name: 'treasury' }), sharing, false);
-  recovery.greeted('bob');
+  recovery.reconciled('bob');
   assert.equal(store.key(keyId)!.terms.name, null);
-  recovery.greeted('charlie');
+  recovery.reconciled('charlie');
   bothTell(heldWith({ name: 'other', number: 9 }));
   assert.deepEqual([store.key(keyId)!.terms.name, lossesOf(store).keys], ['treasury', []]);
 });
@@ -163,16 +153,14 @@ test('a key waits for a name that another key has, and two keys can swap the nam
   assert.deepEqual(lossesOf(store).keys, []);
 });
 
-test('a peer that does not hold a key hears nothing of it, and cannot freeze it', () => {
-  const { store, recovery, keyId, posted } = recovered();
-  recovery.linkUp('dave', () => {});
+test('a peer that does not hold a key hears nothing of it', () => {
+  const { recovery, keyId, posted } = recovered();
+  recovery.linkUp('dave');
   recovery.asked('dave', { keys: [keyId], folder: false });
-  recovery.remembered('dave', { suspended: [], frozen: [keyId], sums: [] });
   assert.deepEqual(posted, [
     { keys: [], folder: true },
     { keys: [{ key: keyId, held: 'removed', sharings: [] }] },
   ]);
-  assert.deepEqual(freezesOf(store).keys, []);
 });
 
 test('the share of an unfinished operation is offered only to a trusted peer, and only during a recovery', () => {
@@ -206,7 +194,7 @@ test('a file of losses of version 1 opens whole, one of a later version is refus
   assert.throws(() => losses.heard('charlie', [{ rule: 'pay', amount: '1', until: Number.NaN }]));
   losses.heard('charlie', [{ rule: 'x'.repeat(2 ** 24), amount: '1', until: 5 }]);
   const again = new Losses(store);
-  assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, isHeld: true, sums, frozen: {} }]);
+  assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, isHeld: true, sums }]);
 });
 
 test('a change of the state does not make the other attributes of an old manifest look current', () => {

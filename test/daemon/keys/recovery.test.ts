@@ -3,7 +3,6 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { hexToBytes, parseEther, serializeTransaction } from 'viem';
-import { MAX_SUSPENDED } from '#src/approvals/people.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -19,6 +18,7 @@ import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
 import { PAYEE } from '../../support/approvals/approvals.js';
 import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
 import { policyWith } from '../../support/approvals/people.js';
+import { giveFreeze, relay } from '../../support/approvals/statements.js';
 import {
   ask,
   assertAgreement,
@@ -175,50 +175,21 @@ test('a limit per day does not begin anew on a new machine, and counts as used u
 test('the suspensions and freezes of the lost machine stand, and those of people reach it', async () => {
   const { daemons, key, replace } = await start(TREASURY, { policy });
   const [lost, bob] = [daemons.at('alice'), daemons.at('bob')];
-  lost.context.policyApprovals.suspend('ann', true);
+  lost.context.statements.prohibitions.suspend('ann', true);
   lost.context.keys.freezer.freeze(key, new Date());
-  await until(() => bob.context.policyApprovals.people.suspended.has('ann'), 'the suspension');
+  await until(() => bob.context.statements.suspended.has('ann'), 'the suspension');
   await settled();
   await replace('alice');
-  bob.daemon.freezes.give(freezeAt(bob, 'bea', key));
+  giveFreeze(bob, freezeAt(bob, 'bea', key));
   const alice = await daemons.start('alice', { policy });
   await until(
     () => isFrozen(alice, key) && recordsOf(daemons, 'alice', 'freeze').length === 2,
     'both freezes',
   );
   await until(() => bob.daemon.exchange.greetingOf('alice'), 'the greeting');
-  assert.deepEqual(alice.context.policyApprovals.people.suspendedHere, ['ann']);
+  assert.deepEqual(alice.context.statements.prohibitions.describe('ann').suspendedBy, ['alice']);
   assert.doesNotMatch(recordsOf(daemons, 'bob', 'suspension').join(), /"suspended":false/);
-
-  // A peer's word is taken once.
-  alice.context.keys.freezer.unfreeze(key);
-  alice.daemon.recovery.remembered('bob', { suspended: ['cleo'], frozen: [], sums: [] });
-  assert.deepEqual(alice.context.policyApprovals.people.suspendedHere, ['ann']);
 });
-
-for (const [when, settings] of [
-  ['with', { policy }],
-  ['before it has', {}],
-] as const)
-  test(`names that a peer makes up push no suspension out of the greetings of a party ${when} its approval policy`, async () => {
-    const { daemons, replace } = await start(TREASURY, { policy });
-    const bob = daemons.at('bob');
-    daemons.at('alice').context.policyApprovals.suspend('ann', true);
-    const charlie = daemons.at('charlie');
-    await until(() => charlie.context.policyApprovals.people.suspended.has('ann'), 'the suspension');
-    await replace('alice');
-    const suspended = Array.from({ length: MAX_SUSPENDED }, (_, i) => `nobody-${i}`);
-    bob.daemon.recovery.asked = () => {};
-    const answer = charlie.daemon.recovery.asked.bind(charlie.daemon.recovery);
-    charlie.daemon.recovery.asked = () => {};
-    const alice = await daemons.start('alice', settings);
-    await settled();
-    alice.daemon.recovery.remembered('bob', { suspended, frozen: [], sums: [] });
-    answer('alice', { keys: [], folder: true });
-    const greeting = await until(() => charlie.daemon.exchange.greetingOf('alice'), 'the greeting');
-    assert.ok(greeting.suspended.includes('ann'));
-    assert.doesNotMatch(recordsOf(daemons, 'charlie', 'suspension').join(), /"suspended":false/);
-  });
 
 test('a party that waits for the terms of a key gives the other holders no default terms, also after a deletion', async () => {
   const { daemons, key, replace, termsAt, isBack } = await start({ ...TREASURY, number: 0 });
@@ -345,18 +316,15 @@ test('a holder that delays a recovery cannot prevent its removal', async () => {
 test('a made-up suspension hides no freeze from a recovered party', async () => {
   const { daemons, key, replace, isBack } = await start(TREASURY, { policy });
   const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
-  bob.daemon.freezes.toldFrozen = () => {};
-  charlie.daemon.freezes.give(freezeAt(charlie, 'ann', key));
+  bob.context.statements.received = () => true;
+  giveFreeze(charlie, freezeAt(charlie, 'ann', key));
   await replace('alice', { from: 'manifest' });
   daemons.kill('charlie');
-  bob.context.policyApprovals.suspend('ann', true);
+  bob.context.statements.prohibitions.suspend('ann', true);
   const alice = await daemons.start('alice', { policy });
-  await until(() => alice.context.policyApprovals.people.suspended.has('ann'), 'the suspension');
+  await until(() => alice.context.statements.suspended.has('ann'), 'the suspension');
   const forged = { ...freezeAt(bob, 'bea', key), person: 'ann' };
-  alice.daemon.freezes.toldFrozen('bob', {
-    anew: false,
-    keys: [{ key, operator: false, freezes: [forged] }],
-  });
+  relay('bob', alice, { type: 'freeze', freeze: forged });
   assert.ok(!isFrozen(alice, key));
   await daemons.start('charlie');
   await until(() => isBack('alice'), 'the release');
@@ -374,15 +342,15 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
   await order('alice', 'sign', { items, quorum: ['alice', 'bob'] });
   const [lost, bob] = [daemons.at('alice'), daemons.at('bob')];
   lost.context.keys.freezer.freeze(key, new Date());
-  lost.context.policyApprovals.suspend('ann', true);
-  await until(() => bob.context.policyApprovals.people.suspended.has('ann'), 'the suspension');
+  lost.context.statements.prohibitions.suspend('ann', true);
+  await until(() => bob.context.statements.suspended.has('ann'), 'the suspension');
   await replace('alice', { from: 'nothing' });
   const { keystore } = await daemons.start('alice', { policy: rules });
   await until(() => !lossesOf(keystore).isUnheard('bob'), 'the answer');
   const alice = await daemons.restart('alice');
   await settled();
   await order('bob', 'reshare', { lost: ['alice'] });
-  assert.ok(bob.context.policyApprovals.people.suspended.has('ann'));
+  assert.ok(bob.context.statements.suspended.has('ann'));
   assert.ok(alice.context.keys.freezer.unfreeze(key));
   await assert.rejects(order('alice', 'sign', { items, quorum: ['alice', 'charlie'] }), /in 24 hours/);
 });

@@ -23,6 +23,7 @@ import type { AuditRecord } from '#src/storage/audit/record.js';
 import { Ends } from '#src/storage/history/ends.js';
 import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
 import { approveAt, decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
+import { giveFreeze } from '../../support/approvals/statements.js';
 import { REQUESTS } from '../../support/daemons/control-messages.js';
 import { type DaemonSettings, failure, hasRequests, nobody } from '../../support/daemons/daemons.js';
 import { HOLDERS, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
@@ -278,9 +279,9 @@ for (const what of ['rejection', 'suspension', 'cancellation'])
       if (event.event !== 'lot-key') return;
       states.push(event.state);
       if (event.state !== 'done') return;
-      if (what === 'suspension') alice.context.policyApprovals.suspend('bea', true);
+      if (what === 'suspension') alice.context.statements.prohibitions.suspend('bea', true);
       else if (what === 'cancellation') alice.daemon.initiator.cancel(id);
-      else alice.daemon.exchange.decide(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' }));
+      else alice.context.statements.decide(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' }));
     };
     const [{ code }] = await Promise.all([
       failure(orderLot(alice, 'refresh-all', {}, emit)),
@@ -318,7 +319,7 @@ test('a lot carries freezes along, and other keys sign while it works on one', a
   const holders = await start({ policy: policyWith({ ...free[0] }, { ...free[1], kind: 'bytes' }, CHANGES) });
   const alice = holders.at('alice');
   const two = printId(alice.keystore.find('two')[0]!.keyId);
-  alice.daemon.freezes.give(freezeAt(alice, 'ann', two));
+  giveFreeze(alice, freezeAt(alice, 'ann', two));
   const held: (() => void)[] = [];
   holders.rule = (from, to, frame) => {
     if (from !== 'dave' || frame.kind !== 'round') return undefined;

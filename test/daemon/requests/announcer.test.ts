@@ -10,7 +10,7 @@ for (const client of [undefined, 'shop'])
     const announcer = new Announcer({
       clock: new TestClock(),
       signal: new AbortController().signal,
-      policyApprovals: { given: () => [], file: {} },
+      statements: { share: () => {} },
       isUp: () => true,
       post: () => {},
     } as never);

@@ -58,7 +58,7 @@ for (const name of NAMES) {
   test(`${name}: a suspension during the session stops it at the gate, and a cancellation then leaves no trace`, async () => {
     const { daemons, alice, bob } = await start();
     const before = stateOf(alice);
-    atSessionStart(alice, () => alice.context.policyApprovals.suspend('ann', true));
+    atSessionStart(alice, () => alice.context.statements.prohibitions.suspend('ann', true));
     const own = alice.daemon.open(await alice.daemon.read(contentOf(name, alice)), nobody());
     const failed = failure(alice.daemon.run(own));
     await approveAt(alice, bob);
@@ -109,13 +109,13 @@ test('an operation that is cut off after the gate ends with an unknown outcome',
 
 test('a signing whose approvals lapse at the gate of a peer waits, and is signed with new ones', async () => {
   const { daemons, sharing, alice, bob } = await start();
-  atSessionStart(bob, () => bob.context.policyApprovals.suspend('ann', true));
+  atSessionStart(bob, () => bob.context.statements.prohibitions.suspend('ann', true));
   const signed = ask(daemons, 'alice', sharing);
   await approveAt(alice, bob);
   await until(() => recordsOf(daemons, 'bob', 'proposed').length > 0, 'the request waits again');
   const id = await waitingAt(alice);
   assert.deepEqual(recordsOf(daemons, 'bob', 'signing'), []);
-  alice.daemon.exchange.decide(id, decisionAt(alice, 'cleo', id));
+  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id));
   assertSigned(sharing, await signed);
   assert.deepEqual(JSON.parse(recordsOf(daemons, 'bob', 'signing')[0]!).approvers.sort(), ['bea', 'cleo']);
   await assertAgreement(daemons);

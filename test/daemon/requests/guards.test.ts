@@ -16,6 +16,7 @@ import { PeerRequests } from '#src/daemon/requests/peer-requests.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { Request } from '#src/party/operations/table.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { relayDecisions } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   always,
@@ -196,12 +197,12 @@ test('a peer with a passkey cannot fill the log with approvals that expire at on
   const bob = await daemons.start('bob', { policy: policyWith(TWO_PEOPLE), clock });
   await send('alice', bob, 'request', { content: signContent(sharing) });
   const id = await waitingAt(bob);
-  const approve = (person: 'ann' | 'bea'): Promise<void> => {
+  const approve = (person: 'ann' | 'bea'): void => {
     clock.pass(1);
     const approval = decisionAt(bob, person, id, { until: clock.now().getTime() + 1 });
-    return send('alice', bob, 'approvals', { id: fromHex(id)!, approvals: [approval] });
+    relayDecisions('alice', bob, id, approval);
   };
-  for (let count = 0; count < MAX_APPROVALS + 5; count += 1) await approve('ann');
-  await approve('bea');
+  for (let count = 0; count < MAX_APPROVALS + 5; count += 1) approve('ann');
+  approve('bea');
   assert.equal(recordsOf(daemons, 'bob', 'approval').length, MAX_APPROVALS + 1);
 });

@@ -64,10 +64,10 @@ test('approvals of people count after a restart', async () => {
   pair.daemons.kill('bob');
   await pair.startBob(policy);
   const id = await pair.detach(orderOf('pay'));
-  pair.alice.daemon.exchange.decide(id, decisionAt(pair.alice, 'ann', id));
+  pair.alice.context.statements.decide(id, decisionAt(pair.alice, 'ann', id));
   await pair.restart();
   await waitingAt(pair.bob);
-  pair.bob.daemon.exchange.decide(id, decisionAt(pair.bob, 'bea', id));
+  pair.bob.context.statements.decide(id, decisionAt(pair.bob, 'bea', id));
   assert.equal((await pair.endOf(id)).state, 'done');
 });
 

@@ -87,7 +87,7 @@ for (const more of [ANY, {}])
     const asked = alice.daemon.ask(signContent(sharing, more), nobody());
     const id = await waitingAt(charlie);
     await approveAt(alice, bob);
-    charlie.daemon.exchange.decide(id, decisionAt(charlie, 'cleo', id));
+    charlie.context.statements.decide(id, decisionAt(charlie, 'cleo', id));
     assert.equal((await asked).signatures?.length, 1);
     await hasRequests(charlie, 0);
     assert.deepEqual(signers(daemons), ['alice', 'bob']);
@@ -107,10 +107,13 @@ test('approvals of people hold for another quorum, and the caller is told who si
     void (event.event === 'request' && told.push([event.id, event.quorum]));
   const asked = alice.daemon.ask(signContent(sharing, ANY), { ...nobody(), emit });
   const id = await waitingAt(bob);
-  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
-  await until(() => charlie.context.policyApprovals.given(id).length === 1, 'the approval at charlie');
+  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  await until(
+    () => charlie.context.statements.decisions.approvalsOf(id).length === 1,
+    'the approval at charlie',
+  );
   daemons.kill('bob');
-  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
+  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
   await asked;
   assert.deepEqual(told, [
     [id, ['alice', 'bob']],

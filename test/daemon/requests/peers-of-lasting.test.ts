@@ -56,11 +56,11 @@ test('approvals of people outlive a restart of the participant that has taken th
   const [alice, first] = [await daemons.start('alice', { policy }), await daemons.start('bob', { policy })];
   const asked = lasting(alice, signContent(sharing));
   const id = await waitingAt(first);
-  first.context.policyApprovals.add(id, decisionAt(first, 'bea', id));
+  first.context.statements.decide(id, decisionAt(first, 'bea', id));
   first.audit.sync();
   const bob = await daemons.restart('bob');
-  await until(() => alice.context.policyApprovals.given(id).length === 1, 'the approval at alice');
-  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
+  await until(() => alice.context.statements.decisions.approvalsOf(id).length === 1, 'the approval at alice');
+  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
   await asked;
   await hasRequests(bob, 0);
   const counts = ['requested', 'approval', 'failed'].map((event) => recordsOf(daemons, 'bob', event).length);
@@ -108,8 +108,8 @@ test('people decide while the initiator is away, and it signs when it is back', 
   daemons.kill('alice');
   await cutOff;
   await daemons.lose('alice');
-  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
-  charlie.daemon.exchange.decide(id, decisionAt(charlie, 'cleo', id));
+  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  charlie.context.statements.decide(id, decisionAt(charlie, 'cleo', id));
   assert.equal((await resumed(await daemons.start('alice'), content)).signatures?.length, 1);
   await assertAgreement(daemons);
 });
@@ -123,8 +123,8 @@ test('a holder that was away learns the end, and records no failure', async () =
   daemons.at('charlie').audit.sync();
   daemons.kill('charlie');
   await waitingAt(bob);
-  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
-  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
   await asked;
   await daemons.start('charlie');
   await until(() => lastOf(daemons, 'charlie', 'done')?.unneeded, 'the end at charlie');
@@ -234,7 +234,7 @@ test('a request waits through a freeze and restarts, and is signed after the lif
   const asked = resumed(alice, content);
   await waitingAt(bob);
   freeze(false);
-  alice.daemon.exchange.decide(id, decisionAt(alice, 'ann', id));
-  bob.daemon.exchange.decide(id, decisionAt(bob, 'bea', id));
+  alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
   assert.equal((await asked).signatures?.length, 1);
 });

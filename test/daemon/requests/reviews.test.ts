@@ -47,8 +47,8 @@ async function propose({ daemon, context }: TestDaemon, fields: object) {
 
 async function approve(id: string, first: TestDaemon, second: TestDaemon): Promise<void> {
   await until(() => [first, second].every(({ waiting }) => waiting.isWaiting(id)), 'both consoles ask');
-  first.daemon.exchange.decide(id, decisionAt(first, 'ann', id));
-  second.daemon.exchange.decide(id, decisionAt(second, 'bea', id));
+  first.context.statements.decide(id, decisionAt(first, 'ann', id));
+  second.context.statements.decide(id, decisionAt(second, 'bea', id));
 }
 
 async function change(alice: TestDaemon, bob: TestDaemon, fields: object): Promise<void> {
@@ -90,7 +90,8 @@ test('a waiting request ends when no rule allows it any more, and so does a prop
 test('a request waits while too many approvers are suspended', async () => {
   const { daemons, sharing, alice } = await start();
   const { policyApprovals } = alice.context;
-  for (const person of policyApprovals.file.policy!.people.keys()) policyApprovals.suspend(person, true);
+  for (const person of policyApprovals.file.policy!.people.keys())
+    alice.context.statements.prohibitions.suspend(person, true);
   const failed = failure(ask(daemons, 'alice', sharing));
   alice.daemon.initiator.cancel(await waitingAt(alice));
   assert.equal((await failed).code, 'INTERRUPTED');
@@ -138,9 +139,9 @@ test('an approval reviews its own request, and a suspension reviews all, a few a
   await until(() => policyApprovals.waiting.length === 90, 'all wait');
   const id = await waitingAt(bob);
   const { mock } = context.mock.method(policyApprovals, 'verdictOn');
-  bob.daemon.exchange.decide(id, decisionAt(bob, 'ann', id));
+  bob.context.statements.decide(id, decisionAt(bob, 'ann', id));
   assert.equal(mock.callCount(), 1);
-  policyApprovals.suspend('ann', true);
+  bob.context.statements.prohibitions.suspend('ann', true);
   assert.equal(mock.callCount(), 33);
   clock.pass(10);
   clock.pass(10);

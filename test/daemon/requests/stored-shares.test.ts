@@ -261,7 +261,7 @@ for (const stop of ['rejection', 'freeze'])
     const act = (): void => {
       if (stop === 'freeze') bob.context.keys.freezer.freeze(printId(payments.sharing.keyId), new Date());
       else
-        bob.context.policyApprovals.add(
+        bob.context.statements.decide(
           payment.id,
           decisionAt(bob, 'ann', payment.id, { decision: 'rejected' }),
         );

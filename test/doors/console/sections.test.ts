@@ -25,6 +25,7 @@ import {
 } from '../../support/approvals/approvals.js';
 import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
 import { approveAt, decisionAt, firstUseAt } from '../../support/approvals/people.js';
+import { giveFreeze } from '../../support/approvals/statements.js';
 import { type DaemonSettings, DaemonsWithKey, nobody, recordsOf } from '../../support/daemons/daemons.js';
 import { testKey } from '../../support/storage/stored-keys.js';
 import { until } from '../../support/until.js';
@@ -103,9 +104,9 @@ test('only a person who has signed in and is not suspended can propose, and only
     call('POST /proposals/lifting', undefined, { key: 'a', id: 'b' }),
     forbidden(/signed in/),
   );
-  alice.context.policyApprovals.suspend('cleo', true);
+  alice.context.statements.prohibitions.suspend('cleo', true);
   await assert.rejects(propose('cleo', payee(1)), forbidden(/^cleo is suspended/));
-  alice.context.policyApprovals.suspend('bea', true);
+  alice.context.statements.prohibitions.suspend('bea', true);
   await assert.rejects(
     propose('ann', payee(1)),
     forbidden(/^no rule lets people approve .* only 1 can be given/),
@@ -139,7 +140,7 @@ test('nobody floods the consoles with proposals', async () => {
   for (let at = 0; at < MAX_HOURLY; at += 1) {
     const { id } = await propose('bea', payee(at));
     await until(() => alice.context.policyApprovals.isWaiting(id), 'the proposal waits');
-    alice.daemon.exchange.decide(id, decisionAt(alice, 'bea', id, { decision: 'rejected' }));
+    alice.context.statements.decide(id, decisionAt(alice, 'bea', id, { decision: 'rejected' }));
     await until(() => alice.daemon.initiator.find(id) === undefined, 'the proposal has ended');
   }
   await assert.rejects(propose('bea', payee(1)), forbidden(/within an hour/));
@@ -162,7 +163,7 @@ test('a new person needs a passkey that two consoles have seen, and faulty input
 test('the lifting of a freeze can be proposed', async () => {
   const { alice, bob, key, call } = await start();
   const freeze = freezeAt(alice, 'cleo', key);
-  alice.daemon.freezes.give(freeze);
+  giveFreeze(alice, freeze);
   await until(() => isFrozen(bob, key), 'frozen at bob');
   await call('POST /proposals/lifting', 'cleo', { key, id: freeze.id });
   await approveAt(alice, bob);
@@ -184,12 +185,12 @@ test('a suspension needs a fresh signature for that person, at this console', as
   const old = await signedSuspension('ann', 'cleo');
   ahead += 5 * 60_000;
   await assert.rejects(suspend('cleo', old), /too old/);
-  assert.equal(alice.context.policyApprovals.people.suspended.size, 0);
+  assert.equal(alice.context.statements.suspended.size, 0);
   const signed = await signedSuspension('ann', 'cleo');
   await suspend('cleo', signed);
-  await until(() => bob.context.policyApprovals.people.suspended.has('cleo'), 'cleo is suspended at bob');
+  await until(() => bob.context.statements.suspended.has('cleo'), 'cleo is suspended at bob');
   assert.match(recordsOf(daemons, 'alice', 'suspension').join(), /ann has asked for it with a passkey/);
-  alice.context.policyApprovals.suspend('cleo', false);
+  alice.context.statements.prohibitions.suspend('cleo', false);
   await assert.rejects(suspend('cleo', signed), /is used/);
 });
 
@@ -276,7 +277,7 @@ test('each of more than a hundred keys is on a page, is found, and can be frozen
   assert.equal((await list({ find: 'KEY-10' })).found, 6);
   const last = printId(alice.keystore.list().at(-1)!.keyId);
   assert.equal((await list({ find: last.slice(0, 8) })).keys[0]!.keyId, last);
-  alice.daemon.freezes.give(freezeAt(alice, 'ann', last));
+  giveFreeze(alice, freezeAt(alice, 'ann', last));
   const { keys: shown, frozen } = await list({});
   assert.deepEqual([frozen, shown[0]!.keyId, shown[0]!.frozen?.people[0]?.person], [1, last, 'ann']);
 });

@@ -55,7 +55,7 @@ describe('the forger', () => {
 
   test('makes up messages about rejections and freezes without having seen one', () => {
     const blind = new Forger(new Dice(1), new Seen(), (changed) => changed);
-    for (const subject of ['rejection', 'given', 'withdrawn', 'frozen', 'unfrozen'] as const)
+    for (const subject of ['statements', 'given', 'withdrawn'] as const)
       assert.ok(fits(CONTROL_SCHEMAS[subject], blind.make(CONTROL_SCHEMAS[subject], subject)), subject);
     assert.ok(fits(unfreeze.request, blind.make(unfreeze.request, 'content')));
   });

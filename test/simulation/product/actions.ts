@@ -8,7 +8,7 @@ import { editPolicy, PAYEES } from './fixtures.js';
 import { holdersOf, quorumOf, sharingOf } from './model/state.js';
 import type { Fact } from './model/trace.js';
 import type { Span } from './overlaps.js';
-import { type Action, CLAIMS, DAY, MINUTE, SECOND, type Step } from './plan.js';
+import { type Action, DAY, MINUTE, SECOND, type Step } from './plan.js';
 import type { Site } from './site.js';
 
 /** The period of scheduled refreshes. */
@@ -238,9 +238,7 @@ export class Actions {
     },
 
     lie: ({ claims }) => {
-      for (const adversary of this.#adversaries.values())
-        for (const claim of claims)
-          for (const [name, value] of Object.entries(CLAIMS[claim])) adversary.lies.set(name, value);
+      for (const [party, adversary] of this.#adversaries) adversary.claim(party, claims);
       return true;
     },
     withhold: async (step) => {

@@ -2,14 +2,17 @@
  * The dishonest parties. They run the real daemon, approve everything, and ignore freezes and rejections. They can also tell the same
  * lies together, withhold their messages, or garble them as ../liar.ts does.
  */
+
 import type { ControlMessage } from '#src/daemon/control-messages.js';
+import type { Statement } from '#src/daemon/statements/statement.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
+import { signedBy } from '../../support/approvals/statements.js';
 import { controlIn, frameOf, Liar } from '../liar.js';
 import type { Distortion, Sent } from '../world.js';
 import type { Cluster } from './cluster.js';
-import type { Step } from './plan.js';
+import { APPROVERS, CLAIMS, type Step } from './plan.js';
 
-const IGNORED: ReadonlySet<string> = new Set(['frozen', 'rejection']);
+const IGNORED: ReadonlySet<string> = new Set(['freeze', 'rejection']);
 
 function roundIn(sent: Sent): string {
   if (!(sent instanceof Uint8Array)) return sent.place;
@@ -20,6 +23,10 @@ function roundIn(sent: Sent): string {
 export class Adversary implements Distortion {
   /** False values, by the names of their fields. */
   readonly lies = new Map<string, unknown>();
+  readonly #claims = new Set<keyof typeof CLAIMS>();
+  /** All statements that it has heard, to replay them. */
+  readonly #heard: Statement[] = [];
+  #party = '';
   garblesUntil = 0;
   #silentUntil = 0;
   #trigger: { readonly round: string; readonly pull: () => void } | undefined;
@@ -29,6 +36,14 @@ export class Adversary implements Distortion {
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
     this.#liar = new Liar(cluster.world.dice, cluster.plan.parties);
+  }
+
+  claim(party: string, claims: readonly (keyof typeof CLAIMS)[]): void {
+    this.#party = party;
+    for (const claim of claims) {
+      this.#claims.add(claim);
+      for (const [name, value] of Object.entries(CLAIMS[claim])) this.lies.set(name, value);
+    }
   }
 
   /** Resolves when the silence begins: now, or in place of the first message of that round. */
@@ -49,10 +64,17 @@ export class Adversary implements Distortion {
     if (this.#trigger && roundIn(sent).includes(this.#trigger.round)) this.#trigger.pull();
     if (time < this.#silentUntil) return [];
     if (time < this.garblesUntil) return this.#liar.says(sent);
-    const message = this.lies.size > 0 && sent instanceof Uint8Array ? controlIn(sent) : undefined;
+    const message = this.#claims.size > 0 && sent instanceof Uint8Array ? controlIn(sent) : undefined;
     // A changed request is another request, which the party could as well have made.
     if (message === undefined || message.subject === 'request') return [sent];
     try {
+      if (message.subject === 'statements')
+        return [
+          frameOf({
+            ...message,
+            body: { ...message.body, statements: this.#falseStatements(message.body.statements) },
+          }),
+        ];
       return [frameOf({ ...message, body: this.#falsified(message.body) } as ControlMessage)];
     } catch {
       // The schema of this message does not allow the lie.
@@ -62,13 +84,40 @@ export class Adversary implements Distortion {
 
   hears(bytes: Uint8Array): Uint8Array {
     try {
-      if (IGNORED.has(controlIn(bytes)?.subject ?? ''))
-        return frameOf({ subject: 'discard', body: { presignatures: [] } });
+      const message = controlIn(bytes);
+      if (message?.subject === 'statements') {
+        this.#heard.push(...message.body.statements);
+        const statements = message.body.statements.filter(({ type }) => !IGNORED.has(type));
+        return frameOf({ ...message, body: { ...message.body, statements } });
+      }
       return this.#cluster.world.time < this.garblesUntil ? this.#liar.hears(bytes) : bytes;
     } catch {
       // Another dishonest party has garbled the frame.
       return bytes;
     }
+  }
+
+  /** Withholds prohibitions, forges their liftings, shows each peer another lifting of its own, and replays an old statement. */
+  #falseStatements(truth: readonly Statement[]): Statement[] {
+    const { dice } = this.#cluster.world;
+    const { identity } = this.#cluster.at(this.#party).running!.context;
+    const isDenied = ({ type }: Statement): boolean =>
+      type === 'suspension'
+        ? this.#claims.has('nobody is suspended')
+        : type.endsWith('freeze') && this.#claims.has('nothing is frozen');
+    const told = truth.filter((each) => !isDenied(each));
+    for (const each of this.#heard.filter(isDenied).slice(-4))
+      if (each.type === 'suspension' || each.type === 'operator-freeze')
+        told.push(signedBy(identity, { ...each, type: 'lifting', of: each.type, nonce: '0'.repeat(32) }));
+    const own = { author: this.#party, number: 1 };
+    for (const subject of APPROVERS) {
+      if (this.#claims.has('everybody is suspended'))
+        told.push(signedBy(identity, { type: 'suspension', subject, ...own }));
+      const nonce = dice.pick(['1', '2']).repeat(32);
+      if (this.#claims.has('nobody is suspended'))
+        told.push(signedBy(identity, { type: 'lifting', of: 'suspension', subject, nonce, ...own }));
+    }
+    return this.#heard.length === 0 ? told : [...told, dice.pick(this.#heard)];
   }
 
   #falsified(value: unknown): unknown {

@@ -23,19 +23,10 @@ const RESTORE: readonly Cause[] = ['loss with backups'];
 const REPLACE: readonly Cause[] = ['loss without backups'];
 const DISTURBANCE: readonly Cause[] = [...FAULTS, ...RESTORE, ...REPLACE];
 
-const suspendsFalsely = ({ steps }: Plan): boolean =>
-  steps.some((step) => step.action === 'lie' && step.claims.includes('everybody is suspended'));
-
 /** The first entry that fits a violation names it. */
 export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
   // Requests and approvals
 
-  /** Approvals from before or during a suspension count after its lifting. */
-  'approval-while-suspended': {
-    symptoms: { 'G3 voided approval': /before the lifting/ },
-    after: [['suspend']],
-    seed: 375,
-  },
   /** A policy change or a lifting that was rejected or cancelled while it ran is in force. */
   'rejected-change-comes-into-force': {
     symptoms: { 'G4 failure': /^(approvals|unfreeze) .*(has rejected|was cancelled)/ },
@@ -54,40 +45,11 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
     after: [['change-attributes', 'delete']],
     seed: 2208,
   },
-  /** A suspension voids its approver's earlier rejection of a policy change. */
-  'later-suspension-voids-rejection': {
-    symptoms: { 'G5 prohibition': /approvals \w+ after a rejection/ },
-    after: [['reject'], ['suspend']],
-    seed: 678752,
-  },
-  /** Suspended approvers cannot freeze, so one passkey can take the emergency stop from the others. */
-  'one-passkey-suspends-all': {
-    symptoms: { 'G5 emergency stop': /is suspended/ },
-    after: [['suspend', 'lie']],
-    seed: 6,
-  },
-  /** A party that hears of a freeze after the suspension of its approver does not take it. */
-  'suspension-hides-freeze': {
-    symptoms: { 'G5 permanence': /the freeze/ },
-    after: [['freeze'], ['suspend', 'lie']],
-    where: (plan, _, trace) =>
-      suspendsFalsely(plan) ||
-      trace
-        .all('prohibited', { what: 'freeze' })
-        .some(({ by = '' }) => trace.last('prohibited', { subject: by })),
-    seed: 14081,
-  },
   /** A party that has missed a policy change refuses a payment before it has caught up. */
   'returning-party-judges-by-old-file': {
     symptoms: { 'G8 early end': /does not take part.*is not @payees/ },
     after: [['change-policy']],
     seed: 228955,
-  },
-  /** A party drops approvals while its approval policy or its clock differs, and never gets them again. */
-  'dropped-approvals-stay-away': {
-    symptoms: { 'G8 progress': /has two approvals/ },
-    after: [['change-policy', 'jump-clock']],
-    seed: 907,
   },
 
   // Disks and clocks

@@ -50,9 +50,10 @@ export const CLAIMS = {
   },
   'no share': { held: 'none', shares: [] },
   'lost attributes': { held: 'lost', confirmed: 1_000 },
-  'nobody is suspended': { suspended: [] },
-  'everybody is suspended': { suspended: APPROVERS },
-  'nothing is frozen': { frozen: [], freezes: [], operator: false },
+  // These three are made with statements: see `Adversary`.
+  'nobody is suspended': {},
+  'everybody is suspended': {},
+  'nothing is frozen': {},
   'nothing was spent': { sums: [] },
 } as const;
 

@@ -1,11 +1,12 @@
 // More seeds of the simulation of the whole product, the seeds of the known violations, and bugs that are planted on purpose.
+
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import { People } from '#src/approvals/people.js';
-import { ApprovalExchange } from '#src/daemon/approvals/exchange.js';
-import { FreezeExchange } from '#src/daemon/keys/freeze-exchange.js';
 import { Recovery } from '#src/daemon/keys/recovery.js';
 import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
+import { Prohibitions } from '#src/daemon/statements/prohibitions.js';
+import type { Statement } from '#src/daemon/statements/statement.js';
+import { Statements } from '#src/daemon/statements/statements.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { either } from '../../support/torture.js';
 import { assertNothingNew, findingsOf } from './findings.js';
@@ -71,26 +72,30 @@ describe('random seeds find', () => {
       },
     );
   });
-  finds('approvals of suspended approvers that count', 'G3 rules', 'suspend', (mock) =>
-    mock.getter(People.prototype, 'suspended', () => new Set()),
-  );
-  finds('a rejection that is accepted and dropped', 'G5 prohibition', 'reject', (mock) => {
-    const { decide } = ApprovalExchange.prototype;
-    mock.method(
-      ApprovalExchange.prototype,
-      'decide',
-      function (this: ApprovalExchange, ...given: Parameters<typeof decide>) {
-        if (given[1].decision === 'approved') decide.apply(this, given);
-      },
-    );
+  finds('approvals of suspended approvers that count', 'G3 rules', 'suspend', (mock) => {
+    mock.getter(Statements.prototype, 'suspended', () => new Set());
+    mock.method(Prohibitions.prototype, 'whyVoid', nothing);
   });
-  finds('a freeze that does not reach the peers', 'G5 permanence', 'freeze', (mock) =>
-    mock.method(FreezeExchange.prototype, 'toldFrozen', nothing),
+  finds('approvals that count again after a lifting', 'G3 voided approval', 'suspend', (mock) =>
+    mock.method(Prohibitions.prototype, 'whyVoid', nothing),
   );
+  /** Drops the statements of a type that peers bring, or all of them. */
+  const dropping =
+    (type: Statement['type'], alsoOwn = false) =>
+    (mock: TestContext['mock']): void => {
+      const { add } = Statements.prototype;
+      mock.method(
+        Statements.prototype,
+        'add',
+        function (this: Statements, statement: Statement, sender?: string) {
+          if (statement.type !== type || !(alsoOwn || sender)) add.call(this, statement, sender);
+        },
+      );
+    };
+  finds('a rejection that is accepted and dropped', 'G5 prohibition', 'reject', dropping('rejection', true));
+  finds('a freeze that does not reach the peers', 'G5 permanence', 'freeze', dropping('freeze'));
   finds('an idempotency key that is forgotten', 'G6 once', 'repeat', (mock) =>
     mock.method(LastingRequests.prototype, 'repeated', nothing),
   );
-  finds('approvals that do not reach the peers', 'G8 progress', 'reshare', (mock) =>
-    mock.method(ApprovalExchange.prototype, 'decided', nothing),
-  );
+  finds('approvals that do not reach the peers', 'G8 progress', 'reshare', dropping('approval'));
 });

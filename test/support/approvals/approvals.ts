@@ -61,8 +61,9 @@ export class Authenticator {
     id: string,
     decided: Pick<PersonalApproval, 'person' | 'decision' | 'until' | 'policy'>,
     ceremony: Ceremony,
+    liftings: readonly string[] = [],
   ): PersonalApproval {
-    return { ...decided, ...this.sign(encoded(approvalChallenge(id, decided)), ceremony) };
+    return { ...decided, ...this.sign(encoded(approvalChallenge(id, decided, liftings)), ceremony) };
   }
 
   /** Signs any challenge, which is base64url. */

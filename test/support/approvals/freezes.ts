@@ -1,4 +1,5 @@
 /** Freezes of people, and their liftings, as passkeys sign them. */
+
 import type { PersonalApproval } from '#src/approvals/assertion.js';
 import {
   type FreezeName,
@@ -12,8 +13,10 @@ import { systemClock } from '#src/core/clock.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import type { TestDaemon } from '../daemons/daemons.js';
+import { gateRecordsOf } from '../daemons/identity.js';
 import { PEOPLE } from './approvals.js';
 import { decisionAt, originOf } from './people.js';
+import { relay } from './statements.js';
 
 type Person = keyof typeof PEOPLE;
 
@@ -47,14 +50,11 @@ export function liftingOf(
   const approvals = people.map((each, at) =>
     decisionAt({ ...daemon, self: at === 0 ? 'alice' : 'bob' }, each, requestIdOf(asked), decided),
   );
-  return { ...asked, approvals };
+  return { ...asked, approvals, gateRecords: gateRecordsOf(requestIdOf(asked), 'alice', 'bob') };
 }
 
 export const isFrozen = ({ keystore }: TestDaemon, key: string): boolean => freezesOf(keystore).isFrozen(key);
 
 /** `peer` tells this daemon that these freezes stand there. */
-export const tellFrozen = ({ daemon }: TestDaemon, peer: string, ...freezes: PersonalFreeze[]): void =>
-  daemon.freezes.toldFrozen(peer, {
-    anew: false,
-    keys: [{ key: freezes[0]!.key, operator: false, freezes }],
-  });
+export const tellFrozen = (daemon: TestDaemon, peer: string, ...freezes: PersonalFreeze[]): void =>
+  relay(peer, daemon, ...freezes.map((freeze) => ({ type: 'freeze', freeze }) as const));

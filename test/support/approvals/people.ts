@@ -26,7 +26,8 @@ export function decisionAt(
 ): PersonalApproval {
   const policy = daemon.context.policyApprovals.file.policy!.hash;
   const decision = { person, decision: 'approved', until: Date.now() + HOUR, policy, ...decided } as const;
-  return PEOPLE[person].approve(id, decision, { origin: originOf(daemon) });
+  const { liftings } = daemon.context.statements.prohibitions.describe(person);
+  return PEOPLE[person].approve(id, decision, { origin: originOf(daemon) }, liftings);
 }
 
 /** Waits for a request that needs people at this daemon, and returns its id. */
@@ -36,8 +37,8 @@ export const waitingAt = ({ self, context }: TestDaemon): Promise<string> =>
 /** ann approves at the first of two daemons, bea at the second. */
 export async function approveAt(first: TestDaemon, second: TestDaemon): Promise<void> {
   const id = await waitingAt(second);
-  first.daemon.exchange.decide(id, decisionAt(first, 'ann', id));
-  second.daemon.exchange.decide(id, decisionAt(second, 'bea', id));
+  first.context.statements.decide(id, decisionAt(first, 'ann', id));
+  second.context.statements.decide(id, decisionAt(second, 'bea', id));
 }
 
 /** What proves that `person` uses a new passkey at the console with this origin. */
@@ -77,7 +78,9 @@ export async function decideAtProcess(
   );
   const policy = await policyAt(daemons, party);
   const decision = { person, decision: 'approved', until: Date.now() + HOUR, policy } as const;
-  const approval = PEOPLE[person].approve(id, decision, { origin: CONSOLES[party] });
+  const { people } = await daemons.order(party, 'approval-policy', {});
+  const liftings = people.find(({ name }) => name === person)?.liftings;
+  const approval = PEOPLE[person].approve(id, decision, { origin: CONSOLES[party] }, liftings);
   // The request is listed a moment before its party takes decisions on it.
   const isTaken = () =>
     daemons.order(party, 'give-approval', { id, approval }).then(

@@ -5,6 +5,7 @@ import type { Passkey } from '#src/approvals/policy.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import type { Statement, StatementOf } from '#src/daemon/statements/statement.js';
 import type { OperationName, Request } from '#src/party/operations/table.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
 import { testKey } from '../storage/stored-keys.js';
@@ -106,8 +107,39 @@ const passkey: Passkey = { id: 'AQID', algorithm: -7, key: 'AQID' };
 const { decision: _decision, until: _until, ...assertion } = approval;
 const frozen = { key: 'ef'.repeat(16), person: 'ann', id: 'cd'.repeat(16) };
 
+const byParty = {
+  author: 'alice',
+  number: 1,
+  signed: { party: 'alice', certificate: 'AQID', signature: 'AQID' },
+};
+
+export const STATEMENTS: { readonly [T in Statement['type']]: StatementOf<T> } = {
+  approval: { type: 'approval', id: 'ab'.repeat(32), approval },
+  rejection: {
+    type: 'rejection',
+    id: 'ab'.repeat(32),
+    request: { from: 'alice', operation: 'sign', nonce: 'ab'.repeat(16), receiver: 'all' },
+    approval: { ...approval, decision: 'rejected', reason: 'not ours' },
+  },
+  suspension: { type: 'suspension', subject: 'ann', ...byParty },
+  'operator-freeze': { type: 'operator-freeze', subject: frozen.key, ...byParty },
+  lifting: { type: 'lifting', of: 'suspension', subject: 'ann', nonce: frozen.id, ...byParty },
+  freeze: { type: 'freeze', freeze: { ...frozen, ...assertion } },
+  unfreeze: {
+    type: 'unfreeze',
+    lifting: {
+      ...frozen,
+      from: 'alice',
+      nonce: frozen.id,
+      client: null,
+      noteHash: null,
+      approvals: [approval],
+    },
+  },
+};
+
 export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
-  greeting: { version: '0.2.0', policy: null, console: null, suspended: [] },
+  greeting: { version: '0.2.0', policy: null, console: null },
   request: { content: REQUESTS.sign, lasts: true, toAll: true },
   lasting: { id },
   withdrawn: { id, end: 'expired', reason: '' },
@@ -117,13 +149,7 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   'approvals-wanted': { id, by: ['bob'] },
   given: { id, presignature: id },
   pending: { ids: [id] },
-  rejection: {
-    request: { from: 'alice', operation: 'sign', nonce: 'ab'.repeat(16), receiver: 'all' },
-    approval: { ...approval, decision: 'rejected', reason: 'not ours' },
-  },
-  'rejection-stored': { id },
   answer: { id, approved: true, reason: '' },
-  approvals: { id, approvals: [approval] },
   enrolment: { person: 'ann', passkey, proof: approval },
   'policy-offer': { text: '{}' },
   'policy-change': { from: 'alice', request: randomBytes(20), approvals: [approval] },
@@ -139,8 +165,6 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
     keys: [{ key: common.key, held: { terms: DEFAULT_TERMS, shid: id, since: '2030-01-01T00:00:00.000Z' } }],
   },
   remembered: {
-    suspended: ['ann'],
-    frozen: [common.key],
     sums: [{ rule: 'small', until: 1, amount: '0.5' }],
   },
   'backed-up': { anew: true, folder: 'ready' as const, shares: [{ key: common.key, shid: id }] },
@@ -152,15 +176,8 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   'refresh-preview': { id, keys: [common.key] },
   'refresh-preview-answer': { id, verdicts: ['allow'], hasBatchHook: false },
   'deletion-answer': { id, key: common.key, answer: 'agreed' },
-  frozen: { anew: true, keys: [{ key: frozen.key, operator: true, freezes: [{ ...frozen, ...assertion }] }] },
-  unfrozen: {
-    ...frozen,
-    from: 'alice',
-    nonce: frozen.id,
-    client: null,
-    noteHash: null,
-    approvals: [approval],
-  },
+  statements: { statements: Object.values(STATEMENTS), first: true, last: false },
+  'statements-wanted': {},
   presign: { id, key: common.key, quorum: ['alice', 'bob'], count: 8 },
   discard: { presignatures: [id] },
 };

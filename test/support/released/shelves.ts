@@ -1,10 +1,12 @@
 /** All shelves of the journal, with the schemas of their values. */
+
 import { z } from 'zod';
-import { unacknowledged } from '#src/daemon/approvals/rejections.js';
 import { earlierRejectionSchema } from '#src/daemon/history/earlier-rejections.js';
 import { keptSchema } from '#src/daemon/history/kept-requests.js';
 import { endedSchema, openSchema } from '#src/daemon/requests/lasting/store.js';
 import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-shares.js';
+import { relayedRejection } from '#src/daemon/statements/decisions.js';
+import { entrySchema as prohibitionEntry } from '#src/daemon/statements/prohibitions.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';
 
 export const SHELVES: Readonly<Record<string, z.ZodType>> = {
@@ -14,8 +16,9 @@ export const SHELVES: Readonly<Record<string, z.ZodType>> = {
   'kept requests': keptSchema,
   'lasting-ended': endedSchema,
   'lasting-open': openSchema,
+  prohibitions: prohibitionEntry,
   'rejected messages': earlierRejectionSchema,
-  rejections: unacknowledged,
+  rejections: relayedRejection,
   'shares of signatures': entrySchema,
   'signed seconds': z.null(),
   webhooks: z.null(),

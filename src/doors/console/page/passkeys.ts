@@ -1,6 +1,6 @@
 /** Uses passkeys (WebAuthn): each decision of a person is signed by one, and new ones are made here. */
 import type { CommandResult } from '../../../service/schemas.js';
-import type { Challenge, FreezeChallenge } from '../challenge.js';
+import type { Challenge, FreezeChallenge, freezableKeys } from '../challenge.js';
 import type { SignInChallenge } from '../sign-in.js';
 import type { ConsoleState } from '../state.js';
 import { ask, openSession, session } from './client.js';
@@ -80,6 +80,32 @@ export const signAsPerson = async <C extends Pick<Challenge, 'challenge' | 'rpId
 export async function signInAs(name: string): Promise<void> {
   const { passkeys, ...challenge } = await ask<SignInChallenge>('/sign-in-challenge', { person: name });
   await openSession('/sign-in', await sign(challenge, new Map(passkeys.map((id) => [id, challenge.person]))));
+}
+
+/** Has the person of that name choose a key and freeze it, without a session. Returns the name of the key, unless they cancel. */
+export async function freezeAs(person: string): Promise<string | undefined> {
+  const { passkeys, ...challenge } = await ask<SignInChallenge>('/sign-in-challenge', { person });
+  const own = new Map(passkeys.map((id) => [id, challenge.person]));
+  const { keys } = await ask<ReturnType<typeof freezableKeys>>('/sign-in/keys', await sign(challenge, own));
+  if (keys.length === 0) throw new Error('this party has no key');
+  const choice = element(
+    'select',
+    {},
+    keys.map(({ name }) => element('option', {}, name)),
+  );
+  let frozen: string | undefined;
+  await confirm({
+    title: 'Freeze a key',
+    content: field('Key', choice),
+    verb: 'Freeze with passkey',
+    isDanger: true,
+    async act() {
+      const { name, ...chosen } = keys[choice.selectedIndex]!;
+      await ask('/sign-in/freeze', { freeze: await sign(chosen, own) });
+      frozen = name;
+    },
+  });
+  return frozen;
 }
 
 /** The passkeys that the person at this window may have: the name of their owner by their ids. */

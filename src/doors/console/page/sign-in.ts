@@ -4,7 +4,7 @@ import { field, notice } from './components.js';
 import { told } from './dialogue.js';
 import { element } from './elements.js';
 import { brand } from './frame.js';
-import { signInAs } from './passkeys.js';
+import { freezeAs, signInAs } from './passkeys.js';
 
 const COMMAND = 'ecdsa-mpc console';
 
@@ -21,12 +21,20 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
   });
   const fault = element('p', { role: 'alert', class: 'warning' });
   const submit = element('button', { class: 'first' }, 'Sign in with passkey');
+  const freeze = element('button', { type: 'button' }, 'Freeze a key…');
+  freeze.addEventListener('click', async () => {
+    if (name.reportValidity())
+      fault.textContent = await freezeAs(name.value).then(
+        (key) => (key ? `The key ${key} is frozen.` : ''),
+        told,
+      );
+  });
   const form = element(
     'form',
     {},
     field('Your name', name),
     fault,
-    element('div', { class: 'buttons' }, submit),
+    element('div', { class: 'buttons' }, submit, freeze),
   );
   const link = signIn
     ? [

@@ -69,7 +69,7 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
   readonly person: string;
   readonly policy: ApprovalPolicy;
 } {
-  const { self, policyApprovals } = service.context;
+  const { self, policyApprovals, statements } = service.context;
   const { policy } = policyApprovals.file;
   const askOperator = 'ask an operator to propose the change at the command line';
   // In another mode this party would approve its own request, and its peers might, too.
@@ -78,7 +78,7 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
   if (person === undefined)
     throw forbidden('only a person who has signed in can propose changes', 'sign in with your passkey');
   const known = policy.people.get(person);
-  if (known === undefined || policyApprovals.people.suspended.has(person))
+  if (known === undefined || statements.suspended.has(person))
     throw forbidden(`${person} is suspended or removed`, askOperator);
   const judged = policyApprovals.judge({
     id: '',

@@ -1,6 +1,6 @@
 /**
  * A person suspends somebody with a passkey. This daemon checks the signature, and then suspends on the word of its party, as
- * its operator could. Peers need no proof: they take a suspension from any party (approvals/suspensions.ts).
+ * its operator could. Peers need no proof: they take a suspension from any party.
  */
 import { z } from 'zod';
 import { checkAssertion } from '../../../approvals/assertion.js';
@@ -62,7 +62,7 @@ export async function suspend({
   order,
   person: holder = '',
 }: Asked): Promise<object> {
-  const { self, clock, policyApprovals } = context;
+  const { self, clock, statements } = context;
   const [suspect, signed] = [parse(personField, params.name), parse(signedSchema, order)];
   const { person, nonce } = signed;
   const policy = policyOf(context);
@@ -75,13 +75,13 @@ export async function suspend({
   if (end <= clock.millis()) throw refused('the challenge is used or too old', 'try again');
   if (checkAssertion(policy, signed, challengeOf(suspect, nonce)) !== self)
     throw refused('the passkey was used at another console', 'try again');
-  const { suspended } = policyApprovals.people;
+  const { suspended } = statements;
   if (suspended.has(person)) throw refused(`${person} is suspended`, askOperator);
-  // Else one stolen passkey could lock out all who might suspend it, freeze keys, or reject its changes.
+  // Else one stolen passkey could lock out all who might suspend it, or reject its changes.
   if (suspect !== person && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
     throw refused('somebody else is suspended, and too few would be left', askOperator);
-  if (!policyApprovals.people.suspendedHere.includes(suspect))
-    policyApprovals.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
+  if (!statements.prohibitions.describe(suspect).suspendedBy.includes(self))
+    statements.prohibitions.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
   await context.synced();
   return { person: suspect, suspended: true };
 }

@@ -1,0 +1,72 @@
+/** What the set of statements uses of its daemon. */
+import type { PersonalApproval } from '../../approvals/assertion.js';
+import type { People } from '../../approvals/people.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
+import type { Settings } from '../../config/settings.js';
+import { fromHex, type Random } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import type { PartyIdentity } from '../../network/party-signature.js';
+import type { EventSink } from '../../party/events.js';
+import type { KeyRing } from '../../party/key-ring.js';
+import type { Journal } from '../../storage/journal/journal.js';
+import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { ControlBody, Subject } from '../control-messages.js';
+import type { Recording } from '../recorder.js';
+import type { StatementOf } from './statement.js';
+
+export interface StatementsContext extends Recording {
+  readonly self: PartyName;
+  readonly cluster: ClusterConfig;
+  readonly settings: Pick<Settings, 'requestTimeoutMillis'>;
+  readonly identity: PartyIdentity;
+  readonly store: Keystore;
+  readonly keys: Pick<KeyRing, 'freezer'>;
+  readonly journal: Pick<Journal, 'shelf'>;
+  readonly policyApprovals: {
+    readonly file: { readonly policy: ApprovalPolicy | undefined };
+    readonly people: People;
+  };
+  readonly isUp: (peer: PartyName) => boolean;
+  readonly post: <S extends Subject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
+  readonly emit: EventSink;
+  readonly signal: AbortSignal;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+/** The requests that are open in the daemon. */
+export interface DecidedRequests {
+  /** The peers at which the request may be open. */
+  readonly peersOf: (id: string) => readonly PartyName[];
+  /** Puts an open request into the audit log, unless it is there. Returns its identity, and all who could take part in it. */
+  readonly record: (
+    id: string,
+  ) => { readonly request: RequestIdentity; readonly holders: readonly PartyName[] } | undefined;
+  readonly review: (id: string) => void;
+  /** Ends the request. Throws `USAGE` after its gate. */
+  readonly refuse: (id: string, rejection: PersonalApproval) => void;
+}
+
+export type RequestIdentity = NonNullable<StatementOf<'rejection'>['request']>;
+
+/** The approval policy in force. Throws `CONFIG` when there is none. */
+export function policyOf({ self, policyApprovals }: StatementsContext): ApprovalPolicy {
+  const { policy } = policyApprovals.file;
+  if (policy !== undefined) return policy;
+  throw new MpcError('CONFIG', `${self} has no approval policy`, {
+    hint: 'begin with: ecdsa-mpc approvals setup',
+  });
+}
+
+/** The parties of all sharings of the key that are stored here. */
+export const holdersOfKey = ({ store }: StatementsContext, key: string): readonly PartyName[] => [
+  ...new Set(
+    store.list([fromHex(key) ?? new Uint8Array()])[0]?.sharings.flatMap(({ sharing }) => sharing.parties),
+  ),
+];
+
+/** The other parties of the cluster. A stored sharing or rejection may also name parties that have left it. */
+export const peersIn = ({ self, cluster }: StatementsContext): readonly PartyName[] =>
+  partiesOf(cluster).filter((name) => name !== self);

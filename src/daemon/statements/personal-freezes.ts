@@ -1,0 +1,120 @@
+/** The freezes of approvers, and the completed `unfreeze` requests that lift them. The file `freezes` stores both. */
+
+import {
+  approvalsOf,
+  checkFreeze,
+  type PersonalFreeze,
+  requestIdOf,
+  textOfName,
+} from '../../approvals/freeze.js';
+import { gateDigest, isCommittedByMajority } from '../../approvals/gate-records.js';
+import { judge } from '../../approvals/rules.js';
+import { partiesOf } from '../../config/cluster.js';
+import { fromHex } from '../../core/bytes.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
+import { type Freezes, freezesOf } from '../../party/freezes/freezes.js';
+import { inForce } from '../../party/sharings.js';
+import { madeOf } from '../../storage/audit/request-id.js';
+import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
+import type { StatementOf, StatementRules } from './statement.js';
+
+/** The peers whose copy of the statement is deferred. */
+type SendersOf = (statement: StatementOf<'unfreeze'>) => readonly PartyName[];
+
+export class PersonalFreezes {
+  readonly #context: StatementsContext;
+  readonly #freezes: Freezes;
+  readonly #sendersOf: SendersOf;
+
+  /** Throws `FILE` when the file of freezes cannot be read. */
+  constructor(context: StatementsContext, sendersOf: SendersOf) {
+    this.#sendersOf = sendersOf;
+    this.#context = context;
+    this.#freezes = freezesOf(context.store);
+  }
+
+  /** Both types also go back to their sender, which shows where the key is frozen. */
+  readonly freeze: StatementRules<StatementOf<'freeze'>> = {
+    subject: ({ freeze }) => freeze.key,
+    slot: ({ freeze }) => textOfName(freeze),
+    take: ({ freeze }, sender) => this.#take(freeze, sender),
+    audience: ({ freeze }) => holdersOfKey(this.#context, freeze.key),
+  };
+
+  readonly unfreeze: StatementRules<StatementOf<'unfreeze'>> = {
+    subject: ({ lifting }) => lifting.key,
+    slot: ({ lifting }) => requestIdOf(lifting),
+    take: (statement, sender) => this.#lift(statement, sender),
+    audience: () => partiesOf(this.#context.cluster),
+  };
+
+  /** All statements, or those about one key. Freezes come first: a key with an old and a new one must not be free in between. */
+  held(key?: string): StatementOf<'freeze' | 'unfreeze'>[] {
+    const standing = (key === undefined ? this.#freezes.keys : [key]).flatMap((each) =>
+      this.#freezes.byPeople(each),
+    );
+    const proofs = this.#freezes.proofs.filter((lifting) => lifting.key === (key ?? lifting.key));
+    return [
+      ...standing.map(({ freeze }) => ({ type: 'freeze', freeze }) as const),
+      ...proofs.map((lifting) => ({ type: 'unfreeze', lifting }) as const),
+    ];
+  }
+
+  /** The approvals need not count any more: the gate records prove that they did. */
+  #lift(statement: StatementOf<'unfreeze'>, sender: PartyName): boolean {
+    const { identity, keys } = this.#context;
+    const { lifting } = statement;
+    this.#freezes.setHeldBy(sender, lifting, false);
+    if (this.#freezes.isLifted(lifting)) return false;
+    const [policy, id, { from, client }] = [policyOf(this.#context), requestIdOf(lifting), lifting];
+    const request = { from, client: client ?? undefined, operation: 'unfreeze', messages: [] };
+    const then = { now: new Date(madeOf(lifting.nonce)), spent: () => '0' };
+    if (judge(policy, request, approvalsOf(policy, lifting), then).decision !== 'approved')
+      throw new MpcError('FORBIDDEN', 'the lifting of the freeze is not approved');
+    const gateRecords = [...new Map(lifting.gateRecords?.map((each) => [each.party, each])).values()].filter(
+      (each) => identity.verify(each, gateDigest(id)) !== 'invalid',
+    );
+    const senders = new Set([...this.#sendersOf(statement), sender]);
+    if (!isCommittedByMajority(this.#context, { id, from }, gateRecords, senders))
+      throw new MpcError(
+        'FORBIDDEN',
+        'the lifting of the freeze lacks the gate records of a majority with its initiator',
+      );
+    statement.lifting = { ...lifting, gateRecords };
+    keys.freezer.lift(statement.lifting, [...senders].toSorted());
+    return true;
+  }
+
+  #take(freeze: PersonalFreeze, sender: PartyName): boolean {
+    const { self, store, policyApprovals, keys, clock } = this.#context;
+    const freezes = this.#freezes;
+    const { policy } = policyApprovals.file;
+    const uncounted = (
+      why: string,
+      hint = 'ask an operator to freeze the key: ecdsa-mpc keys freeze KEY',
+    ): MpcError =>
+      new MpcError('FORBIDDEN', `the freeze of ${freeze.person} does not count: ${why}`, { hint });
+    const [listed] = store.list([fromHex(freeze.key)!]);
+    if (listed === undefined) throw uncounted(`${self} has no such key`);
+    if (sender !== self) freezes.setHeldBy(sender, freeze, true);
+    else if (freezes.isLifted(freeze)) throw uncounted('it was lifted', 'try again');
+    if (freezes.stands(freeze) || freezes.isLifted(freeze)) return false;
+    const { parties } = inForce(listed).sharing;
+    let witnesses: readonly PartyName[] | undefined;
+    try {
+      if (policy === undefined) throw uncounted(`${self} has no approval policy`);
+      checkFreeze(policy, freeze);
+    } catch (error) {
+      // The approver may have been removed since. With a single peer, a removed passkey could go on freezing for ever.
+      witnesses = parties.filter((peer) => freezes.isHeldBy(peer, freeze));
+      const enough = Math.min(parties.length - 1, Math.floor(parties.length / 2) + 1);
+      if (witnesses.length < Math.max(1, enough)) throw error;
+    }
+    if (sender === self && freeze.policy !== policy?.hash)
+      throw uncounted('it names another approval policy', 'try again');
+    const full = freezes.whyFull(freeze);
+    if (full !== undefined) throw uncounted(full);
+    keys.freezer.take(freeze, clock.now(), witnesses);
+    return true;
+  }
+}

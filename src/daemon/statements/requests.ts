@@ -1,0 +1,38 @@
+/** The open requests of a daemon, as the set of statements sees them. */
+import { partiesOf } from '../../config/cluster.js';
+import { MpcError } from '../../core/errors.js';
+import { rejectionReason } from '../approvals/why-not.js';
+import type { DaemonContext } from '../context.js';
+import type { Daemon } from '../daemon.js';
+import { holdersOf, identityOf } from '../requests/validate-request.js';
+import { type DecidedRequests, peersIn, type RequestIdentity } from './context.js';
+
+export const decidedRequests = (
+  context: Omit<DaemonContext, 'statements'>,
+  daemon: () => Daemon,
+): DecidedRequests => ({
+  peersOf(id) {
+    const other = daemon().participant.find(id);
+    if (other === undefined) return [...(daemon().initiator.find(id)?.notified ?? [])];
+    return peersIn(context).filter(
+      (peer) => peer === other.request.from || (other.valid?.shownAt.includes(peer) && context.isUp(peer)),
+    );
+  },
+  record(id) {
+    const { initiator, participant } = daemon();
+    const valid = initiator.find(id)?.request ?? participant.find(id)?.valid;
+    const asked = valid ?? participant.find(id)?.request;
+    if (asked === undefined) return undefined;
+    participant.record(id);
+    const fields = Object.entries(identityOf(asked)).filter(([, value]) => value !== undefined);
+    const holders = valid ? holdersOf(valid, context) : partiesOf(context.cluster);
+    return { request: Object.fromEntries(fields) as RequestIdentity, holders };
+  },
+  review: (id) => daemon().reviews.review(id),
+  refuse(id, rejection) {
+    const { initiator, participant } = daemon();
+    initiator.refuse(id, rejection);
+    participant.refuse(id, rejection);
+    participant.dormant.fail(id, new MpcError('REJECTED', rejectionReason(rejection)), 'rejected');
+  },
+});

@@ -1,0 +1,296 @@
+/**
+ * The replicated set of statements (docs/protocol.md §12). Each statement proves itself, so any peer may bring it, and its absence
+ * means nothing. A party relays what is new to it, and sends all that it holds on each new connection; approvals go with their request.
+ * A statement that does not count now is deferred, and tried again when something has changed, and every minute.
+ */
+import type { PersonalApproval } from '../../approvals/assertion.js';
+import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import type { TransportLogger } from '../../network/log.js';
+import { freezesOf } from '../../party/freezes/freezes.js';
+import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
+import type { ControlBody } from '../control-messages.js';
+import { type DecidedRequests, peersIn, type StatementsContext } from './context.js';
+import { Decisions, isRejection } from './decisions.js';
+import { PersonalFreezes } from './personal-freezes.js';
+import { Prohibitions } from './prohibitions.js';
+import {
+  MAX_STATEMENTS,
+  type Statement,
+  type StatementOf,
+  type StatementRules,
+  statementSchema,
+} from './statement.js';
+
+const RETRY_MILLIS = 60_000;
+
+/** Sizes as JSON: of the deferred statements of one peer, and of a message that is full. */
+export const MAX_DEFERRED_BYTES = 1024 * 1024;
+const MESSAGE_BYTES = 128 * 1024;
+const sizeOf = (statement: Statement): number => JSON.stringify(statement).length;
+
+interface Peer {
+  /** By subject, and by type and slot. */
+  readonly deferred: Map<string, Map<string, Statement>>;
+  bytes: number;
+  /** Whether a statement of the peer has found no room, and whether the peer has said that of ours. */
+  hasOverflowed: boolean;
+  wantsAll: boolean;
+}
+
+interface Options {
+  readonly requests: DecidedRequests;
+  readonly logger: TransportLogger;
+  readonly fatal: (error: MpcError) => void;
+}
+
+export class Statements {
+  readonly decisions: Decisions;
+  readonly prohibitions: Prohibitions;
+  /** Each is called at once when a suspension is given or lifted. */
+  readonly watchers = new Set<() => void>();
+  /** Grows whenever a suspension or a freeze may have changed, here or at a peer. */
+  changes = 0;
+  readonly #context: StatementsContext;
+  readonly #options: Options;
+  readonly #freezes: PersonalFreezes;
+  readonly #rules: Record<Statement['type'], StatementRules<Statement>>;
+  readonly #peers = new Map<PartyName, Peer>();
+  #timer: Disposable | undefined;
+  /** The subjects to try again after the statement that is being added. `undefined` stands for all. */
+  readonly #due = new Set<string | undefined>();
+  #isAdding = false;
+
+  constructor(context: StatementsContext, options: Options) {
+    this.#context = context;
+    this.#options = options;
+    this.prohibitions = new Prohibitions(context, {
+      signed: (statement) => this.#relay([statement]),
+      changed: (of) => {
+        this.changes += 1;
+        if (of !== 'suspension') return;
+        for (const watcher of this.watchers) watcher();
+        this.retry();
+      },
+    });
+    this.decisions = new Decisions(context, options.requests, this.prohibitions);
+    this.#freezes = new PersonalFreezes(context, (statement) => {
+      const [subject, slot] = this.#placeOf(statement);
+      return [...this.#peers].flatMap(([name, { deferred }]) =>
+        deferred.get(subject)?.has(slot) ? name : [],
+      );
+    });
+    this.#rules = {
+      approval: this.decisions.approval,
+      rejection: this.decisions.rejection,
+      suspension: this.prohibitions.rules,
+      'operator-freeze': this.prohibitions.rules,
+      lifting: this.prohibitions.rules,
+      freeze: this.#freezes.freeze,
+      unfreeze: this.#freezes.unfreeze,
+    } satisfies { [T in Statement['type']]: StatementRules<StatementOf<T>> };
+  }
+
+  get suspended(): ReadonlySet<string> {
+    return this.prohibitions.suspended;
+  }
+
+  /** Takes a statement, and relays it if it is new. Throws `FORBIDDEN` or `CONFIG` if it does not count now, and `USAGE` if it is too late. */
+  add(statement: Statement, sender = this.#context.self): void {
+    const rules = this.#rules[statement.type];
+    this.#adding(() => {
+      const isNew = rules.take(statement, sender);
+      // A rejection goes out before this party's refusal, on which the initiator would ask another quorum.
+      if (isNew) this.#relay([statement], sender);
+      rules.apply?.(statement, isNew);
+    });
+  }
+
+  /** Adds a decision from this party's console. */
+  decide(id: string, approval: PersonalApproval): void {
+    this.add({ type: isRejection(approval) ? 'rejection' : 'approval', id, approval });
+  }
+
+  /** Takes the approvals that the audit log has of an open request. Returns its rejection, if the log has one. */
+  restore({ request: { id }, approvals }: UnfinishedRequest): PersonalApproval | undefined {
+    const decisions = approvals.map(decisionIn);
+    for (const approval of decisions)
+      this.#addOrDefer({ type: 'approval', id, approval }, this.#context.self);
+    return decisions.find(isRejection);
+  }
+
+  /** Sends `peer` the approvals of a request. */
+  share(peer: PartyName, id: string): void {
+    this.send(peer, this.decisions.approvals([id]));
+  }
+
+  /** Rejections come first: a suspension must not overtake an earlier rejection by its approver. */
+  linkUp(peer: PartyName, approvals: readonly Statement[] = []): void {
+    const { decisions, prohibitions } = this;
+    const all = [
+      ...decisions.rejections(),
+      ...prohibitions.held('suspension'),
+      ...this.#ofKey(),
+      ...approvals,
+    ];
+    const isFor = (each: Statement): boolean =>
+      this.#rules[each.type].audience(each, this.#context.self).includes(peer);
+    this.send(peer, all.filter(isFor), true);
+  }
+
+  /** Returns whether this party has now got all statements of `peer`. */
+  received(peer: PartyName, { statements, first, last }: ControlBody<'statements'>): boolean {
+    const freezes = freezesOf(this.#context.store);
+    if (first) freezes.forgetHeldBy(peer);
+    if (first || statements.some(({ type }) => type === 'unfreeze')) this.changes += 1;
+    const reasons = this.#adding(() => statements.flatMap((each) => this.#addOrDefer(each, peer) ?? []));
+    if (reasons.length > 0)
+      this.#options.logger.warn({ peer, reason: reasons[0]! }, "deferred a peer's statement");
+    const isReconciled = last && !this.#peers.get(peer)?.hasOverflowed;
+    if (isReconciled) freezes.reconciled.add(peer);
+    return isReconciled;
+  }
+
+  /** `peer` asks for all statements. It gets them at most once a minute. */
+  wanted(peer: PartyName): void {
+    this.#peer(peer).wantsAll = true;
+    this.#plan();
+  }
+
+  policyChanged(): void {
+    this.prohibitions.policyChanged();
+    this.retry();
+  }
+
+  /** The key may have other freezes or holders. */
+  keyChanged(key: string): void {
+    this.prohibitions.keyChanged(key);
+    if (!this.#isAdding) this.#relay(this.#ofKey(key));
+    this.retry(key);
+  }
+
+  /** Tries the deferred statements about a subject again, or all. */
+  retry(subject?: string): void {
+    if (this.#timer !== undefined) this.#adding(() => this.#due.add(subject));
+  }
+
+  /** `isAll`: the statements are all that concern the peer. */
+  send(peer: PartyName, statements: readonly Statement[], isAll = false): void {
+    if (statements.length === 0 && !isAll) return;
+    const parts: Statement[][] = [[]];
+    let bytes = 0;
+    // Earlier versions have stored times that no peer accepts.
+    for (const statement of statements.filter((each) => statementSchema.safeParse(each).success)) {
+      if (bytes >= MESSAGE_BYTES || parts.at(-1)!.length === MAX_STATEMENTS) {
+        parts.push([]);
+        bytes = 0;
+      }
+      parts.at(-1)!.push(statement);
+      bytes += sizeOf(statement);
+    }
+    for (const part of parts) {
+      const [first, last] = [isAll && part === parts[0], isAll && part === parts.at(-1)];
+      this.#context.post(peer, 'statements', { statements: part, first, last });
+    }
+  }
+
+  #ofKey(key?: string): Statement[] {
+    return [...this.prohibitions.held('operator-freeze', key), ...this.#freezes.held(key)];
+  }
+
+  #relay(statements: readonly Statement[], sender = this.#context.self): void {
+    const { isUp } = this.#context;
+    // An interrupted connection may resume, and then no request is sent again with its approvals.
+    for (const statement of statements)
+      for (const peer of this.#rules[statement.type].audience(statement, sender))
+        if (peersIn(this.#context).includes(peer) && (isUp(peer) || statement.type === 'approval'))
+          this.send(peer, [statement]);
+  }
+
+  /** Runs `act`, and then the retries that it has asked for. */
+  #adding<T>(act: () => T): T {
+    if (this.#isAdding) return act();
+    this.#isAdding = true;
+    try {
+      const result = act();
+      for (const subject of this.#due) {
+        this.#due.delete(subject);
+        for (const [name, peer] of this.#peers)
+          for (const each of subject === undefined ? [...peer.deferred.keys()] : [subject])
+            for (const statement of this.#undefer(peer, each)) this.#addOrDefer(statement, name);
+      }
+      return result;
+    } finally {
+      this.#isAdding = false;
+    }
+  }
+
+  /** Returns why the statement is deferred. */
+  #addOrDefer(statement: Statement, sender: PartyName): string | undefined {
+    try {
+      return void this.add(statement, sender);
+    } catch (error) {
+      if (!(error instanceof MpcError && ['FORBIDDEN', 'CONFIG', 'USAGE'].includes(error.code))) throw error;
+      if (error.code === 'USAGE') return undefined;
+      this.#defer(this.#peer(sender), statement);
+      return error.message;
+    }
+  }
+
+  #placeOf(statement: Statement): [subject: string, slot: string] {
+    const rules = this.#rules[statement.type];
+    return [rules.subject(statement), `${statement.type} ${rules.slot(statement)}`];
+  }
+
+  #defer(peer: Peer, statement: Statement): void {
+    const [subject, slot] = this.#placeOf(statement);
+    const slots = peer.deferred.get(subject) ?? new Map<string, Statement>();
+    const bytes = peer.bytes + sizeOf(statement) - (slots.has(slot) ? sizeOf(slots.get(slot)!) : 0);
+    if (bytes > MAX_DEFERRED_BYTES) peer.hasOverflowed = true;
+    else {
+      peer.bytes = bytes;
+      peer.deferred.set(subject, slots.set(slot, statement));
+    }
+    this.#plan();
+  }
+
+  #undefer(peer: Peer, subject: string): readonly Statement[] {
+    const statements = [...(peer.deferred.get(subject)?.values() ?? [])];
+    peer.deferred.delete(subject);
+    for (const statement of statements) peer.bytes -= sizeOf(statement);
+    return statements;
+  }
+
+  #peer(name: PartyName): Peer {
+    if (!this.#peers.has(name))
+      this.#peers.set(name, { deferred: new Map(), bytes: 0, hasOverflowed: false, wantsAll: false });
+    return this.#peers.get(name)!;
+  }
+
+  #plan(): void {
+    const { clock, signal, isUp, post } = this.#context;
+    this.#timer ??= clock.after(RETRY_MILLIS, () => {
+      this.#timer = undefined;
+      if (signal.aborted) return;
+      try {
+        this.#adding(() => this.#due.add(undefined));
+        for (const name of peersIn(this.#context).filter(isUp)) {
+          const peer = this.#peer(name);
+          if (peer.hasOverflowed) post(name, 'statements-wanted', {});
+          if (peer.wantsAll) this.linkUp(name, this.decisions.approvals());
+          peer.hasOverflowed = false;
+          peer.wantsAll = false;
+        }
+      } catch (error) {
+        this.#options.fatal(asMpcError(error));
+      }
+    });
+  }
+}
+
+/** What the approver has signed, without the other fields of the record. */
+function decisionIn(record: PersonalApproval): PersonalApproval {
+  const { person, decision, until, policy, credential, authenticatorData, clientData, signature, reason } =
+    record;
+  const signed = { person, decision, until, policy, credential, authenticatorData, clientData, signature };
+  return reason === undefined ? signed : { ...signed, reason };
+}

@@ -1,0 +1,38 @@
+/** Statements, as peers bring them to a daemon. */
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PersonalFreeze } from '#src/approvals/freeze.js';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { digestOf, type Unsigned } from '#src/daemon/statements/prohibitions.js';
+import type { Statement } from '#src/daemon/statements/statement.js';
+import type { TestDaemon } from '../daemons/daemons.js';
+
+/** The daemon has taken the statements when this returns. */
+export const relay = (from: string, { daemon }: TestDaemon, ...statements: Statement[]): void =>
+  void daemon.receive(
+    from,
+    'statements',
+    encodeControl('statements', { statements, first: false, last: false }),
+  );
+
+export const relayDecisions = (
+  from: string,
+  to: TestDaemon,
+  id: string,
+  ...decisions: PersonalApproval[]
+): void =>
+  relay(
+    from,
+    to,
+    ...decisions.map(
+      (approval) =>
+        ({ type: approval.decision === 'approved' ? 'approval' : 'rejection', id, approval }) as const,
+    ),
+  );
+
+export const giveFreeze = ({ context }: TestDaemon, freeze: PersonalFreeze): void =>
+  context.statements.add({ type: 'freeze', freeze });
+
+export const signedBy = (identity: TestDaemon['context']['identity'], statement: Unsigned): Statement => ({
+  ...statement,
+  signed: identity.sign(digestOf(statement)),
+});
